@@ -24,7 +24,7 @@ constexpr Duration graceful_leave_max = std::chrono::seconds(3);
 // How long shutdown waits for the handlers of queued events to start.
 constexpr Duration last_handlers_max = std::chrono::seconds(1);
 // Delay before the number of suppressed log lines is logged.
-constexpr Duration sums_interval = std::chrono::seconds(1);
+constexpr Duration summary_delay = std::chrono::seconds(1);
 
 unsigned usable_cores() {
   return worth_of(io::CoreMap().count(), container_limits());
@@ -39,7 +39,7 @@ Agent::Agent(LoadedConfig loaded, std::vector<std::string> arguments, std::ostre
       warnings_(std::move(loaded.warnings)),
       log_(log_level_from(config_.log_level).value_or(LogLevel::info),
            [this](std::string_view line) { info(line); }),
-      log_limiter_([this] { loop_.after(sums_interval, [this] { log_sums(); }); }),
+      log_limiter_([this] { loop_.after(summary_delay, [this] { log_suppressed(); }); }),
       members_(static_cast<std::uint32_t>(config_.members_max)) {
   log_.limit_by(&log_limiter_);
 }
@@ -95,7 +95,7 @@ int Agent::run() {
     shut_down();
     return 1;
   }
-  introduce();
+  print_banner();
   if (!start_join()) {
     shut_down();
     return stopping_ ? status_ : 1;
@@ -170,10 +170,10 @@ bool Agent::start_engine() {
   shards_ = static_cast<unsigned>(options->shards);
 
   log_.info("agent: starling agent starting");
-  std::vector<std::unique_ptr<io::Transport>> ports;
-  for (io::Opened& each : *opened) ports.push_back(std::move(each.transport));
+  std::vector<std::unique_ptr<io::Transport>> transports;
+  for (io::Opened& each : *opened) transports.push_back(std::move(each.transport));
   auto engine = EngineRunner::start(
-      *options, std::move(ports), loop_,
+      *options, std::move(transports), loop_,
       [this](const Event& event) {
         router_->on_event(event);
         if (servers_) servers_->on_event(event);
@@ -181,15 +181,15 @@ bool Agent::start_engine() {
       {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
-  if (const std::string error = engine_->bind_problem(); !error.empty()) {
+  if (const std::string error = engine_->pin_error(); !error.empty()) {
     log_.warn("agent: Failed to pin shards to cores: {}", error);
   }
-  start_parts(*options);
+  start_components(*options);
   return true;
 }
 
 // Creates the components above the engine. No engine event is delivered until the loop runs.
-void Agent::start_parts(const EngineOptions& options) {
+void Agent::start_components(const EngineOptions& options) {
   resolver_ = std::make_unique<Resolver>(loop_);
   join_manager_ = std::make_unique<JoinManager>(JoinManager::Parts{.config = config_,
                                                                    .log = log_,
@@ -213,10 +213,10 @@ void Agent::start_parts(const EngineOptions& options) {
                 if (rpc_) rpc_->publish(change);
               },
           .is_hosted_member =
-              [this](std::string_view name) { return service_->is_hosted_member(name); },
+              [this](std::string_view name) { return backend_->is_hosted_member(name); },
           .seed = random_seed()},
       options.keyring, std::exchange(files_.map, std::nullopt));
-  const auto add_numbers = [this](Tags& numbers) {
+  const auto add_stats = [this](Tags& numbers) {
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
     if (servers_ && servers_->http()) {
       numbers["http_clients"] = std::to_string(servers_->http()->clients());
@@ -228,7 +228,7 @@ void Agent::start_parts(const EngineOptions& options) {
     if (snapshot_) snapshot_->leave();
     join_manager_->stop();
   };
-  service_ = std::make_unique<AgentBackend>(
+  backend_ = std::make_unique<AgentBackend>(
       AgentBackend::Parts{
           .config = config_,
           .log = log_,
@@ -239,7 +239,7 @@ void Agent::start_parts(const EngineOptions& options) {
           .joiner = join_manager_->joiner(),
           .ordered_broadcast = *ordered_broadcast_,
           .on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); },
-          .add_numbers = add_numbers,
+          .add_stats = add_stats,
           .on_leave = on_leave,
           .on_end = [this] { stop_with(leave_refused_ ? 1 : 0); }},
       options, files_, scripts_of(config_.event_handlers));
@@ -250,13 +250,13 @@ void Agent::start_parts(const EngineOptions& options) {
       .metrics = metrics_,
       .members = members_,
       .history = history_,
-      .query_manager = service_->query_manager(),
-      .name_vote = service_->name_vote(),
+      .query_manager = backend_->query_manager(),
+      .conflict_resolver = backend_->conflict_resolver(),
       .ordered_broadcast = *ordered_broadcast_,
       .snapshot = snapshot_.get(),
-      .tags = [this]() -> const Tags& { return service_->tags(); },
+      .tags = [this]() -> const Tags& { return backend_->tags(); },
       .on_lost =
-          [this](const Endpoint& place) { join_manager_->remember(EventLoop::now(), place); }});
+          [this](const Endpoint& address) { join_manager_->remember(EventLoop::now(), address); }});
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,
                          .loop = loop_,
@@ -268,8 +268,8 @@ void Agent::start_parts(const EngineOptions& options) {
                          .snapshot = snapshot_.get(),
                          .on_stats = [this](const starling::Stats& stats) {
                            const Instant now = EventLoop::now();
-                           health_.shards_answered(now);
-                           service_manager_.alive(now, health_.unreadiness(now), stats);
+                           health_.shards_responded(now);
+                           service_manager_.alive(now, health_.readiness_error(now), stats);
                            if (servers_) servers_->on_stats(stats);
                          }});
 }
@@ -290,7 +290,7 @@ std::expected<void, std::string> Agent::open_snapshot() {
 
 bool Agent::start_rpc() {
   auto server = RpcServer::listen(
-      config_.rpc_addr, loop_, *service_,
+      config_.rpc_addr, loop_, *backend_,
       {.access = {.token = config_.rpc_auth,
                   .request_bytes_max = static_cast<std::size_t>(config_.rpc_request_bytes_max)},
        .clients_max = static_cast<std::size_t>(config_.rpc_clients_max),
@@ -313,7 +313,7 @@ bool Agent::start_servers() {
                                 .loop = loop_,
                                 .log = log_,
                                 .health = health_,
-                                .backend = *service_,
+                                .backend = *backend_,
                                 .history = history_,
                                 .metrics = metrics_,
                                 .facts = {.bind = format_endpoint(addresses_.bind),
@@ -332,24 +332,24 @@ bool Agent::start_servers() {
   return true;
 }
 
-void Agent::introduce() {
+void Agent::print_banner() {
   const auto quoted = [](std::string_view text) { return fmt::format("'{}'", text); };
-  const auto truth = [](bool value) { return value ? "true" : "false"; };
+  const auto bool_text = [](bool value) { return value ? "true" : "false"; };
   output("starling agent running!");
   info("Node name", quoted(config_.node_name));
   info("Bind addr", quoted(format_endpoint(addresses_.bind)));
   if (addresses_.advertise) {
     info("Advertise addr: " + quoted(format_endpoint(*addresses_.advertise)));
   }
-  const bool chosen = unix_path_of(config_.rpc_addr).empty() && config_.rpc_addr.ends_with(":0");
-  info("RPC addr", quoted(chosen ? format_endpoint(rpc_->bound()) : config_.rpc_addr));
+  const bool any_port = unix_path_of(config_.rpc_addr).empty() && config_.rpc_addr.ends_with(":0");
+  info("RPC addr", quoted(any_port ? format_endpoint(rpc_->bound()) : config_.rpc_addr));
   if (servers_->dns()) info("DNS addr", quoted(format_endpoint(servers_->dns()->bound())));
   if (servers_->http()) info("HTTP addr", quoted(format_endpoint(servers_->http()->bound())));
-  info("Encrypted", truth(!config_.encrypt_key.empty() || !files_.keyring.empty()));
+  info("Encrypted", bool_text(!config_.encrypt_key.empty() || !files_.keyring.empty()));
   if (!config_.label.empty()) info("Label", quoted(config_.label));
-  info("Snapshot", truth(snapshot_ != nullptr));
+  info("Snapshot", bool_text(snapshot_ != nullptr));
   info("Profile", config_.profile);
-  info("Message Compression Enabled", truth(!config_.disable_compression));
+  info("Message Compression Enabled", bool_text(!config_.disable_compression));
   if (!config_.discover.empty()) info("mDNS cluster", config_.discover);
   info("Memory",
        fmt::format("{} members max, {} MB reserved for rows, {} B per member", config_.members_max,
@@ -359,7 +359,7 @@ void Agent::introduce() {
        fmt::format(
            "'{}'{}", io_reason_.substr(0, colon),
            colon == std::string::npos ? "" : fmt::format(" ({})", io_reason_.substr(colon + 2))));
-  if (service_->hosted() > 0) info("Hosted members", std::to_string(service_->hosted()));
+  if (backend_->hosted() > 0) info("Hosted members", std::to_string(backend_->hosted()));
 }
 
 bool Agent::start_join() {
@@ -386,7 +386,7 @@ bool Agent::start_join() {
   return true;
 }
 
-void Agent::log_sums() {
+void Agent::log_suppressed() {
   log_limiter_.report_suppressed([this](std::string_view kind, std::uint64_t lines) {
     log_.warn("agent: Suppressed {} log lines: kind={}", lines, kind);
   });
@@ -398,8 +398,8 @@ void Agent::on_signal(int signal) {
     const std::string measured = metrics_.dump();
     if (!errors_) errors_ = std::make_unique<AsyncOutput>(STDERR_FILENO, AsyncOutput::Options{});
     std::ostream(errors_.get()) << measured << std::flush;
-    if (service_) {
-      service_->stats([this](const Stats& stats) {
+    if (backend_) {
+      backend_->stats([this](const Stats& stats) {
         for (const auto& [key, value] : stats.at("starling")) {
           log_.info("agent: counter {} = {}", key, value);
         }
@@ -412,17 +412,17 @@ void Agent::on_signal(int signal) {
   if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
   const bool gracefully =
       signal == SIGINT ? !config_.skip_leave_on_interrupt : config_.leave_on_terminate;
-  if (!gracefully || !service_) return stop_with(1);
+  if (!gracefully || !backend_) return stop_with(1);
   leave_for_signal();
 }
 
 void Agent::leave_for_signal() {
   output("Gracefully shutting down agent...");
   leaving_for_signal_ = true;
-  const std::size_t hosted = service_->hosted();
-  const Duration longer = hosted > 0 ? 2 * broadcast_timeout(config_, hosted) : Duration::zero();
-  loop_.after(graceful_leave_max + longer, [this] { stop_with(1); });
-  service_->leave_cluster([this](const std::string& error) {
+  const std::size_t hosted = backend_->hosted();
+  const Duration extra = hosted > 0 ? 2 * broadcast_timeout(config_, hosted) : Duration::zero();
+  loop_.after(graceful_leave_max + extra, [this] { stop_with(1); });
+  backend_->leave_cluster([this](const std::string& error) {
     if (error.empty()) return stop_with(0);
     // A client had already started a leave. As in Serf, the exit then does not count as graceful.
     leave_refused_ = true;
@@ -440,11 +440,11 @@ void Agent::reload() {
   }
   for (const std::string& warning : loaded->warnings) output(warning);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
-  take_over(loaded->config);
+  apply_config(loaded->config);
   if (const auto read = servers_->reload(); !read) output("Failed to reload: " + read.error());
 }
 
-void Agent::take_over(const Config& fresh) {
+void Agent::apply_config(const Config& fresh) {
   const std::vector<ConfigChange> changes = config_changes(config_, fresh);
   for (const ConfigChange& change : changes) {
     log_.info("agent: Configuration changed: {}", to_text(change));
@@ -460,7 +460,7 @@ void Agent::take_over(const Config& fresh) {
   }
   router_->set_handlers(config_.event_handlers);
   // Tags set by RPC clients, and stored in the tags file, are kept. Serf would discard them.
-  service_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {
+  backend_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {
     if (!error.empty()) output("Failed to update tags: " + error);
   });
 }
@@ -476,7 +476,7 @@ void Agent::stop_with(int status) {
 void Agent::shut_down() {
   if (!engine_) return;
   router_->flush();
-  if (service_->left() && status_ == 0) {
+  if (backend_->left() && status_ == 0) {
     const Instant until = EventLoop::now() + last_handlers_max;
     while (router_->handlers().unstarted() > 0 && EventLoop::now() < until) {
       loop_.turn(std::chrono::milliseconds(10));
@@ -487,7 +487,7 @@ void Agent::shut_down() {
   }
   servers_.reset();
   log_.info("agent: requesting serf shutdown");
-  if (!service_->left()) log_.warn("serf: Shutdown without a Leave");
+  if (!backend_->left()) log_.warn("serf: Shutdown without a Leave");
   if (snapshot_) snapshot_->stop();
   ordered_broadcast_->stop();
   engine_->stop();

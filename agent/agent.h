@@ -62,17 +62,17 @@ class Agent {
   bool start_engine();
   std::expected<EngineOptions, std::string> settings(const Endpoint& advertise) const;
   std::expected<void, std::string> open_snapshot();
-  void start_parts(const EngineOptions& options);
+  void start_components(const EngineOptions& options);
   bool start_rpc();
   bool start_servers();
-  void introduce();
+  void print_banner();
   bool start_join();
 
-  void log_sums();
+  void log_suppressed();
   void on_signal(int signal);
   void leave_for_signal();
   void reload();
-  void take_over(const Config& fresh);
+  void apply_config(const Config& fresh);
   void stop_with(int status);
   void shut_down();
 
@@ -97,7 +97,7 @@ class Agent {
   std::string io_reason_;
   MemoryBudget memory_;
   Health health_{EventLoop::now()};
-  ServiceManager service_manager_{ServiceManager::named_by_environment()};
+  ServiceManager service_manager_{ServiceManager::settings_from_environment()};
 
   // Each component depends only on those above it.
   std::unique_ptr<EngineRunner> engine_;
@@ -105,7 +105,7 @@ class Agent {
   std::unique_ptr<Resolver> resolver_;
   std::unique_ptr<JoinManager> join_manager_;
   std::unique_ptr<OrderedBroadcast> ordered_broadcast_;
-  std::unique_ptr<AgentBackend> service_;
+  std::unique_ptr<AgentBackend> backend_;
   std::unique_ptr<EventRouter> router_;
   std::unique_ptr<StatsPoller> stats_poller_;
   std::unique_ptr<RpcServer> rpc_;

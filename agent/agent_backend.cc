@@ -38,23 +38,23 @@ Tags with_services_down(Tags tags, const Config& config) {
 AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
                            std::vector<EventScript> scripts)
     : parts_(std::move(parts)),
-      desk_(parts_.engine, parts_.members, parts_.log,
-            {.own_name = options.name,
-             .protocol = parts_.config.protocol,
-             .query_bytes_max = options.serf.query_bytes_max,
-             .response_bytes_max = options.serf.query_response_bytes_max,
-             .hosted = [this] { return hosting_.names(); }},
-            parts_.on_query),
-      name_vote_(desk_, parts_.members, parts_.log,
-                 {.own_name = options.name,
-                  .own = options.advertise,
-                  .enabled = !parts_.config.disable_name_resolution,
-                  .hosts = [this](std::string_view name) { return hosting_.hosts(name); }},
-                 [this](const std::string& name) {
-                   if (name == parts_.config.node_name) return parts_.on_end();
-                   hosting_.abandon(name);
-                 }),
-      keys_(desk_, parts_.members, parts_.log,
+      query_manager_(parts_.engine, parts_.members, parts_.log,
+                     {.own_name = options.name,
+                      .protocol = parts_.config.protocol,
+                      .query_bytes_max = options.serf.query_bytes_max,
+                      .response_bytes_max = options.serf.query_response_bytes_max,
+                      .hosted = [this] { return hosting_.names(); }},
+                     parts_.on_query),
+      conflict_resolver_(query_manager_, parts_.members, parts_.log,
+                         {.own_name = options.name,
+                          .own = options.advertise,
+                          .enabled = !parts_.config.disable_name_resolution,
+                          .hosts = [this](std::string_view name) { return hosting_.hosts(name); }},
+                         [this](const std::string& name) {
+                           if (name == parts_.config.node_name) return parts_.on_end();
+                           hosting_.abandon(name);
+                         }),
+      keys_(query_manager_, parts_.members, parts_.log,
             [this](KeyChange change, const AesKey& key, KeyManager::Applied done) {
               change_own_keys(parts_.engine, change, key,
                               [this, done = std::move(done)](const std::string& error) {
@@ -148,9 +148,9 @@ void AgentBackend::publish(const PublishRequest& request, PublishDone done) {
 
 // Returns the event's stop rule: the requested one if given, otherwise the configured one.
 std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view event,
-                                                            const std::string& asked_for) const {
-  if (asked_for.empty()) return rule_for_event(parts_.config.event_gossip, event);
-  return parse_gossip(asked_for);
+                                                            const std::string& requested) const {
+  if (requested.empty()) return rule_for_event(parts_.config.event_gossip, event);
+  return parse_gossip(requested);
 }
 
 void AgentBackend::change_keys(KeyChange change, const std::string& base64_key, KeysDone done) {
@@ -169,24 +169,24 @@ QueryTicket AgentBackend::ask(const QueryRequest& request, QueryCallbacks callba
                      .timeout = Duration(request.timeout_ns),
                      .want_acks = request.want_acks,
                      .relay_factor = static_cast<std::uint8_t>(request.relay_factor)};
-  if (const std::string problem = problem_with_name(params); !problem.empty()) {
-    done(problem);
+  if (const std::string invalid = validate_query_name(params); !invalid.empty()) {
+    done(invalid);
     return 0;
   }
   parts_.log.told("query-request")
       .debug("agent: Requesting query send: {}. Payload: {}", params.name,
              go_quote(params.payload));
-  return desk_.ask(std::move(params), std::move(callbacks),
-                   [this, done = std::move(done)](const std::string& error) {
-                     if (!error.empty())
-                       parts_.log.refused("query-request-failed")
-                           .warn("agent: failed to start user query: {}", error);
-                     done(error);
-                   });
+  return query_manager_.ask(std::move(params), std::move(callbacks),
+                            [this, done = std::move(done)](const std::string& error) {
+                              if (!error.empty())
+                                parts_.log.refused("query-request-failed")
+                                    .warn("agent: failed to start user query: {}", error);
+                              done(error);
+                            });
 }
 
-void AgentBackend::answer_query(std::uint64_t query, std::string payload, Done done) {
-  desk_.respond(query, std::move(payload), std::move(done));
+void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Done done) {
+  query_manager_.respond(query, std::move(payload), std::move(done));
 }
 
 void AgentBackend::change_tags(const TagsRequest& request, Done done) {
@@ -208,8 +208,8 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
     const auto service = read_service(text);
     const auto tag = service ? tags.find(service_key(*service)) : tags.end();
     if (tag == tags.end()) continue;
-    const auto said = service_of(tag->first, tag->second);
-    if (service->check || !said || said->up) tags.erase(tag);
+    const auto state = service_of(tag->first, tag->second);
+    if (service->check || !state || state->up) tags.erase(tag);
   }
   const auto detect = tags.find(std::string(detect_tag));
   if (detect != tags.end() && detect->second == parts_.config.detect) tags.erase(detect);
@@ -229,8 +229,8 @@ void AgentBackend::set_tags(Tags tags, Done done) {
   // Skip the file when only check results changed: peers must receive those even if the disk is
   // full.
   const Tags kept = tags_for_file(tags);
-  const bool to_keep = tags == tags_ || kept != tags_for_file(tags_);
-  if (!parts_.config.tags_file.empty() && to_keep) {
+  const bool should_write = tags == tags_ || kept != tags_for_file(tags_);
+  if (!parts_.config.tags_file.empty() && should_write) {
     if (const auto written = write_tags_file(parts_.config.tags_file, kept); !written) {
       parts_.log.refused("tags-file").err("agent: {}", written.error());
       return done(written.error());
@@ -244,17 +244,17 @@ void AgentBackend::set_tags(Tags tags, Done done) {
 }
 
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
-  if (tags_before_refusal_) before = *std::exchange(tags_before_refusal_, std::nullopt);
-  const Tags wanted = reloaded_tags(tags_, before, now);
-  if (wanted == tags_) return done("");
-  set_tags(wanted, std::move(done));
-  if (wanted != tags_) tags_before_refusal_ = std::move(before);
+  if (tags_before_rejection_) before = *std::exchange(tags_before_rejection_, std::nullopt);
+  const Tags reloaded_set = reloaded_tags(tags_, before, now);
+  if (reloaded_set == tags_) return done("");
+  set_tags(reloaded_set, std::move(done));
+  if (reloaded_set != tags_) tags_before_rejection_ = std::move(before);
 }
 
 void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
-  const auto problem =
-      parts_.config.validate_node_names ? node_name_problem(request.name) : std::nullopt;
-  if (problem) return done(*problem);
+  const auto invalid =
+      parts_.config.validate_node_names ? validate_node_name(request.name) : std::nullopt;
+  if (invalid) return done(*invalid);
   hosting_.host(request, std::move(done));
 }
 
@@ -270,7 +270,7 @@ void AgentBackend::change_member_tags(const MemberTagsRequest& request, Done don
 }
 
 void AgentBackend::stats(StatsDone done) {
-  parts_.engine.ask_stats([this, done = std::move(done)](const starling::Stats* stats) {
+  parts_.engine.request_stats([this, done = std::move(done)](const starling::Stats* stats) {
     done(stats_from(stats == nullptr ? starling::Stats{} : *stats));
   });
 }
@@ -322,8 +322,8 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["streams"] = text(engine.streams);
   own["keys"] = text(keys_.keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);
-  parts_.add_numbers(own);
-  parts_.ordered_broadcast.add_numbers(own);
+  parts_.add_stats(own);
+  parts_.ordered_broadcast.add_stats(own);
   // These groups appear only when non-empty, so that the output usually has the same groups as
   // Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
@@ -332,7 +332,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
                     fmt::join(suspicion->accusers, ", "));
   }
   const Instant now = EventLoop::now();
-  for (const MemberHistory::Silence& silence : parts_.history.silences(now)) {
+  for (const MemberHistory::HeartbeatGap& silence : parts_.history.silences(now)) {
     stats["missed_heartbeats"][silence.name] = fmt::format(
         "{:.0f} ms, {} s ago", in_seconds(silence.length) * 1000, age_text(now, silence.ended));
   }
@@ -363,21 +363,21 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
             explanation->suspicion ? std::size_t{1} + explanation->confirmations : 0;
         const auto names =
             std::make_shared<NameSearch>(name, std::span(explanation->accusers).first(accusers));
-        const auto tell = [this, name, names, explanation = *explanation, done] {
+        const auto respond_now = [this, name, names, explanation = *explanation, done] {
           const auto name_of = [&](NameHash hash) { return names->name_of(hash); };
           const Stats explained = agent::explain(name, explanation, parts_.history.find(name),
                                                  name_of, names->observers());
           if (!explained.empty()) return done(explained, "");
           done({}, "unknown member " + go_quote(name));
         };
-        if (accusers == 0 && !explanation->detect) return tell();
-        search(names, tell);
+        if (accusers == 0 && !explanation->detect) return respond_now();
+        search(names, respond_now);
       });
 }
 
 void AgentBackend::search(const std::shared_ptr<NameSearch>& names, std::function<void()> then) {
   constexpr std::size_t rows_per_poll = 8192;  // about 0.2 ms
-  if (!names->look_on(parts_.members, rows_per_poll)) return then();
+  if (!names->scan_more(parts_.members, rows_per_poll)) return then();
   parts_.engine.loop().after(Duration::zero(),
                              [this, names, then = std::move(then)] { search(names, then); });
 }
@@ -390,7 +390,7 @@ void AgentBackend::trace_event(const TraceEventRequest& request, TraceEventDone 
 
 void AgentBackend::kv(const KvRequest& request, KvDone done) {
   const auto answer = parts_.ordered_broadcast.map().answer(request);
-  done(answer.value_or(KvAnswer{}), answer ? "" : answer.error());
+  done(answer.value_or(KvResponse{}), answer ? "" : answer.error());
 }
 
 }  // namespace starling::agent

@@ -45,7 +45,7 @@ class AgentBackend : public Backend {
     Joiner& joiner;
     OrderedBroadcast& ordered_broadcast;
     std::function<void(SeenQuery)> on_query;  // receives queries that match the local member
-    std::function<void(Tags&)> add_numbers;   // adds other components' counters to stats()
+    std::function<void(Tags&)> add_stats;     // adds other components' counters to stats()
     std::function<void()> on_leave;           // called when a leave starts
     // Called when the agent must exit: a client requested a leave, or it lost a name conflict.
     std::function<void()> on_end;
@@ -65,8 +65,8 @@ class AgentBackend : public Backend {
   void reload_tags(Tags before, const Tags& now, Done done);
   const Tags& tags() const { return tags_; }
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
-  QueryManager& query_manager() { return desk_; }
-  NameConflictResolver& name_vote() { return name_vote_; }
+  QueryManager& query_manager() { return query_manager_; }
+  NameConflictResolver& conflict_resolver() { return conflict_resolver_; }
 
   MembersMirror& members() override { return parts_.members; }
   bool is_hosted_member(std::string_view name) const { return hosting_.is_hosted_member(name); }
@@ -79,7 +79,7 @@ class AgentBackend : public Backend {
   void force_leave(const ForceLeaveRequest& request, Done done) override;
   void send_event(const EventRequest& request, Done done) override;
   void publish(const PublishRequest& request, PublishDone done) override;
-  std::vector<HandlerEvent> published_lately(const FollowRequest& request) override {
+  std::vector<HandlerEvent> recent_events(const FollowRequest& request) override {
     return parts_.ordered_broadcast.ordering().lately(request);
   }
   void topics(const TopicsRequest& request, ExplainDone done) override {
@@ -89,8 +89,8 @@ class AgentBackend : public Backend {
   void list_keys(KeysDone done) override;
 
   QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
-  void forget_query(QueryTicket ticket) override { desk_.forget(ticket); }
-  void answer_query(std::uint64_t query, std::string payload, Done done) override;
+  void forget_query(QueryTicket ticket) override { query_manager_.forget(ticket); }
+  void respond_to_query(std::uint64_t query, std::string payload, Done done) override;
 
   void change_tags(const TagsRequest& request, Done done) override;
   void host_member(const HostMemberRequest& request, Done done) override;
@@ -105,20 +105,20 @@ class AgentBackend : public Backend {
 
  private:
   std::expected<StopRule, std::string> rule_for(std::string_view event,
-                                                const std::string& asked_for) const;
+                                                const std::string& requested) const;
   Stats stats_from(const starling::Stats& engine) const;
   Tags tags_for_file(Tags tags) const;
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
   void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
 
   const Parts parts_;
-  QueryManager desk_;
-  NameConflictResolver name_vote_;
+  QueryManager query_manager_;
+  NameConflictResolver conflict_resolver_;
   KeyManager keys_;
   Hosting hosting_;
   Tags tags_;
   // configured tags still in effect after a rejected reload
-  std::optional<Tags> tags_before_refusal_;
+  std::optional<Tags> tags_before_rejection_;
   const std::vector<EventScript> scripts_;
   bool left_ = false;
 };

@@ -83,7 +83,7 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   files.hosted = std::move(*hosted);
   for (const HostedSpec& member : files.hosted) {
     if (!config.validate_node_names) break;
-    if (auto problem = node_name_problem(member.name)) return std::unexpected(*problem);
+    if (auto invalid = validate_node_name(member.name)) return std::unexpected(*invalid);
   }
   return files;
 }
@@ -157,7 +157,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   auto meta = metadata_of(in.files.tags, options.versions.delegate_current);
   if (!meta) return std::unexpected(meta.error());
   options.meta = std::move(*meta);
-  if (auto problem = add_hosted(in, options)) return std::unexpected(*problem);
+  if (auto invalid = add_hosted(in, options)) return std::unexpected(*invalid);
   return options;
 }
 

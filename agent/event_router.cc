@@ -14,7 +14,7 @@ namespace starling::agent {
 namespace {
 
 // Minimum capacity for events awaiting a delayed handler. Large clusters get members_max instead.
-constexpr std::size_t waits_least = 65'536;
+constexpr std::size_t delayed_capacity_min = 65'536;
 
 // Formats an event as in Serf's log.
 std::string event_text(const HandlerEvent& event) {
@@ -41,7 +41,7 @@ bool gets_orphans() {
 }
 
 // Returns the value of the `detect` tag if it cannot be parsed, otherwise an empty string.
-std::string unreadable_detect_time(Bytes meta) {
+std::string invalid_detect_tag(Bytes meta) {
   std::string value;
   for_each_tag(meta, [&](const Tag& tag) {
     if (tag.key == detect_tag && tag.value != "off" && !detect_time_from(tag.value)) {
@@ -67,7 +67,7 @@ EventRouter::EventRouter(Parts parts)
     : parts_(std::move(parts)),
       detect_others_(detect_time_from(parts_.config.detect_others).value_or(DetectTime())),
       handlers_(handler_options()),
-      patient_(parts_.loop,
+      delayed_(parts_.loop,
                {.is_still = [this](MemberEventKind change,
                                    std::string_view name) { return is_still(change, name); },
                 .on_due =
@@ -77,7 +77,7 @@ EventRouter::EventRouter(Parts parts)
                                 format_duration(event.delay), event_text(event));
                       run_handlers(event);
                     }},
-               std::max(waits_least, static_cast<std::size_t>(parts_.config.members_max))),
+               std::max(delayed_capacity_min, static_cast<std::size_t>(parts_.config.members_max))),
       pipeline_(
           parts_.loop,
           [this](const HandlerEvent& event, bool coalesce) { publish(event, coalesce); },
@@ -87,7 +87,7 @@ EventRouter::EventRouter(Parts parts)
 
 void EventRouter::set_handlers(const std::vector<std::string>& handlers) {
   std::vector<EventScript> scripts = scripts_of(handlers);
-  patient_.set_scripts(scripts);
+  delayed_.set_scripts(scripts);
   handlers_.set_scripts(std::move(scripts));
 }
 
@@ -144,23 +144,23 @@ void EventRouter::take(Instant, const events::QueryDone& event) {
 }
 
 void EventRouter::take(Instant, const events::Conflict& event) {
-  parts_.name_vote.on_conflict(event);
+  parts_.conflict_resolver.on_conflict(event);
 }
 
 void EventRouter::take(Instant, const events::Member& event) {
   const std::optional<MemberView> before = parts_.members.find(event.name);
   const bool was_failed = before && before->status == MemberStatus::failed;
-  const bool lived = before && lives(before->status);
+  const bool was_live = before && is_live_status(before->status);
   const auto line = member_line(event, was_failed);
   if (line) parts_.log.told("member-event").write(line->level, line->text);
   parts_.members.apply(event);
   parts_.ordered_broadcast.on_member(event);
-  parts_.query_manager.on_member(event.name, lived);
+  parts_.query_manager.on_member(event.name, was_live);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
   if (was_failed && event.change == MemberEventKind::reap) parts_.on_lost(event.endpoint);
   if (!event.change) return;
   if (event.change == MemberEventKind::join || event.change == MemberEventKind::update) {
-    if (const std::string value = unreadable_detect_time(event.meta); !value.empty()) {
+    if (const std::string value = invalid_detect_tag(event.meta); !value.empty()) {
       parts_.log.refused("detect-tag")
           .warn("agent: Ignoring tag detect={} of {}: expected a duration such as 500ms", value,
                 event.name);
@@ -225,9 +225,9 @@ void EventRouter::on_query(SeenQuery query) {
 void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
   parts_.log.told("event-received").info("agent: Received event: {}", event_text(event));
   for (const Listener& listener : listeners_) listener(event, coalesce);
-  if (const std::size_t left_out = patient_.on_delivered(event); left_out > 0) {
+  if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
     parts_.log.refused("delayed-event-dropped")
-        .warn("agent: Delayed handler queue full, dropping member events: count={}", left_out);
+        .warn("agent: Delayed handler queue full, dropping member events: count={}", overflow);
   }
   run_handlers(event);
 }
@@ -237,7 +237,7 @@ bool EventRouter::is_still(MemberEventKind change, std::string_view name) const 
   switch (change) {
     case MemberEventKind::join:
     case MemberEventKind::update:
-      return member && lives(member->status);
+      return member && is_live_status(member->status);
     case MemberEventKind::leave:
       return member && member->status == MemberStatus::left;
     case MemberEventKind::failed:

@@ -41,7 +41,7 @@ class EventRouter {
     MembersMirror& members;
     MemberHistory& history;
     QueryManager& query_manager;
-    NameConflictResolver& name_vote;
+    NameConflictResolver& conflict_resolver;
     OrderedBroadcast& ordered_broadcast;
     Snapshot* snapshot;                                     // nullptr if not configured
     std::function<const Tags&()> tags;                      // the local member's current tags
@@ -77,7 +77,9 @@ class EventRouter {
   void take(Instant, const events::Done&) {}  // EngineRunner passes these to the caller
   void take(Instant, const events::Stats&) {}
   void take(Instant, const events::DeliveryReport&) {}
-  void take(Instant, const events::DirectMessage& note) { parts_.ordered_broadcast.take(note); }
+  void take(Instant, const events::DirectMessage& message) {
+    parts_.ordered_broadcast.take(message);
+  }
   // Returns the coalescing delay for this event. Zero selects Serf's default periods.
   Duration coalesce_delay(const events::Member& event, bool was_failed) const;
   void count_query(std::string_view name);
@@ -91,7 +93,7 @@ class EventRouter {
   const DetectTime detect_others_;  // for members without a detect tag
   std::vector<Listener> listeners_;
   EventHandlers handlers_;
-  DelayedEvents patient_;
+  DelayedEvents delayed_;
   EventPipeline pipeline_;
 };
 

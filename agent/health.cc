@@ -2,16 +2,16 @@
 
 namespace starling::agent {
 
-std::string_view Health::sickness(Instant now) const {
-  return now - answered_ > answer_time_max ? "a shard has not responded for 5 seconds"
-                                           : std::string_view();
+std::string_view Health::liveness_error(Instant now) const {
+  return now - last_response_ > response_timeout ? "a shard has not responded for 5 seconds"
+                                                 : std::string_view();
 }
 
-std::string_view Health::unreadiness(Instant now) const {
+std::string_view Health::readiness_error(Instant now) const {
   if (leaving_) return "leaving the cluster";
   if (!started_) return "starting";
   if (!joins_tried_ && now - *started_ < join_time_max) return "joining the cluster";
-  return sickness(now);
+  return liveness_error(now);
 }
 
 }  // namespace starling::agent

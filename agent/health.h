@@ -14,24 +14,24 @@ namespace starling::agent {
 class Health {
  public:
   // The agent is unhealthy if the shards, queried every second, do not respond for this long.
-  static constexpr Duration answer_time_max = std::chrono::seconds(5);
+  static constexpr Duration response_timeout = std::chrono::seconds(5);
   // Maximum time for which the first join attempts can delay readiness.
   static constexpr Duration join_time_max = std::chrono::seconds(10);
 
-  explicit Health(Instant now) : answered_(now) {}
+  explicit Health(Instant now) : last_response_(now) {}
 
-  void shards_answered(Instant now) { answered_ = now; }
+  void shards_responded(Instant now) { last_response_ = now; }
   void started(Instant now) { started_ = now; }
   void joins_tried() { joins_tried_ = true; }  // successfully or not
   void leaving() { leaving_ = true; }
 
   // Returns why the agent is unhealthy, or an empty string if it is healthy.
-  std::string_view sickness(Instant now) const;
+  std::string_view liveness_error(Instant now) const;
   // Returns why the agent is not ready, or an empty string. An unhealthy agent is never ready.
-  std::string_view unreadiness(Instant now) const;
+  std::string_view readiness_error(Instant now) const;
 
  private:
-  Instant answered_;
+  Instant last_response_;
   std::optional<Instant> started_;
   bool joins_tried_ = false, leaving_ = false;
 };

@@ -24,9 +24,9 @@ std::expected<void, std::string> JoinManager::start_mdns() {
       parts_.config.mdns_interface.empty() ? parts_.config.interface : parts_.config.mdns_interface;
   auto started = Mdns::start(
       parts_.engine.loop(), parts_.log,
-      [this](std::vector<std::string> places) {
+      [this](std::vector<std::string> addresses) {
         joiner_.join(
-            std::move(places), parts_.config.replay_on_join,
+            std::move(addresses), parts_.config.replay_on_join,
             [this](std::size_t count, const std::string& error) {
               if (error.empty())
                 return parts_.log.told("mdns-join").info("agent.mdns: Joined {} hosts", count);
@@ -55,7 +55,7 @@ void JoinManager::start_retry_join(std::function<void()> exhausted) {
       [this](std::vector<std::string> targets, bool replay, RetryJoin::Done done) {
         joiner_.join(std::move(targets), replay,
                      [this, done = std::move(done)](std::size_t count, const std::string& error) {
-                       end_try(retry_join_open_);
+                       finish_attempt(retry_join_pending_);
                        done(count, error);
                      });
       },
@@ -65,31 +65,31 @@ void JoinManager::start_retry_join(std::function<void()> exhausted) {
                          .tries_max = parts_.config.retry_max_attempts,
                          .seed = rng_.next()},
       std::move(exhausted));
-  retry_join_open_ = true;
+  retry_join_pending_ = true;
   retry_join_->start();
 }
 
 void JoinManager::when_tried(std::function<void()> tried) {
   tried_ = std::move(tried);
-  if (!retry_join_open_ && !rejoin_open_) tried_();
+  if (!retry_join_pending_ && !rejoin_pending_) tried_();
 }
 
-void JoinManager::end_try(bool& open) {
+void JoinManager::finish_attempt(bool& open) {
   const bool ended = std::exchange(open, false);
-  if (ended && tried_ && !retry_join_open_ && !rejoin_open_) tried_();
+  if (ended && tried_ && !retry_join_pending_ && !rejoin_pending_) tried_();
 }
 
 void JoinManager::start_rejoin() {
   if (parts_.snapshot == nullptr) return;
   rejoin_ = std::make_unique<SnapshotRejoin>(parts_.engine, parts_.log);
-  rejoin_open_ = true;
-  const bool anybody = rejoin_->start(parts_.snapshot->recovered().nodes,
-                                      {parts_.config.node_name, format_endpoint(parts_.advertise)},
-                                      [this](bool reached) {
-                                        end_try(rejoin_open_);
-                                        if (reached) parts_.snapshot->on_rejoined();
-                                      });
-  if (!anybody) rejoin_open_ = false;
+  rejoin_pending_ = true;
+  const bool has_targets = rejoin_->start(
+      parts_.snapshot->recovered().nodes,
+      {parts_.config.node_name, format_endpoint(parts_.advertise)}, [this](bool reached) {
+        finish_attempt(rejoin_pending_);
+        if (reached) parts_.snapshot->on_rejoined();
+      });
+  if (!has_targets) rejoin_pending_ = false;
 }
 
 void JoinManager::start_auto_rejoin() {
@@ -112,7 +112,7 @@ void JoinManager::start_auto_rejoin() {
   options.remembered_for = parts_.config.reconnect_timeout;
   options.seed = rng_.next();
   auto_rejoin_resolver_ =
-      std::make_unique<Resolver>(parts_.engine.loop(), AutoRejoin::look_ups_at_once);
+      std::make_unique<Resolver>(parts_.engine.loop(), AutoRejoin::concurrent_lookups);
   auto_rejoin_ = std::make_unique<AutoRejoin>(parts_.engine, *auto_rejoin_resolver_, parts_.members,
                                               parts_.log, std::move(options), [this] {
                                                 if (parts_.snapshot != nullptr)
@@ -124,8 +124,8 @@ void JoinManager::tick(Instant now, std::size_t others) {
   if (auto_rejoin_) auto_rejoin_->tick(now, others);
 }
 
-void JoinManager::remember(Instant now, const Endpoint& place) {
-  if (auto_rejoin_) auto_rejoin_->remember(now, place);
+void JoinManager::remember(Instant now, const Endpoint& endpoint) {
+  if (auto_rejoin_) auto_rejoin_->remember(now, endpoint);
 }
 
 void JoinManager::stop() {

@@ -55,14 +55,14 @@ class JoinManager {
   // Call about once per second. `others` is the number of live members not hosted by this node.
   void tick(Instant now, std::size_t others);
   // Records the endpoint of a failed member that the engine has reaped.
-  void remember(Instant now, const Endpoint& place);
+  void remember(Instant now, const Endpoint& endpoint);
   // Stops auto-rejoin. Called when the agent leaves.
   void stop();
 
  private:
   void start_rejoin();
   void start_auto_rejoin();
-  void end_try(bool& open);
+  void finish_attempt(bool& open);
 
   const Parts parts_;
   Rng rng_;
@@ -73,7 +73,7 @@ class JoinManager {
   std::unique_ptr<AutoRejoin> auto_rejoin_;  // null if disabled
   std::unique_ptr<Mdns> mdns_;
   // True until the method's first attempt has finished.
-  bool retry_join_open_ = false, rejoin_open_ = false;
+  bool retry_join_pending_ = false, rejoin_pending_ = false;
   std::function<void()> tried_;
 };
 

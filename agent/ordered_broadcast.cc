@@ -6,7 +6,7 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
                                    std::optional<order::MapFile> map)
     : parts_(std::move(parts)),
       seeds_(parts_.seed),
-      notes_(parts_.engine),
+      dispatcher_(parts_.engine),
       ordering_({.config = parts_.config,
                  .engine = parts_.engine,
                  .log = parts_.log,
@@ -15,20 +15,20 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
       total_order_({.config = parts_.config,
                     .engine = parts_.engine,
                     .log = parts_.log,
-                    .notes = notes_,
+                    .notes = dispatcher_,
                     .ordering = ordering_,
                     .seed = seeds_.next()},
                    keyring),
       map_({.config = parts_.config,
             .loop = parts_.engine.loop(),
             .log = parts_.log,
-            .post = notes_,
+            .post = dispatcher_,
             .on_change = parts_.on_change,
             .seed = seeds_.next()},
            std::move(map)) {
-  notes_.read({DirectMessageKind::map_sums, DirectMessageKind::key_versions,
-               DirectMessageKind::map_entries, DirectMessageKind::map_wanted},
-              [this](const order::ReplyTo& from, Bytes note) { map_.take(from, note); });
+  dispatcher_.read({DirectMessageKind::map_sums, DirectMessageKind::key_versions,
+                    DirectMessageKind::map_entries, DirectMessageKind::key_request},
+                   [this](const order::ReplyTo& from, Bytes message) { map_.take(from, message); });
   if (parts_.snapshot == nullptr) return;
   for (const auto& [topic, id] : parts_.snapshot->recovered().topics) {
     ordering_.resume(topic, Hlc{id});
@@ -38,8 +38,9 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
 // Records total order positions in the snapshot, so that a restarted agent resumes from there.
 void OrderedBroadcast::deliver(const HandlerEvent& event) {
   const EventPosition& place = *event.place;
-  const bool told = event.kind == HandlerEvent::Kind::user || event.kind == HandlerEvent::Kind::gap;
-  if (parts_.snapshot != nullptr && told && place.order == to_text(Order::total)) {
+  const bool advances =
+      event.kind == HandlerEvent::Kind::user || event.kind == HandlerEvent::Kind::gap;
+  if (parts_.snapshot != nullptr && advances && place.order == to_text(Order::total)) {
     // A gap's id is that of the first event after the gap.
     const bool gap = event.kind == HandlerEvent::Kind::gap;
     parts_.snapshot->on_ordered(place.topic, gap ? place.id - 1 : place.id);
@@ -60,9 +61,9 @@ void OrderedBroadcast::on_member(const events::Member& member) {
   map_.set_members(living);
 }
 
-void OrderedBroadcast::publish(const PublishRequest& asked, StopRule gossip,
+void OrderedBroadcast::publish(const PublishRequest& original, StopRule gossip,
                                Backend::PublishDone done) {
-  PublishRequest request = asked;
+  PublishRequest request = original;
   if (request.topic == "@") request.topic = parts_.config.node_name;  // one topic per sender
   if (parse_order(request.order) == Order::total) {
     return total_order_.publish(request, gossip, std::move(done));
@@ -70,9 +71,9 @@ void OrderedBroadcast::publish(const PublishRequest& asked, StopRule gossip,
   ordering_.publish(request, gossip, std::move(done));
 }
 
-void OrderedBroadcast::add_numbers(Tags& numbers) const {
-  map_.add_numbers(numbers);
-  total_order_.add_numbers(numbers);
+void OrderedBroadcast::add_stats(Tags& numbers) const {
+  map_.add_stats(numbers);
+  total_order_.add_stats(numbers);
 }
 
 }  // namespace starling::agent

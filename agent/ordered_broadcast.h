@@ -36,14 +36,14 @@ class OrderedBroadcast {
   void on_member(const events::Member& member);
   // Returns false if the event has no valid stamp and must be handled as a plain user event.
   bool take(const events::User& event) { return !event.stamp.empty() && ordering_.take(event); }
-  void take(const events::DirectMessage& note) { notes_.take(note); }
+  void take(const events::DirectMessage& message) { dispatcher_.take(message); }
   void rekey(const Keyring& keyring) { total_order_.rekey(keyring); }
 
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
   Ordering& ordering() { return ordering_; }
   KvManager& map() { return map_; }
   void on_claim(TotalOrder::Claim claim) { total_order_.on_claim(std::move(claim)); }
-  void add_numbers(Tags& numbers) const;
+  void add_stats(Tags& numbers) const;
   // Flushes the KV store to disk. Idempotent.
   void stop() { map_.stop(); }
 
@@ -52,7 +52,7 @@ class OrderedBroadcast {
 
   const Parts parts_;
   Rng seeds_;
-  DirectDispatcher notes_;
+  DirectDispatcher dispatcher_;
   Ordering ordering_;
   TotalOrder total_order_;
   KvManager map_;

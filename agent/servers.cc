@@ -17,9 +17,9 @@ namespace {
 constexpr std::string_view metrics_type = "text/plain; version=0.0.4; charset=utf-8";
 
 // Returns 200 with `ok_text`, or 503 with the error.
-HttpAnswer health_answer(std::string_view problem, std::string_view well) {
-  return {.status = problem.empty() ? 200U : 503U,
-          .body = std::string(problem.empty() ? well : problem) + "\n",
+HttpResponse health_response(std::string_view reason, std::string_view ok_text) {
+  return {.status = reason.empty() ? 200U : 503U,
+          .body = std::string(reason.empty() ? ok_text : reason) + "\n",
           .type = plain_type};
 }
 
@@ -27,7 +27,7 @@ HttpAnswer health_answer(std::string_view problem, std::string_view well) {
 
 Servers::Servers(const Parts& parts)
     : parts_(parts),
-      members_seat_(parts.backend.members().changes().add([this](const auto& change) {
+      members_callback_(parts.backend.members().changes().add([this](const auto& change) {
         if (change.event.change) changes_.count(*change.event.change);
       })),
       member_pages_(parts.backend),
@@ -36,7 +36,7 @@ Servers::Servers(const Parts& parts)
                     .backend = parts_.backend,
                     .history = parts_.history,
                     .accusations = accusations_,
-                    .readings = readings_}),
+                    .readings = stats_history_}),
       streams_(parts.loop),
       propagation_(parts.loop, parts.backend,
                    {.interval = parts.config.propagation_interval,
@@ -64,13 +64,13 @@ void Servers::add_routes() {
   discovery_->add_to(routes_);
   agent_pages_.add_to(routes_);
   add_topics(streams_, {.members = parts_.backend.members(),
-                        .readings = readings_,
+                        .readings = stats_history_,
                         .accusations = accusations_,
                         .events = events_,
                         .pages = agent_pages_});
   routes_.add({.method = "GET",
                .path = "/v1/stream",
-               .sentence = "Streams server-sent events for ?topics=.",
+               .description = "Streams server-sent events for ?topics=.",
                .handler = [this](const HttpRequest& request, const HttpDone& done) {
                  streams_.open(request, done);
                }});
@@ -82,8 +82,8 @@ void Servers::add_routes() {
 void Servers::add_page() {
   routes_.add({.method = "GET",
                .path = "/",
-               .sentence = "Serves the web page.",
-               .right = HttpRight::open,
+               .description = "Serves the web page.",
+               .right = HttpPermission::open,
                .handler = [](const HttpRequest&, const HttpDone& done) {
                  done({.body = std::string(page_html),
                        .type = "text/html; charset=utf-8",
@@ -101,15 +101,15 @@ void Servers::add_page() {
 void Servers::add_metrics() {
   routes_.add({.method = "GET",
                .path = "/metrics",
-               .sentence = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
-               .right = HttpRight::open,
+               .description = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
+               .right = HttpPermission::open,
                .handler = [this](const HttpRequest& request, const HttpDone& done) {
                  if (request.argument("names") == "serf") {
                    return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
                  }
-                 const auto& last = readings_.last();
+                 const auto& last = stats_history_.last();
                  if (!last) return done(http_error(503, "statistics are not available yet"));
-                 const AgentFacts& facts = parts_.facts;
+                 const AgentProperties& facts = parts_.facts;
                  done({.body = metrics_page(last->stats, changes_,
                                             {.version = program_version,
                                              .io = facts.io,
@@ -125,17 +125,17 @@ void Servers::add_metrics() {
 void Servers::add_health() {
   routes_.add({.method = "GET",
                .path = "/healthz",
-               .sentence = "Liveness check: returns ok, or 503 with the reason.",
-               .right = HttpRight::open,
+               .description = "Liveness check: returns ok, or 503 with the reason.",
+               .right = HttpPermission::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 done(health_answer(parts_.health.sickness(EventLoop::now()), "ok"));
+                 done(health_response(parts_.health.liveness_error(EventLoop::now()), "ok"));
                }});
   routes_.add({.method = "GET",
                .path = "/readyz",
-               .sentence = "Readiness check: returns ready, or 503 with the reason.",
-               .right = HttpRight::open,
+               .description = "Readiness check: returns ready, or 503 with the reason.",
+               .right = HttpPermission::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 done(health_answer(parts_.health.unreadiness(EventLoop::now()), "ready"));
+                 done(health_response(parts_.health.readiness_error(EventLoop::now()), "ready"));
                }});
 }
 

@@ -40,7 +40,7 @@ class Servers {
     Backend& backend;
     const MemberHistory& history;
     Metrics& metrics;
-    AgentFacts facts;
+    AgentProperties facts;
   };
   // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);
@@ -56,7 +56,7 @@ class Servers {
   // after the other components have processed it, on_stats the statistics once per second, and
   // publish each event as it is delivered to handlers.
   void on_event(const Event& event) { accusations_.apply(event); }
-  void on_stats(const starling::Stats& stats) { readings_.add(EventLoop::now(), stats); }
+  void on_stats(const starling::Stats& stats) { stats_history_.add(EventLoop::now(), stats); }
   void publish(const HandlerEvent& event) { events_.notify(event); }
   // On SIGHUP, reloads the services and the auth token, but not the TLS certificate. On failure the
   // error names the invalid file, and the previous value stays in effect.
@@ -72,11 +72,11 @@ class Servers {
   std::expected<std::string, std::string> http_token() const;
 
   const Parts parts_;
-  StatsHistory readings_;
+  StatsHistory stats_history_;
   Accusations accusations_;
   MemberChanges changes_;
   CallbackList<const HandlerEvent&> events_;
-  CallbackHandle members_seat_;
+  CallbackHandle members_callback_;
   MemberPages member_pages_;
   AgentPages agent_pages_;
   EventStreams streams_;

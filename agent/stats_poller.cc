@@ -18,7 +18,7 @@ StatsPoller::StatsPoller(const Parts& parts) : parts_(parts), meter_(parts.metri
   add(StatsSink::Kind::statsite, parts_.config.statsite_addr);
   add(StatsSink::Kind::statsd, parts_.config.statsd_addr);
   timer_ = parts_.loop.after(Meter::interval, [this] { measure(); });
-  if (parts_.snapshot != nullptr) parts_.snapshot->start([this] { ask_for_snapshot(); });
+  if (parts_.snapshot != nullptr) parts_.snapshot->start([this] { poll_for_snapshot(); });
 }
 
 void StatsPoller::measure() {
@@ -26,7 +26,7 @@ void StatsPoller::measure() {
   meter_.read_process();
   if (parts_.snapshot != nullptr) meter_.read_snapshot(parts_.snapshot->timings());
   if (std::exchange(measuring_, true)) return;
-  parts_.engine.ask_stats([this](const starling::Stats* stats) {
+  parts_.engine.request_stats([this](const starling::Stats* stats) {
     measuring_ = false;
     if (stats == nullptr) return;
     meter_.read_engine(*stats);
@@ -35,10 +35,10 @@ void StatsPoller::measure() {
   });
 }
 
-void StatsPoller::ask_for_snapshot() {
-  if (std::exchange(numbers_asked_, true)) return;
-  parts_.engine.ask_stats([this](const starling::Stats* stats) {
-    numbers_asked_ = false;
+void StatsPoller::poll_for_snapshot() {
+  if (std::exchange(snapshot_pending_, true)) return;
+  parts_.engine.request_stats([this](const starling::Stats* stats) {
+    snapshot_pending_ = false;
     if (stats == nullptr) return;
     parts_.snapshot->on_numbers({.member_time = stats->member_time,
                                  .event_time = stats->event_time,

@@ -43,14 +43,14 @@ class StatsPoller {
 
  private:
   void measure();
-  void ask_for_snapshot();
+  void poll_for_snapshot();
 
   const Parts parts_;
   Meter meter_;
   std::vector<std::unique_ptr<StatsSink>> sinks_;
   EventLoop::TimerId timer_ = 0;
   // True while the corresponding request to the engine is in flight.
-  bool measuring_ = false, numbers_asked_ = false;
+  bool measuring_ = false, snapshot_pending_ = false;
 };
 
 }  // namespace starling::agent

@@ -41,10 +41,10 @@ namespace {
 using io::MonotonicClock;
 
 constexpr std::size_t batch = 64;
-constexpr std::size_t under_way_max = 512;
+constexpr std::size_t in_flight_max = 512;
 const IpAddress server_address = IpAddress::v4(127, 77, 0, 1);
 
-struct Wanted {
+struct AnswerOptions {
   int rounds = 5;
   double seconds = 1;
   std::uint32_t peers = 64;
@@ -122,7 +122,7 @@ void run_node(io::TransportChoice choice) {
   io::run_shard(node.shard(), *opened->transport, stop, [] {});
 }
 
-pid_t start_server(const std::string& kind, const Wanted& wanted) {
+pid_t start_server(const std::string& kind, const AnswerOptions& options) {
   const pid_t child = ::fork();
   CHECK(child >= 0);
   if (child > 0) return child;
@@ -135,7 +135,7 @@ pid_t start_server(const std::string& kind, const Wanted& wanted) {
     ::dup2(pipe[0], 0);
     ::close(1);
     ::open("/dev/null", O_WRONLY);
-    ::execl(wanted.go.c_str(), "node", "127.77.0.1", "7946", "bench", nullptr);
+    ::execl(options.go.c_str(), "node", "127.77.0.1", "7946", "bench", nullptr);
     ::_exit(1);
   }
   if (kind == "echo") {
@@ -147,7 +147,7 @@ pid_t start_server(const std::string& kind, const Wanted& wanted) {
   ::_exit(1);
 }
 
-double processor_seconds(pid_t process) {
+double cpu_seconds(pid_t process) {
   std::ifstream file("/proc/" + std::to_string(process) + "/stat");
   std::string line;
   std::getline(file, line);
@@ -161,9 +161,9 @@ double processor_seconds(pid_t process) {
 }
 
 // Sends pings from many source addresses through one socket.
-class Asker {
+class Pinger {
  public:
-  explicit Asker(std::uint32_t peers) {
+  explicit Pinger(std::uint32_t peers) {
     socket_ = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     const int space = 8 << 20;
     ::setsockopt(socket_, SOL_SOCKET, SO_RCVBUFFORCE, &space, sizeof space);
@@ -198,7 +198,7 @@ class Asker {
       in_[i].msg_hdr.msg_iovlen = 1;
     }
   }
-  ~Asker() { ::close(socket_); }
+  ~Pinger() { ::close(socket_); }
 
   void send(std::size_t count) {
     ::sendmmsg(socket_, out_.data(), static_cast<unsigned>(count), 0);
@@ -220,47 +220,47 @@ class Asker {
 };
 
 struct Rate {
-  double answers_per_second = 0;
-  double microseconds_an_answer = 0;  // CPU time of the responder
-  double lost = 0;                    // lost pings per 1,000 acks
+  double acks_per_second = 0;
+  double cpu_us_per_ack = 0;  // CPU time of the responder
+  double lost = 0;            // lost pings per 1,000 acks
 };
 
-Rate ask(Asker& asker, pid_t server, double seconds) {
-  const Instant patience = MonotonicClock::now() + std::chrono::seconds(5);
+Rate measure_rate(Pinger& pinger, pid_t server, double seconds) {
+  const Instant deadline = MonotonicClock::now() + std::chrono::seconds(5);
   for (;;) {
-    asker.send(1);
+    pinger.send(1);
     ::usleep(20'000);
-    if (asker.receive() > 0) break;
-    CHECK(MonotonicClock::now() < patience);
+    if (pinger.receive() > 0) break;
+    CHECK(MonotonicClock::now() < deadline);
   }
-  while (asker.receive() > 0) {
+  while (pinger.receive() > 0) {
   }
   std::uint64_t sent = 0, answered = 0, lost = 0;
-  const auto turn = [&](Instant now, Instant& heard_at) {
-    const std::size_t got = asker.receive();
-    if (got > 0) heard_at = now;
+  const auto step = [&](Instant now, Instant& last_ack_at) {
+    const std::size_t got = pinger.receive();
+    if (got > 0) last_ack_at = now;
     answered += got;
-    if (sent - answered - lost + batch <= under_way_max) {
-      asker.send(batch);
+    if (sent - answered - lost + batch <= in_flight_max) {
+      pinger.send(batch);
       sent += batch;
-    } else if (now - heard_at > std::chrono::milliseconds(20)) {
+    } else if (now - last_ack_at > std::chrono::milliseconds(20)) {
       lost = sent - answered;  // assume that a full socket dropped them
-      heard_at = now;
+      last_ack_at = now;
     }
   };
   const auto length = std::chrono::nanoseconds(static_cast<std::int64_t>(seconds * 1e9));
-  Instant heard_at = MonotonicClock::now();
+  Instant last_ack_at = MonotonicClock::now();
   // Warm up for a quarter of the measurement time.
-  for (Instant until = heard_at + length / 4; heard_at < until;)
-    turn(MonotonicClock::now(), heard_at);
-  const double processor_before = processor_seconds(server);
+  for (Instant until = last_ack_at + length / 4; last_ack_at < until;)
+    step(MonotonicClock::now(), last_ack_at);
+  const double cpu_before = cpu_seconds(server);
   const std::uint64_t answered_before = answered, lost_before = lost;
   const Instant began = MonotonicClock::now();
   Instant now = began;
-  for (; now - began < length; now = MonotonicClock::now()) turn(now, heard_at);
+  for (; now - began < length; now = MonotonicClock::now()) step(now, last_ack_at);
   const double passed = std::chrono::duration<double>(now - began).count();
   const auto answers = static_cast<double>(answered - answered_before);
-  return {answers / passed, (processor_seconds(server) - processor_before) * 1e6 / answers,
+  return {answers / passed, (cpu_seconds(server) - cpu_before) * 1e6 / answers,
           1000 * static_cast<double>(lost - lost_before) / answers};
 }
 
@@ -269,24 +269,24 @@ double median(std::vector<double> values) {
   return values.empty() ? 0 : values[values.size() / 2];
 }
 
-int run(const Wanted& wanted) {
+int run(const AnswerOptions& options) {
   std::vector<std::string> kinds{"echo", "uring", "sockets"};
-  if (!wanted.go.empty()) kinds.push_back("go");
-  if (!wanted.only.empty()) kinds = {wanted.only};
+  if (!options.go.empty()) kinds.push_back("go");
+  if (!options.only.empty()) kinds = {options.only};
   std::vector<std::vector<Rate>> rates(kinds.size());
   pin(1);
-  for (int round = 0; round < wanted.rounds; ++round) {
+  for (int round = 0; round < options.rounds; ++round) {
     for (std::size_t kind = 0; kind < kinds.size(); ++kind) {
-      const pid_t server = start_server(kinds[kind], wanted);
+      const pid_t server = start_server(kinds[kind], options);
       {
-        Asker asker(wanted.peers);
-        rates[kind].push_back(ask(asker, server, wanted.seconds));
+        Pinger pinger(options.peers);
+        rates[kind].push_back(measure_rate(pinger, server, options.seconds));
       }
       ::kill(server, SIGKILL);
       ::waitpid(server, nullptr, 0);
     }
   }
-  std::printf("{\"peers\": %u, \"rounds\": %d", wanted.peers, wanted.rounds);
+  std::printf("{\"peers\": %u, \"rounds\": %d", options.peers, options.rounds);
   for (std::size_t kind = 0; kind < kinds.size(); ++kind) {
     const auto of = [&](double Rate::*field) {
       std::vector<double> values;
@@ -296,7 +296,7 @@ int run(const Wanted& wanted) {
     std::printf(
         ",\n \"%s\": {\"acks_per_second\": %.0f, \"cpu_us_per_ack\": %.3f, \"lost_per_mille\": "
         "%.2f}",
-        kinds[kind].c_str(), of(&Rate::answers_per_second), of(&Rate::microseconds_an_answer),
+        kinds[kind].c_str(), of(&Rate::acks_per_second), of(&Rate::cpu_us_per_ack),
         of(&Rate::lost));
   }
   // Ratios are taken within a round, so that a temporary slowdown affects both sides.
@@ -309,11 +309,11 @@ int run(const Wanted& wanted) {
   };
   if (kinds.size() > 1) {
     std::printf(",\n \"uring_to_echo\": {\"rate\": %.3f, \"cpu\": %.3f}",
-                ratio(1, 0, &Rate::answers_per_second), ratio(1, 0, &Rate::microseconds_an_answer));
+                ratio(1, 0, &Rate::acks_per_second), ratio(1, 0, &Rate::cpu_us_per_ack));
   }
   if (kinds.size() > 3) {
     std::printf(",\n \"uring_to_go\": {\"rate\": %.3f, \"cpu\": %.3f}",
-                ratio(1, 3, &Rate::answers_per_second), ratio(1, 3, &Rate::microseconds_an_answer));
+                ratio(1, 3, &Rate::acks_per_second), ratio(1, 3, &Rate::cpu_us_per_ack));
   }
   std::printf("}\n");
   return 0;
@@ -324,15 +324,15 @@ int run(const Wanted& wanted) {
 }  // namespace starling::bench
 
 int main(int argc, char** argv) {
-  starling::bench::Wanted wanted;
+  starling::bench::AnswerOptions options;
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view flag = argv[i];
-    if (flag == "--rounds") wanted.rounds = std::max(1, std::atoi(argv[i + 1]));
-    if (flag == "--seconds") wanted.seconds = std::max(0.1, std::atof(argv[i + 1]));
+    if (flag == "--rounds") options.rounds = std::max(1, std::atoi(argv[i + 1]));
+    if (flag == "--seconds") options.seconds = std::max(0.1, std::atof(argv[i + 1]));
     if (flag == "--peers")
-      wanted.peers = static_cast<std::uint32_t>(std::max(1, std::atoi(argv[i + 1])));
-    if (flag == "--go") wanted.go = argv[i + 1];
-    if (flag == "--only") wanted.only = argv[i + 1];
+      options.peers = static_cast<std::uint32_t>(std::max(1, std::atoi(argv[i + 1])));
+    if (flag == "--go") options.go = argv[i + 1];
+    if (flag == "--only") options.only = argv[i + 1];
   }
-  return starling::bench::run(wanted);
+  return starling::bench::run(options);
 }

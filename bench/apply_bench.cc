@@ -38,10 +38,10 @@ constexpr std::uint32_t alives_per_packet = 20;
 constexpr std::size_t packets_per_poll = 50;
 // Limits how far one shard runs ahead, so that no shard messages are dropped while the other is
 // descheduled.
-constexpr std::uint64_t turns_ahead_max = 4;
+constexpr std::uint64_t polls_ahead_max = 4;
 const Endpoint sender{IpAddress::v4(10, 0, 0, 1), 7946};
 
-struct Wanted {
+struct ApplyOptions {
   std::uint32_t members = 1'000'000;
   std::uint32_t new_members = 200'000;
   int rounds = 3;
@@ -76,7 +76,8 @@ struct Rates {
 
 class ShardedBench {
  public:
-  ShardedBench(std::uint32_t shards, const Wanted& wanted) : options_(options_of(shards, wanted)) {
+  ShardedBench(std::uint32_t shards, const ApplyOptions& settings)
+      : options_(options_of(shards, settings)) {
     auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options_), .huge_pages = true});
     CHECK(memory.has_value());
     memory_ = std::move(*memory);
@@ -95,14 +96,14 @@ class ShardedBench {
 
   Rates receive(std::span<const ByteVector> packets) {
     const std::uint32_t shards = options_.shards;
-    std::vector<std::atomic<std::uint64_t>> turns(shards), finished(shards);
+    std::vector<std::atomic<std::uint64_t>> polls(shards), finished(shards);
     std::vector<double> busy(shards);
     std::vector<std::thread> threads;
     const Instant began = MonotonicClock::now();
     for (std::uint32_t i = 0; i < shards; ++i) {
       threads.emplace_back([&, i] {
         const std::size_t share = packets.size() / shards;
-        busy[i] = poll_shard_once(i, packets.subspan(i * share, share), turns, finished);
+        busy[i] = run_shard_phase(i, packets.subspan(i * share, share), polls, finished);
       });
     }
     for (std::thread& thread : threads) thread.join();
@@ -118,7 +119,7 @@ class ShardedBench {
     CHECK(engine_->commands().send({1, commands::Stats{}}));
     std::optional<Stats> stats;
     TxBuffers tx_buffers(options_);
-    for (int turn = 0; turn < 1'000 && !stats; ++turn) {
+    for (int attempt = 0; attempt < 1'000 && !stats; ++attempt) {
       now_ += 1us;
       for (Shard& shard : engine_->shards()) shard.poll(now_, {}, tx_buffers.packets);
       engine_->events().drain(100'000, [&](const Event& event) {
@@ -144,7 +145,7 @@ class ShardedBench {
     std::vector<std::byte> buffers;
   };
 
-  static EngineOptions options_of(std::uint32_t shards, const Wanted& wanted) {
+  static EngineOptions options_of(std::uint32_t shards, const ApplyOptions& settings) {
     EngineOptions options;
     options.name = "bench";
     options.advertise = {IpAddress::v4(127, 0, 0, 1), 7946};
@@ -156,7 +157,7 @@ class ShardedBench {
     options.swim.gossip_interval = Duration::zero();
     options.swim.push_pull_interval = Duration::zero();
     CapacityOptions& capacity = options.capacity;
-    capacity.members_max = wanted.members + wanted.new_members + 1;
+    capacity.members_max = settings.members + settings.new_members + 1;
     capacity.streams_max = 4;
     capacity.stream_frame_bytes_max = 1u << 20;
     capacity.queue_slab_bytes = 64u << 20;
@@ -169,8 +170,8 @@ class ShardedBench {
 
   // Polls one shard until all shards have consumed their packets and no shard messages remain.
   // Returns the CPU seconds spent in poll().
-  double poll_shard_once(std::uint32_t me, std::span<const ByteVector> packets,
-                         std::vector<std::atomic<std::uint64_t>>& turns,
+  double run_shard_phase(std::uint32_t me, std::span<const ByteVector> packets,
+                         std::vector<std::atomic<std::uint64_t>>& polls,
                          std::vector<std::atomic<std::uint64_t>>& finished) {
     Shard& shard = engine_->shards()[me];
     TxBuffers tx_buffers(options_);
@@ -184,17 +185,17 @@ class ShardedBench {
       busy += thread_seconds() - began;
       CHECK(result.rx_consumed == rx.size());
     };
-    const auto behind = [&] {
-      std::uint64_t least = UINT64_MAX;
-      for (std::size_t i = 0; i < turns.size(); ++i) {
+    const auto slowest_shard_polls = [&] {
+      std::uint64_t slowest = UINT64_MAX;
+      for (std::size_t i = 0; i < polls.size(); ++i) {
         if (finished[i].load(std::memory_order_acquire) == 0) {
-          least = std::min(least, turns[i].load(std::memory_order_acquire));
+          slowest = std::min(slowest, polls[i].load(std::memory_order_acquire));
         }
       }
-      return least;
+      return slowest;
     };
     for (std::size_t at = 0; at < packets.size(); at += packets_per_poll) {
-      while (turns[me].load(std::memory_order_relaxed) > behind() + turns_ahead_max) {
+      while (polls[me].load(std::memory_order_relaxed) > slowest_shard_polls() + polls_ahead_max) {
         std::this_thread::yield();
       }
       rx.clear();
@@ -203,7 +204,7 @@ class ShardedBench {
         rx.push_back({.from = sender, .bytes = packet, .user_data = 0});
       }
       poll();
-      turns[me].fetch_add(1, std::memory_order_release);
+      polls[me].fetch_add(1, std::memory_order_release);
     }
     rx.clear();
     finished[me].store(1, std::memory_order_release);
@@ -235,34 +236,34 @@ class ShardedBench {
   std::thread drainer_;
 };
 
-int run(const Wanted& wanted) {
-  const std::vector<ByteVector> known = packets_about(0, wanted.members);
-  const std::vector<ByteVector> new_members = packets_about(wanted.members, wanted.new_members);
-  struct Figures {
+int run(const ApplyOptions& settings) {
+  const std::vector<ByteVector> known = packets_about(0, settings.members);
+  const std::vector<ByteVector> new_members = packets_about(settings.members, settings.new_members);
+  struct Measurements {
     std::vector<double> known_core, known_clock, new_core, new_clock;
   };
-  std::array<Figures, 2> figures;
+  std::array<Measurements, 2> measurements;
   std::vector<double> ratio_known, ratio_new;
-  for (int round = 0; round < wanted.rounds; ++round) {
+  for (int round = 0; round < settings.rounds; ++round) {
     for (const std::uint32_t shards : {1u, 2u}) {
-      ShardedBench node(shards, wanted);
+      ShardedBench node(shards, settings);
       node.receive(known);
       const Rates of_known = node.receive(known);
       const Rates of_new = node.receive(new_members);
-      node.end_with(1 + wanted.members + wanted.new_members);
-      Figures& of = figures[shards - 1];
+      node.end_with(1 + settings.members + settings.new_members);
+      Measurements& of = measurements[shards - 1];
       of.known_core.push_back(of_known.core);
       of.known_clock.push_back(of_known.clock);
       of.new_core.push_back(of_new.core);
       of.new_clock.push_back(of_new.clock);
     }
-    ratio_known.push_back(figures[1].known_core.back() / figures[0].known_core.back());
-    ratio_new.push_back(figures[1].new_core.back() / figures[0].new_core.back());
+    ratio_known.push_back(measurements[1].known_core.back() / measurements[0].known_core.back());
+    ratio_new.push_back(measurements[1].new_core.back() / measurements[0].new_core.back());
   }
-  std::printf("{\"members\": %u, \"new_members\": %u, \"rounds\": %d", wanted.members,
-              wanted.new_members, wanted.rounds);
-  for (std::size_t i = 0; i < figures.size(); ++i) {
-    const Figures& of = figures[i];
+  std::printf("{\"members\": %u, \"new_members\": %u, \"rounds\": %d", settings.members,
+              settings.new_members, settings.rounds);
+  for (std::size_t i = 0; i < measurements.size(); ++i) {
+    const Measurements& of = measurements[i];
     std::printf(
         ",\n \"shards_%zu\": {\"known_per_core_second\": %.0f, \"known_per_wall_second\": %.0f, "
         "\"new_per_core_second\": %.0f, \"new_per_wall_second\": %.0f}",
@@ -279,17 +280,17 @@ int run(const Wanted& wanted) {
 }  // namespace starling::bench
 
 int main(int argc, char** argv) {
-  starling::bench::Wanted wanted;
+  starling::bench::ApplyOptions settings;
   // Round down so that each shard receives whole packets.
   const auto number = [](const char* text) {
-    const auto asked = static_cast<std::uint32_t>(std::max(1L, std::strtol(text, nullptr, 10)));
-    return std::max(40u, asked / 40 * 40);
+    const auto requested = static_cast<std::uint32_t>(std::max(1L, std::strtol(text, nullptr, 10)));
+    return std::max(40u, requested / 40 * 40);
   };
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view flag = argv[i];
-    if (flag == "--members") wanted.members = number(argv[i + 1]);
-    if (flag == "--new-members") wanted.new_members = number(argv[i + 1]);
-    if (flag == "--rounds") wanted.rounds = std::max(1, std::atoi(argv[i + 1]));
+    if (flag == "--members") settings.members = number(argv[i + 1]);
+    if (flag == "--new-members") settings.new_members = number(argv[i + 1]);
+    if (flag == "--rounds") settings.rounds = std::max(1, std::atoi(argv[i + 1]));
   }
-  return starling::bench::run(wanted);
+  return starling::bench::run(settings);
 }

@@ -16,22 +16,22 @@ constexpr std::size_t piece_bytes = 65'536;
 constexpr StreamId stream{stream_accepted_bit | 1};
 const Endpoint peer{IpAddress::v4(127, 0, 0, 9), 7946};
 
-EngineOptions engine_options(const BenchNode::Options& wanted) {
+EngineOptions engine_options(const BenchNode::Options& settings) {
   EngineOptions options;
   options.name = "bench";
   options.advertise = {IpAddress::v4(127, 0, 0, 1), 7946};
   options.seed = 1;
   options.entropy.fill(std::byte{1});
-  options.compress = wanted.compress;
-  if (wanted.sealed) CHECK(options.keyring.add(BenchNode::key()).has_value());
+  options.compress = settings.compress;
+  if (settings.sealed) CHECK(options.keyring.add(BenchNode::key()).has_value());
   options.swim.probe_interval = Duration::zero();
   options.swim.gossip_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
   CapacityOptions& capacity = options.capacity;
-  capacity.members_max = wanted.members_max;
+  capacity.members_max = settings.members_max;
   capacity.streams_max = 4;
   capacity.stream_frame_bytes_max = 1u << 20;
-  capacity.queue_slab_bytes = std::size_t{wanted.members_max} * 256 + (1u << 20);
+  capacity.queue_slab_bytes = std::size_t{settings.members_max} * 256 + (1u << 20);
   capacity.event_ring_bytes = 1u << 26;
   return options;
 }
@@ -56,7 +56,7 @@ AesKey BenchNode::key() {
   return *AesKey::from(octets);
 }
 
-BenchNode::BenchNode(const Options& wanted) : options_(engine_options(wanted)) {
+BenchNode::BenchNode(const Options& settings) : options_(engine_options(settings)) {
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options_), .huge_pages = true});
   CHECK(memory.has_value());
   memory_ = std::move(*memory);

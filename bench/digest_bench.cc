@@ -12,16 +12,16 @@ constexpr std::uint32_t members = 1'000'000;
 struct Table {
   test::ArenaBlock block;
   DigestTable digest;
-  explicit Table(std::uint32_t cells)
-      : block(DigestTable::footprint(cells) + cache_line_bytes),
-        digest(block.arena(), DigestKey(), cells) {}
+  explicit Table(std::uint32_t coded_symbols)
+      : block(DigestTable::footprint(coded_symbols) + cache_line_bytes),
+        digest(block.arena(), DigestKey(), coded_symbols) {}
 };
 
-std::vector<DigestTerm> marks_of(std::uint32_t count) {
+std::vector<DigestTerm> sample_terms(std::uint32_t count) {
   Rng rng(3);
-  std::vector<DigestTerm> marks(count);
-  for (DigestTerm& mark : marks) mark = {Symbol{rng.next()}, rng.next()};
-  return marks;
+  std::vector<DigestTerm> terms(count);
+  for (DigestTerm& term : terms) term = {Symbol{rng.next()}, rng.next()};
+  return terms;
 }
 
 // Few enough rows to stay in the CPU cache. The cost of fetching rows belongs to the member table.
@@ -52,12 +52,12 @@ void digest_rebuild(benchmark::State& state) {
   const Meter meter(state, members);
   for (auto _ : state) {
     table.digest.clear();
-    std::array<DigestTerm, 64> marks;
-    for (std::size_t i = 0; i < members; i += marks.size()) {
-      for (std::size_t j = 0; j < marks.size(); ++j) {
-        marks[j] = mark_of(table.digest.key(), rows.records[(i + j) % rows_max]);
+    std::array<DigestTerm, 64> terms;
+    for (std::size_t i = 0; i < members; i += terms.size()) {
+      for (std::size_t j = 0; j < terms.size(); ++j) {
+        terms[j] = digest_term_of(table.digest.key(), rows.records[(i + j) % rows_max]);
       }
-      table.digest.add_all(marks);
+      table.digest.add_all(terms);
     }
     benchmark::DoNotOptimize(table.digest.root());
   }
@@ -72,14 +72,14 @@ void digest_hash_32_bytes(benchmark::State& state) {
   const Meter meter(state, members);
   for (auto _ : state) {
     table.digest.clear();
-    std::array<DigestTerm, 64> marks;
-    for (std::size_t i = 0; i < members; i += marks.size()) {
-      for (std::size_t j = 0; j < marks.size(); ++j) {
+    std::array<DigestTerm, 64> terms;
+    for (std::size_t i = 0; i < members; i += terms.size()) {
+      for (std::size_t j = 0; j < terms.size(); ++j) {
         const XXH128_hash_t hash = XXH3_128bits_withSecret(
             rows[(i + j) % rows_max].data(), 32, key.secret().data(), key.secret().size());
-        marks[j] = {Symbol{hash.high64}, hash.low64};
+        terms[j] = {Symbol{hash.high64}, hash.low64};
       }
-      table.digest.add_all(marks);
+      table.digest.add_all(terms);
     }
     benchmark::DoNotOptimize(table.digest.root());
   }
@@ -87,16 +87,16 @@ void digest_hash_32_bytes(benchmark::State& state) {
 
 void digest_replace(benchmark::State& state) {
   Table table(static_cast<std::uint32_t>(state.range(0)));
-  const std::vector<DigestTerm> marks = marks_of(members);
-  table.digest.add_all(marks);
-  const std::vector<DigestTerm> news = marks_of(members);
+  const std::vector<DigestTerm> terms = sample_terms(members);
+  table.digest.add_all(terms);
+  const std::vector<DigestTerm> updates = sample_terms(members);
   std::size_t at = 0;
-  DigestTerm before = marks[0];
+  DigestTerm before = terms[0];
   const Meter meter(state, 1);
   for (auto _ : state) {
     at = at + 1 < members ? at + 1 : 0;
-    table.digest.replace(before, news[at]);
-    before = news[at];
+    table.digest.replace(before, updates[at]);
+    before = updates[at];
   }
 }
 
@@ -107,7 +107,7 @@ void digest_term(benchmark::State& state) {
   const Meter meter(state, 1);
   for (auto _ : state) {
     at = (at + 1) % rows_max;
-    benchmark::DoNotOptimize(mark_of(key, rows.records[at]));
+    benchmark::DoNotOptimize(digest_term_of(key, rows.records[at]));
   }
 }
 

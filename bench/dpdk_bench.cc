@@ -86,11 +86,11 @@ class Client {
                          .destination = server_at.address,
                          .source_port = client_at.port,
                          .destination_port = server_at.port},
-                        io::Checksums::here);
+                        io::Checksums::software);
     }
   }
   // Sends an ARP request, from which the server also learns the client's MAC.
-  void introduce() {
+  void send_arp_request() {
     rte_mbuf* mbuf = rte_pktmbuf_alloc(device_->pool());
     CHECK(mbuf != nullptr);
     std::array<std::byte, io::discovery_bytes_max> buffer;
@@ -158,10 +158,10 @@ class Echo {
     for (rte_mbuf* const mbuf : std::span(mbufs).first(got)) {
       auto* const frame = rte_pktmbuf_mtod(mbuf, std::byte*);
       if (io::big16(io::frame_of(mbuf), 12) == io::ethertype_arp) {
-        const Bytes asked = io::frame_of(mbuf);
+        const Bytes request = io::frame_of(mbuf);
         std::array<std::byte, io::discovery_bytes_max> buffer;
         const std::size_t bytes = io::write_answer(buffer, {server_at.address, device_.mac()},
-                                                   {client_at.address, io::mac_at(asked, 6)});
+                                                   {client_at.address, io::mac_at(request, 6)});
         std::memcpy(frame, buffer.data(), bytes);
         continue;
       }
@@ -182,20 +182,20 @@ class Server {
   Server(DeviceNumber device, bool encrypted) : node_({.sealed = encrypted}) {
     auto created = io::DpdkDatagrams::create({}, server_at, device, std::nullopt, counters_);
     CHECK(created.has_value());
-    port_ = std::move(*created);
+    transport_ = std::move(*created);
   }
   ~Server() {
-    port_->release(std::span(rx_).first(held_));
+    transport_->release(std::span(rx_).first(held_));
     for (TxPacket& tx_buffer : std::span(tx_).first(lent_)) tx_buffer.bytes = 0;
-    port_->send(std::span(tx_).first(lent_));
+    transport_->send(std::span(tx_).first(lent_));
   }
   void poll() {
-    held_ += port_->receive(std::span(rx_).subspan(held_));
-    lent_ += port_->borrow(std::span(tx_).subspan(lent_));
+    held_ += transport_->receive(std::span(rx_).subspan(held_));
+    lent_ += transport_->borrow(std::span(tx_).subspan(lent_));
     const PollResult result = node_.shard().poll(MonotonicClock::now(), std::span(rx_).first(held_),
                                                  std::span(tx_).first(lent_));
-    port_->send(std::span(tx_).first(result.tx_count));
-    port_->release(std::span(rx_).first(result.rx_consumed));
+    transport_->send(std::span(tx_).first(result.tx_count));
+    transport_->release(std::span(rx_).first(result.rx_consumed));
     std::shift_left(tx_.begin(), tx_.begin() + static_cast<std::ptrdiff_t>(lent_),
                     static_cast<std::ptrdiff_t>(result.tx_count));
     lent_ -= result.tx_count;
@@ -207,7 +207,7 @@ class Server {
  private:
   io::TransportCounters counters_;
   BenchNode node_;
-  std::unique_ptr<io::DpdkDatagrams> port_;
+  std::unique_ptr<io::DpdkDatagrams> transport_;
   std::array<RxPacket, 64> rx_;
   std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_;
   std::size_t held_ = 0, lent_ = 0;
@@ -228,24 +228,24 @@ void with_server(DeviceNumber device, Kind kind, Use&& use) {
 }
 
 // Returns the calling thread's CPU time, which other load does not distort.
-Duration processor_time() {
+Duration cpu_time() {
   timespec time{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
   return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
 }
 
 // The time base of a rate.
-enum class Per : std::uint8_t { processor_second, second };
+enum class Per : std::uint8_t { cpu_second, second };
 
 // Returns acks per second. `between` polls the server if it runs in the same thread.
 double measure(Client& client, std::size_t window, Per per, const std::function<void()>& between) {
   const auto reading = [&] {
-    return per == Per::second ? MonotonicClock::now().time_since_epoch() : processor_time();
+    return per == Per::second ? MonotonicClock::now().time_since_epoch() : cpu_time();
   };
-  const Instant patience = MonotonicClock::now() + std::chrono::seconds(5);
-  for (int turns = 0; !client.known(); ++turns) {
-    if (MonotonicClock::now() > patience) return 0;
-    if (turns % 1000 == 0) client.introduce();
+  const Instant deadline = MonotonicClock::now() + std::chrono::seconds(5);
+  for (int attempts = 0; !client.known(); ++attempts) {
+    if (MonotonicClock::now() > deadline) return 0;
+    if (attempts % 1000 == 0) client.send_arp_request();
     between();
     client.take();
   }
@@ -253,19 +253,19 @@ double measure(Client& client, std::size_t window, Per per, const std::function<
   Instant began = MonotonicClock::now(), now = began, quiet = began;
   Duration from = reading();
   bool warm = false;
-  std::size_t under_way = 0;
+  std::size_t in_flight = 0;
   while (now - began < round_length) {
     for (int i = 0; i < 64; ++i) {
-      if (under_way + burst_max <= window) under_way += client.send();
+      if (in_flight + burst_max <= window) in_flight += client.send();
       between();
       const std::size_t got = client.take();
-      under_way -= std::min(under_way, got);
+      in_flight -= std::min(in_flight, got);
       answered += got;
       if (got > 0) quiet = now;
     }
     now = MonotonicClock::now();
     // Stop waiting for pings that a full ring dropped.
-    if (now - quiet > std::chrono::milliseconds(20)) under_way = 0, quiet = now;
+    if (now - quiet > std::chrono::milliseconds(20)) in_flight = 0, quiet = now;
     if (!warm && now - began > round_length / 8) {
       warm = true;
       answered = 0;
@@ -282,7 +282,7 @@ double ring_round(DeviceNumber client_device, DeviceNumber server_device, Kind k
   double rate = 0;
   with_server(server_device, kind, [&](auto& server) {
     Client client(*device, kind);
-    rate = measure(client, burst_max, Per::processor_second, [&] { server.poll(); });
+    rate = measure(client, burst_max, Per::cpu_second, [&] { server.poll(); });
     // Drain the rings for the next measurement.
     for (int i = 0; i < 64; ++i) server.poll(), client.take();
   });
@@ -342,9 +342,9 @@ DeviceNumber only_device() {
 
 double memif_client(const std::string& socket, Kind kind) {
   // Wait for the server, because the driver tries to connect only once, at device start.
-  const Instant patience = MonotonicClock::now() + std::chrono::seconds(10);
+  const Instant deadline = MonotonicClock::now() + std::chrono::seconds(10);
   while (!std::filesystem::exists(socket)) {
-    if (MonotonicClock::now() > patience) return 0;
+    if (MonotonicClock::now() > deadline) return 0;
     ::usleep(1'000);
   }
   if (!io::start_eal(memif("client", socket))) return 0;

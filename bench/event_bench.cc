@@ -37,7 +37,7 @@ struct Options {
   int events = 500;
 };
 
-double middle(std::vector<double> values) {
+double median_of(std::vector<double> values) {
   std::ranges::sort(values);
   return values[values.size() / 2];
 }
@@ -86,7 +86,7 @@ class Packets {
       rx_.push_back({.from = {IpAddress::v4(10, 0, 0, 1), 7946}, .bytes = packet, .user_data = 0});
     }
   }
-  std::span<const RxPacket> turn() const { return rx_; }
+  std::span<const RxPacket> batch() const { return rx_; }
 
  private:
   std::vector<ByteVector> packets_;
@@ -101,10 +101,10 @@ double thread_nanoseconds() {
 
 // Returns the CPU nanoseconds per event in `packets`.
 double nanoseconds_each(BenchNode& node, const Packets& packets, std::size_t each) {
-  constexpr int turns = 2'000;
+  constexpr int polls = 2'000;
   const double begin = thread_nanoseconds();
-  for (int i = 0; i < turns; ++i) node.poll(packets.turn());
-  return (thread_nanoseconds() - begin) / turns / static_cast<double>(packets_per_poll * each);
+  for (int i = 0; i < polls; ++i) node.poll(packets.batch());
+  return (thread_nanoseconds() - begin) / polls / static_cast<double>(packets_per_poll * each);
 }
 
 void compare_known(int rounds) {
@@ -113,7 +113,7 @@ void compare_known(int rounds) {
   for (const std::size_t each : {1, 10}) {
     const Packets events(each, false), ids(each, true);
     BenchNode node({});
-    node.poll(events.turn());
+    node.poll(events.batch());
     CHECK(node.stats().counters.user_events == packets_per_poll * each);
     std::vector<double> of_events, of_ids, ratios;
     for (int round = 0; round < rounds; ++round) {
@@ -125,7 +125,7 @@ void compare_known(int rounds) {
     CHECK(counted.event_ids_duplicate > 0 && counted.user_events_requested == 0);
     CHECK(counted.user_events == packets_per_poll * each);
     std::printf("%3zu per packet   full event %5.0f ns   id %5.1f ns   ratio %.2f\n", each,
-                middle(of_events), middle(of_ids), middle(ratios));
+                median_of(of_events), median_of(of_ids), median_of(ratios));
   }
 }
 
@@ -211,16 +211,16 @@ class BusyCluster {
   }
 
   Counters counters() {
-    std::vector<Counters> told(world_.options().nodes);
+    std::vector<Counters> per_node(world_.options().nodes);
     world_.set_event_hook([&](Instant, sim::NodeId node, const Event& event) {
       const auto* const answer = event.as<events::Stats>();
-      if (answer != nullptr) told[sim::index_of(node)] = answer->stats.counters;
+      if (answer != nullptr) per_node[sim::index_of(node)] = answer->stats.counters;
     });
     for (const sim::NodeId node : world_.all_nodes()) world_.command(node, commands::Stats{});
     world_.run_until(world_.now() + milliseconds(2));
     world_.set_event_hook({});
     Counters sum;
-    for (const Counters& one : told) {
+    for (const Counters& one : per_node) {
       CHECK(one.packets_out > 0);
       for (std::uint64_t Counters::*const counter :
            {&Counters::bytes_out, &Counters::packets_out, &Counters::serf_messages_out,

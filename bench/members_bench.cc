@@ -48,8 +48,8 @@ std::size_t heap_bytes() {
   return info.uordblks + info.hblkhd;
 }
 
-struct Crowd : agent::SmallBackend {
-  explicit Crowd(std::uint32_t members) {
+struct FilledBackend : agent::FakeBackend {
+  explicit FilledBackend(std::uint32_t members) {
     for (std::uint32_t number = 0; number < members; ++number) {
       mirror.apply(joined(Sample(number).name(), MemberStatus::alive));
     }
@@ -58,7 +58,7 @@ struct Crowd : agent::SmallBackend {
 
 void members_apply(benchmark::State& state, std::uint32_t members) {
   const std::size_t before = heap_bytes();
-  Crowd crowd(members);
+  FilledBackend backend(members);
   state.counters["row_bytes"] = static_cast<double>(heap_bytes() - before) / members;
   constexpr std::size_t batch = 1024;
   std::vector<std::string> names;
@@ -71,7 +71,7 @@ void members_apply(benchmark::State& state, std::uint32_t members) {
   for (auto _ : state) {
     for (std::size_t i = 0; i < batch; ++i, at = (at + 1) % names.size()) {
       if (at == 0) failed = !failed;
-      crowd.mirror.apply(joined(names[at], failed ? MemberStatus::failed : MemberStatus::alive));
+      backend.mirror.apply(joined(names[at], failed ? MemberStatus::failed : MemberStatus::alive));
     }
   }
 }
@@ -79,28 +79,28 @@ void members_apply(benchmark::State& state, std::uint32_t members) {
 // Sends `request` and reads the response in chunks. Returns the peak size of the output buffer.
 std::size_t take_list(RpcSession& session, const std::string& request) {
   session.receive(request);
-  std::size_t most = 0;
+  std::size_t peak = 0;
   while (!session.output().empty()) {
-    most = std::max(most, session.output().size());
+    peak = std::max(peak, session.output().size());
     benchmark::DoNotOptimize(session.output().data());
     session.sent(std::min(piece_bytes, session.output().size()));
   }
   CHECK(!session.busy());
-  return most;
+  return peak;
 }
 
 void members_request(benchmark::State& state, std::uint32_t members, const std::string& request) {
-  Crowd crowd(members);
+  FilledBackend backend(members);
   const agent::RpcAccess access;
-  const auto session = std::make_shared<RpcSession>(crowd, access, "client", [] {});
+  const auto session = std::make_shared<RpcSession>(backend, access, "client", [] {});
   std::string greeting;
   append(greeting, agent::RequestHeader{.command = "handshake", .sequence = 1});
   append(greeting, agent::HandshakeRequest{.version = 1});
   take_list(*session, greeting);
-  std::size_t most = 0;
+  std::size_t peak = 0;
   Meter meter(state, members);
-  for (auto _ : state) most = std::max(most, take_list(*session, request));
-  state.counters["buffered_bytes"] = static_cast<double>(most);
+  for (auto _ : state) peak = std::max(peak, take_list(*session, request));
+  state.counters["buffered_bytes"] = static_cast<double>(peak);
 }
 
 void members_list(benchmark::State& state, std::uint32_t members) {
@@ -119,27 +119,27 @@ void members_filtered(benchmark::State& state, std::uint32_t members) {
 
 // Reads the whole list over HTTP, one member per line.
 void members_http(benchmark::State& state, std::uint32_t members) {
-  Crowd crowd(members);
-  agent::MemberPages pages(crowd);
+  FilledBackend backend(members);
+  agent::MemberPages pages(backend);
   agent::HttpRoutes routes;
   pages.add_to(routes);
   agent::HttpRequest request;
   request.accept = "application/x-ndjson";
-  std::size_t most = 0;
+  std::size_t peak = 0;
   Meter meter(state, members);
   for (auto _ : state) {
     std::unique_ptr<agent::HttpBody> list;
-    routes.find("GET", "/v1/members").route->handler(request, [&](agent::HttpAnswer answer) {
+    routes.find("GET", "/v1/members").route->handler(request, [&](agent::HttpResponse answer) {
       list = std::move(answer.rest);
     });
     for (auto then = agent::HttpBody::Then::more; then != agent::HttpBody::Then::end;) {
       std::string piece;
       then = list->read(piece);
-      most = std::max(most, piece.size());
+      peak = std::max(peak, piece.size());
       benchmark::DoNotOptimize(piece.data());
     }
   }
-  state.counters["buffered_bytes"] = static_cast<double>(most);
+  state.counters["buffered_bytes"] = static_cast<double>(peak);
 }
 
 [[maybe_unused]] const bool registered = [] {

@@ -30,10 +30,10 @@ constexpr std::array parts{Part{"file", bench_file_journal}, Part{"etcd", bench_
 
 int run_parts(int count, char** values) {
   OrderBenchOptions options;
-  std::string_view wanted;
+  std::string_view selected;
   for (int i = 1; i + 1 < count; i += 2) {
     const std::string_view name = values[i];
-    if (name == "--part") wanted = values[i + 1];
+    if (name == "--part") selected = values[i + 1];
     if (name == "--seconds") options.seconds = std::atof(values[i + 1]);
     if (name == "--rounds") options.rounds = std::atoi(values[i + 1]);
     if (name == "--publishers") {
@@ -44,7 +44,7 @@ int run_parts(int count, char** values) {
   CHECK(options.publishers >= 1 && options.publishers <= 1'000);
   bool any = false;
   for (const Part& part : parts) {
-    if (!wanted.empty() && part.name != wanted) continue;
+    if (!selected.empty() && part.name != selected) continue;
     part.run(options);
     std::fflush(stdout);
     any = true;

@@ -30,19 +30,19 @@ void bench_ordered_cluster(const OrderBenchOptions& options);
 inline double quantile(std::vector<double> values, double share) {
   CHECK(!values.empty());
   std::ranges::sort(values);
-  const double place = share * static_cast<double>(values.size());
-  return values[std::min(static_cast<std::size_t>(place), values.size() - 1)];
+  const double rank = share * static_cast<double>(values.size());
+  return values[std::min(static_cast<std::size_t>(rank), values.size() - 1)];
 }
 
 // Named measurements. Each round adds one value under each name.
-class Figures {
+class RoundResults {
  public:
   void add(const std::string& name, double value) { all_[name].push_back(value); }
   double median(const std::string& name) const { return quantile(all_.at(name), 0.5); }
   // Returns the median of the per-round ratios, since temporary load slows both sides of a round.
-  double ratio(const std::string& name, const std::string& beside) const {
+  double ratio(const std::string& name, const std::string& baseline) const {
     std::vector<double> ratios = all_.at(name);
-    const std::vector<double>& others = all_.at(beside);
+    const std::vector<double>& others = all_.at(baseline);
     CHECK(ratios.size() == others.size());
     for (std::size_t i = 0; i < ratios.size(); ++i) ratios[i] /= others[i];
     return quantile(ratios, 0.5);

@@ -129,7 +129,7 @@ void bench_ordered_cluster(const OrderBenchOptions& options) {
   std::printf("  %-14s %20s %20s %7s\n", "packet loss", "unordered, p50 / p99", "fifo, p50 / p99",
               "ratio");
   for (const double loss : {0.0, 0.01, 0.1}) {
-    Figures results;
+    RoundResults results;
     double missing = 0;
     for (int round = 0; round < options.rounds; ++round) {
       for (const bool ordered : {false, true}) {

@@ -30,8 +30,8 @@ std::vector<double> OrderExchange::run(Duration time) {
   return ms_;
 }
 
-void OrderExchange::answer(const ReplyTo& asker, Bytes message) {
-  answers_.push_back({asker.at.port, {message.begin(), message.end()}});
+void OrderExchange::answer(const ReplyTo& reply_to, Bytes message) {
+  answers_.push_back({reply_to.at.port, {message.begin(), message.end()}});
 }
 
 void OrderExchange::poll() {
@@ -43,11 +43,11 @@ void OrderExchange::poll() {
     if (sender->open < load_.events_each) wake = std::min(wake, sender->next);
   }
   for (; !submissions_.empty(); submissions_.pop_front()) {
-    const Letter& letter = submissions_.front();
-    const ReplyTo asker{
-        .at = {IpAddress::v4(127, 0, 0, 1), static_cast<std::uint16_t>(letter.publisher)},
+    const QueuedMessage& queued = submissions_.front();
+    const ReplyTo reply_to{
+        .at = {IpAddress::v4(127, 0, 0, 1), static_cast<std::uint16_t>(queued.publisher)},
         .proven = true};
-    sequencer_.on_direct_message(now, asker, letter.message);
+    sequencer_.on_direct_message(now, reply_to, queued.message);
   }
   const Hlc clock{static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
   sequencer_.turn(now, clock);
@@ -81,7 +81,7 @@ void OrderExchange::Sender::publish(Instant now) {
 }
 
 void OrderExchange::Sender::pause(Instant now) {
-  const double part = std::uniform_real_distribution<>(0, 1)(exchange->dice_);
+  const double part = std::uniform_real_distribution<>(0, 1)(exchange->rng_);
   next = now + std::chrono::duration_cast<Duration>(part * exchange->load_.pause_max);
 }
 
@@ -89,7 +89,7 @@ void OrderExchange::Sender::on_sequenced(std::uint64_t token, const order::Stamp
   const Instant now = MonotonicClock::now();
   const Duration took = now.time_since_epoch() - Duration(static_cast<std::int64_t>(token));
   exchange->ms_.push_back(std::chrono::duration<double, std::milli>(took).count());
-  ++exchange->marked_;
+  ++exchange->sequenced_;
   --open;
   pause(now);
 }

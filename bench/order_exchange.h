@@ -31,14 +31,14 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
 
   // Runs for `time`. Returns the latency in ms from publication to sequencing of each event.
   std::vector<double> run(Duration time);
-  std::uint64_t sequenced() const { return marked_; }
+  std::uint64_t sequenced() const { return sequenced_; }
 
  private:
   struct Sender final : order::DirectSender, order::Publisher::Delegate {
     Sender(OrderExchange& all, std::size_t number);
 
     void send(std::string_view, Bytes message) override;
-    void send_to_anybody(Bytes) override {}
+    void send_to_random_peer(Bytes) override {}
     void answer(const order::ReplyTo&, Bytes) override {}
     std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
     void on_sequenced(std::uint64_t token, const order::StampedEvent& event) override;
@@ -54,14 +54,14 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
     std::uint64_t last_hlc = 0;
     order::Publisher publisher;
   };
-  struct Letter {
+  struct QueuedMessage {
     std::size_t publisher = 0;
     std::vector<std::byte> message;
   };
 
   void send(std::string_view, Bytes) override {}
-  void send_to_anybody(Bytes) override {}
-  void answer(const order::ReplyTo& asker, Bytes message) override;
+  void send_to_random_peer(Bytes) override {}
+  void answer(const order::ReplyTo& reply_to, Bytes message) override;
   Duration spread_time() override { return std::chrono::seconds(1); }
   bool has(std::string_view, Hlc) override { return true; }
   void gossip(const order::StampedEvent&) override {}
@@ -71,14 +71,14 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
 
   const Load load_;
   const std::string payload_ = std::string(event_bytes, 'x');
-  std::minstd_rand dice_;
+  std::minstd_rand rng_;
   test::ApplicationLoop loop_;
   order::JournalThread journal_;
   order::TokenKeys keys_;
   order::Sequencer sequencer_;
   std::vector<std::unique_ptr<Sender>> senders_;
-  std::deque<Letter> submissions_, answers_;
-  std::uint64_t marked_ = 0;
+  std::deque<QueuedMessage> submissions_, answers_;
+  std::uint64_t sequenced_ = 0;
   std::vector<double> ms_;
 };
 

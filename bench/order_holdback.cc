@@ -17,15 +17,15 @@ namespace {
 using order::HoldbackQueue;
 using order::TokenKeys;
 
-constexpr std::size_t passing_events = 100'000;
+constexpr std::size_t holdback_events = 100'000;
 constexpr std::size_t senders = 64;
 // Number of consecutive events of a chain that arrive in reverse. All but one are held back.
 constexpr std::size_t swapped = 16;
-constexpr std::uint64_t first_mark = 1'700'000'000'000'000;
-constexpr std::uint64_t mark_step = 1'000;
+constexpr std::uint64_t first_hlc = 1'700'000'000'000'000;
+constexpr std::uint64_t hlc_step = 1'000;
 
 constexpr Hlc hlc_of_event(std::size_t event) {
-  return Hlc{first_mark + event * mark_step};
+  return Hlc{first_hlc + event * hlc_step};
 }
 
 // Stands in for a member's subscribers.
@@ -36,7 +36,7 @@ class CountingReader final : public HoldbackQueue::Reader {
     bytes_ += event.payload.size();
   }
   void on_gap(const order::Gap&) override { ++gaps_; }
-  bool has_all() const { return events_ == passing_events && gaps_ == 0 && bytes_ > 0; }
+  bool has_all() const { return events_ == holdback_events && gaps_ == 0 && bytes_ > 0; }
 
  private:
   std::size_t events_ = 0, bytes_ = 0, gaps_ = 0;
@@ -49,7 +49,7 @@ std::vector<std::vector<std::byte>> stamps_in(Order order) {
   constexpr std::array<std::byte, order::token_bytes> token{};
   std::vector<std::vector<std::byte>> all;
   ChainId last_chain{};
-  for (std::size_t i = 0; i < passing_events; ++i) {
+  for (std::size_t i = 0; i < holdback_events; ++i) {
     const std::string sender = "sender-" + std::to_string(i % senders);
     Stamp stamp{.order = order,
                 .topic = "bench",
@@ -73,12 +73,12 @@ std::vector<std::vector<std::byte>> stamps_in(Order order) {
 }
 
 // Returns an arrival order in which each run of `part` events is reversed.
-std::vector<std::size_t> turned(std::size_t part) {
-  std::vector<std::size_t> all(passing_events);
+std::vector<std::size_t> reversed_runs(std::size_t part) {
+  std::vector<std::size_t> all(holdback_events);
   std::iota(all.begin(), all.end(), 0u);
-  for (std::size_t i = 0; i < passing_events; i += part) {
+  for (std::size_t i = 0; i < holdback_events; i += part) {
     std::reverse(all.begin() + static_cast<std::ptrdiff_t>(i),
-                 all.begin() + static_cast<std::ptrdiff_t>(std::min(i + part, passing_events)));
+                 all.begin() + static_cast<std::ptrdiff_t>(std::min(i + part, holdback_events)));
   }
   return all;
 }
@@ -91,8 +91,8 @@ void bench_holdback(const OrderBenchOptions& options) {
   std::printf("  %-10s %14s %10s %10s\n", "", "unordered", "in order", "held back");
   for (const Order order : {Order::fifo, Order::causal, Order::total}) {
     const auto stamps = stamps_in(order);
-    const auto in_order = turned(1);
-    const auto backwards = turned(swapped * (order == Order::total ? 1 : senders));
+    const auto in_order = reversed_runs(1);
+    const auto backwards = reversed_runs(swapped * (order == Order::total ? 1 : senders));
     const auto event_at = [&](std::size_t i) {
       const auto stamp = decode_stamp(stamps[i]);
       CHECK(stamp);
@@ -103,26 +103,26 @@ void bench_holdback(const OrderBenchOptions& options) {
       CountingReader reader;
       HoldbackQueue holdback({}, reader);
       // Join far enough in the past that the queue expects every event.
-      holdback.joined(Hlc{first_mark - 3 * order::hlc_lead_max});
-      const double ns = core_ns(passing_events, [&](std::size_t i) {
+      holdback.joined(Hlc{first_hlc - 3 * order::hlc_lead_max});
+      const double ns = core_ns(holdback_events, [&](std::size_t i) {
         holdback.take(Instant{}, hlc_of_event(i), event_at(arrivals[i]));
       });
       CHECK(reader.has_all());
       return ns;
     };
-    Figures figures;
+    RoundResults results;
     for (int round = 0; round < options.rounds; ++round) {
       CountingReader reader;
       // forces a virtual call, as in the hold-back queue
       HoldbackQueue::Reader* volatile user = &reader;
-      figures.add("plain",
-                  core_ns(passing_events, [&](std::size_t i) { user->on_event(event_at(i)); }));
+      results.add("plain",
+                  core_ns(holdback_events, [&](std::size_t i) { user->on_event(event_at(i)); }));
       CHECK(reader.has_all());
-      figures.add("in order", through_holdback(in_order));
-      figures.add("held", through_holdback(backwards));
+      results.add("in order", through_holdback(in_order));
+      results.add("held", through_holdback(backwards));
     }
     std::printf("  %-10s %14.0f %10.0f %10.0f\n", std::string(to_text(order)).c_str(),
-                figures.median("plain"), figures.median("in order"), figures.median("held"));
+                results.median("plain"), results.median("in order"), results.median("held"));
   }
 }
 
@@ -134,16 +134,16 @@ void bench_tokens(const OrderBenchOptions& options) {
   const std::array<Bytes, 1> open_keys{key.open};
   CHECK(signing.sign_with(key.secret) && signing.trust(open_keys));
 
-  Figures figures;
+  RoundResults results;
   const auto measure = [&](const std::string& name, TokenKeys& keys, std::size_t times) {
     order::Token token;
-    figures.add(name + " made", core_ns(times, [&](std::size_t i) {
+    results.add(name + " made", core_ns(times, [&](std::size_t i) {
                   stamp.submitted = Hlc{i};
                   token = keys.make(stamp, "event", as_bytes(payload));
                 }));
     stamp.key = token.key;
     stamp.token = token.view();
-    figures.add(name + " checked", core_ns(times, [&](std::size_t) {
+    results.add(name + " checked", core_ns(times, [&](std::size_t) {
                   CHECK(keys.check(stamp, "event", as_bytes(payload)));
                 }));
     stamp.token = {};
@@ -152,21 +152,21 @@ void bench_tokens(const OrderBenchOptions& options) {
                                                        EVP_MD_free);
   const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> hash(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   for (int round = 0; round < options.rounds; ++round) {
-    figures.add("hash", core_ns(passing_events, [&](std::size_t) {
+    results.add("hash", core_ns(holdback_events, [&](std::size_t) {
                   std::array<unsigned char, EVP_MAX_MD_SIZE> sum;
                   CHECK(EVP_DigestInit_ex2(hash.get(), sha.get(), nullptr) == 1);
                   CHECK(EVP_DigestUpdate(hash.get(), payload.data(), payload.size()) == 1);
                   CHECK(EVP_DigestFinal_ex(hash.get(), sum.data(), nullptr) == 1);
                 }));
-    measure("token", shared, passing_events);
-    measure("signature", signing, passing_events / 100);
+    measure("token", shared, holdback_events);
+    measure("signature", signing, holdback_events / 100);
   }
   std::printf("\nproofs for an event of 256 bytes, medians of %d rounds\n", options.rounds);
-  std::printf("  %-28s %8.2f us CPU\n", "SHA-256 baseline", figures.median("hash") / 1'000);
+  std::printf("  %-28s %8.2f us CPU\n", "SHA-256 baseline", results.median("hash") / 1'000);
   for (const char* const name :
        {"token made", "token checked", "signature made", "signature checked"}) {
     std::printf("  %-28s %8.2f us CPU, %.1f times the baseline\n", name,
-                figures.median(name) / 1'000, figures.ratio(name, "hash"));
+                results.median(name) / 1'000, results.ratio(name, "hash"));
   }
 }
 

@@ -31,7 +31,7 @@ using order::Store;
 constexpr std::size_t event_bytes = OrderExchange::event_bytes;
 // In the latency measurement, each publisher sends about 100 events/s.
 constexpr Duration pause_max = std::chrono::milliseconds(20);
-constexpr std::size_t events_waiting = 8;  // always enough to fill the next datagram
+constexpr std::size_t events_in_flight = 8;  // always enough to fill the next datagram
 
 struct Written {
   std::uint64_t batches = 0, bytes = 0;
@@ -57,7 +57,7 @@ class CountedStore final : public Store {
 };
 
 // A storage backend: how to open a journal on it, and how to write to it directly.
-struct Place {
+struct JournalBackend {
   std::string name;
   std::string one_write;
   std::function<std::unique_ptr<Store>()> open;
@@ -117,83 +117,86 @@ std::vector<double> put_at_once(const std::vector<std::string>& servers, std::si
   return all;
 }
 
-void compare(const Place& place, const OrderBenchOptions& options) {
+void compare(const JournalBackend& backend, const OrderBenchOptions& options) {
   const Duration time(static_cast<std::int64_t>(options.seconds * 1e9));
-  Figures figures;
+  RoundResults results;
   // all rounds pooled; one has too few for a p99
   std::map<std::string, std::vector<double>> all_ms;
   const auto add = [&](const std::string& name, const std::vector<double>& ms,
                        double events_each = 1) {
-    figures.add(name + ", rate", events_each * static_cast<double>(ms.size()) / options.seconds);
-    figures.add(name + ", p50", quantile(ms, 0.5));
+    results.add(name + ", rate", events_each * static_cast<double>(ms.size()) / options.seconds);
+    results.add(name + ", p50", quantile(ms, 0.5));
     all_ms[name].insert(all_ms[name].end(), ms.begin(), ms.end());
   };
   const auto run = [&](const std::string& name, const OrderExchange::Load& load) {
-    add(name, OrderExchange(place.open(), load).run(time));
+    add(name, OrderExchange(backend.open(), load).run(time));
   };
   std::vector<std::function<void()>> measurements{
-      [&] { add("alone", place.write(event_bytes, time)); }, [&] { run("one", {}); },
+      [&] { add("alone", backend.write(event_bytes, time)); }, [&] { run("one", {}); },
       [&] { run("many", {.publishers = options.publishers, .pause_max = pause_max}); },
       [&] {
         Written written;
         std::uint64_t sequenced = 0;
         {
-          OrderExchange exchange(std::make_unique<CountedStore>(place.open(), written),
-                                 {.publishers = options.publishers, .events_each = events_waiting});
+          OrderExchange exchange(
+              std::make_unique<CountedStore>(backend.open(), written),
+              {.publishers = options.publishers, .events_each = events_in_flight});
           add("full", exchange.run(time));
           sequenced = exchange.sequenced();
         }
-        place.clean();
+        backend.clean();
         const double batch = static_cast<double>(sequenced) / static_cast<double>(written.batches);
-        figures.add("batch", batch);
-        add("batches", place.write(written.bytes / written.batches, time), batch);
+        results.add("batch", batch);
+        add("batches", backend.write(written.bytes / written.batches, time), batch);
       }};
-  if (place.write_at_once) {
-    measurements.push_back([&] { add("at once", place.write_at_once(options.publishers, time)); });
+  if (backend.write_at_once) {
+    measurements.push_back(
+        [&] { add("at once", backend.write_at_once(options.publishers, time)); });
   }
   // Shuffle the order in each round, because the disk may still be busy with the previous
   // measurement.
-  std::minstd_rand dice;
+  std::minstd_rand rng;
   for (int round = 0; round < options.rounds; ++round) {
-    std::ranges::shuffle(measurements, dice);
+    std::ranges::shuffle(measurements, rng);
     for (const auto& measure : measurements) {
       measure();
-      place.clean();
+      backend.clean();
     }
   }
 
-  const std::string crowd = std::to_string(options.publishers);
-  std::printf("\n%s: events of %zu bytes, medians of %d rounds\n", place.name.c_str(), event_bytes,
-              options.rounds);
+  const std::string count_text = std::to_string(options.publishers);
+  std::printf("\n%s: events of %zu bytes, medians of %d rounds\n", backend.name.c_str(),
+              event_bytes, options.rounds);
   std::printf("  %-46s %9s %8s %8s\n", "", "events/s", "p50 ms", "p99 ms");
   const auto line = [&](const std::string& text, const std::string& name) {
-    std::printf("  %-46s %9.0f %8.2f %8.2f\n", text.c_str(), figures.median(name + ", rate"),
-                figures.median(name + ", p50"), quantile(all_ms.at(name), 0.99));
+    std::printf("  %-46s %9.0f %8.2f %8.2f\n", text.c_str(), results.median(name + ", rate"),
+                results.median(name + ", p50"), quantile(all_ms.at(name), 0.99));
   };
-  line(place.one_write + " per event", "alone");
-  if (place.write_at_once) line(place.one_write + " per event, " + crowd + " clients", "at once");
+  line(backend.one_write + " per event", "alone");
+  if (backend.write_at_once)
+    line(backend.one_write + " per event, " + count_text + " clients", "at once");
   char batches[64];
-  std::snprintf(batches, sizeof batches, "%s per %.0f events", place.one_write.c_str(),
-                figures.median("batch"));
+  std::snprintf(batches, sizeof batches, "%s per %.0f events", backend.one_write.c_str(),
+                results.median("batch"));
   line(batches, "batches");
   line("sequenced, 1 publisher, serial", "one");
-  line("sequenced, " + crowd + " publishers, paced", "many");
-  line("sequenced, " + crowd + " publishers, saturated", "full");
+  line("sequenced, " + count_text + " publishers, paced", "many");
+  line("sequenced, " + count_text + " publishers, saturated", "full");
 
   std::printf("  saturated throughput vs. one write per event: %.1f times",
-              figures.ratio("full, rate", "alone, rate"));
-  if (place.write_at_once) {
-    std::printf("; vs. %s clients: %.1f times", crowd.c_str(),
-                figures.ratio("full, rate", "at once, rate"));
+              results.ratio("full, rate", "alone, rate"));
+  if (backend.write_at_once) {
+    std::printf("; vs. %s clients: %.1f times", count_text.c_str(),
+                results.ratio("full, rate", "at once, rate"));
   }
-  std::printf("; vs. equal batches: %.2f times\n", figures.ratio("full, rate", "batches, rate"));
+  std::printf("; vs. equal batches: %.2f times\n", results.ratio("full, rate", "batches, rate"));
   const auto latency = [&](const std::string& publishers, const std::string& name) {
     std::printf("  latency of %s vs. %s: p50 %.2f times, p99 %.2f times\n", publishers.c_str(),
-                place.one_write.c_str(), figures.ratio(name + ", p50", "alone, p50"),
+                backend.one_write.c_str(), results.ratio(name + ", p50", "alone, p50"),
                 quantile(all_ms.at(name), 0.99) / quantile(all_ms.at("alone"), 0.99));
   };
   latency("1 publisher", "one");
-  latency(crowd + " publishers", "many");
+  latency(count_text + " publishers", "many");
 }
 
 }  // namespace

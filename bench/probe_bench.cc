@@ -50,7 +50,7 @@ using io::MonotonicClock;
 
 const Endpoint own{IpAddress::v4(127, 100, 0, 1), 7947};
 
-struct Wanted {
+struct ProbeBenchOptions {
   std::string transport = "memory";
   std::uint32_t members = 1'000'000;
   std::uint32_t hosted = 100'000;
@@ -58,7 +58,7 @@ struct Wanted {
   double seconds = 50;  // time limit after the first sweep
 };
 
-EngineOptions options_of(const Wanted& wanted) {
+EngineOptions options_of(const ProbeBenchOptions& settings) {
   EngineOptions options;
   options.name = "watcher";
   options.advertise = own;
@@ -68,13 +68,13 @@ EngineOptions options_of(const Wanted& wanted) {
   options.swim.push_pull_interval = Duration::zero();
   options.swim.stream_pings = false;
   options.serf.coordinates = false;
-  options.capacity.members_max = wanted.members + wanted.hosted + 1;
-  options.capacity.hosted_max = wanted.hosted;
+  options.capacity.members_max = settings.members + settings.hosted + 1;
+  options.capacity.hosted_max = settings.hosted;
   options.capacity.event_ring_bytes = 1u << 26;
   // Keep the broadcast queue small. Otherwise a million joins would be piggybacked on every ping
   // for minutes, unlike in a stable cluster.
   options.capacity.queue_slab_bytes = 1u << 20;
-  for (std::uint32_t i = 1; i < wanted.hosted; ++i) {
+  for (std::uint32_t i = 1; i < settings.hosted; ++i) {
     std::array<char, 32> name;
     const int length = std::snprintf(name.data(), name.size(), "watcher-%u", i);
     options.hosted.push_back({std::string(name.data(), static_cast<std::size_t>(length)), own, {}});
@@ -100,10 +100,10 @@ double percentile(std::vector<double>& values, double part) {
 }
 
 // The probing engine and the detection times collected from its events.
-class Watcher {
+class ProbingNode {
  public:
-  Watcher(const Wanted& wanted, Shared& shared)
-      : wanted_(wanted), shared_(shared), options_(options_of(wanted)) {
+  ProbingNode(const ProbeBenchOptions& settings, Shared& shared)
+      : settings_(settings), shared_(shared), options_(options_of(settings)) {
     auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options_), .huge_pages = true});
     CHECK(memory.has_value());
     memory_ = std::move(*memory);
@@ -123,13 +123,13 @@ class Watcher {
   void fill(Instant now) {
     std::vector<RxPacket> rx;
     std::vector<ByteVector> packets;
-    for (std::uint32_t number = 0; number < wanted_.members;) {
+    for (std::uint32_t number = 0; number < settings_.members;) {
       packets.clear();
       rx.clear();
-      for (int packet = 0; packet < 60 && number < wanted_.members; ++packet) {
+      for (int packet = 0; packet < 60 && number < settings_.members; ++packet) {
         std::array<std::byte, 8'192> buffer;
         CompoundBuilder builder(buffer);
-        for (int i = 0; i < 20 && number < wanted_.members; ++i, ++number) {
+        for (int i = 0; i < 20 && number < settings_.members; ++i, ++number) {
           const Sample sample(number);
           Alive alive = sample.alive(1);
           const IpAddress address = address_of(number);
@@ -159,7 +159,7 @@ class Watcher {
       if (!suspected && !failed) return;
       const auto victim = victims_.find(std::string(failed ? member->name : trace->name));
       if (victim == victims_.end()) {
-        ++false_alarms_;
+        ++false_positives_;
         return;
       }
       if (!victim->second)
@@ -171,8 +171,8 @@ class Watcher {
   void kill_some(Instant now) {
     killed_at_ = now;
     Rng rng(11);
-    while (victims_.size() < wanted_.kills) {
-      const auto number = static_cast<std::uint32_t>(rng.below(wanted_.members));
+    while (victims_.size() < settings_.kills) {
+      const auto number = static_cast<std::uint32_t>(rng.below(settings_.members));
       victims_.emplace(std::string(Sample(number).name()), false);
       shared_.killed[number].store(1, std::memory_order_relaxed);
     }
@@ -189,11 +189,11 @@ class Watcher {
         "\"false_positives\": %zu",
         victims_.size(), suspected_after_.size(), percentile(suspected_after_, 0.5),
         percentile(suspected_after_, 1), dead_after_.size(), percentile(dead_after_, 0.5),
-        percentile(dead_after_, 1), false_alarms_);
+        percentile(dead_after_, 1), false_positives_);
   }
 
  private:
-  const Wanted& wanted_;
+  const ProbeBenchOptions& settings_;
   Shared& shared_;
   EngineOptions options_;
   io::MappedMemory memory_;
@@ -203,38 +203,38 @@ class Watcher {
   std::unordered_map<std::string, bool> victims_;  // true once declared dead
   Instant killed_at_{};
   std::vector<double> suspected_after_, dead_after_;
-  std::size_t false_alarms_ = 0;
+  std::size_t false_positives_ = 0;
 };
 
 // ---- memory transport ---------------------------------------------------------------------------
 
 // Advances time in steps of about 60 probes, a typical burst that stays below the overload
 // threshold.
-int run_memory(const Wanted& wanted, Shared& shared) {
+int run_memory(const ProbeBenchOptions& settings, Shared& shared) {
   io::MappedMemory memory =
       std::move(*io::MappedMemory::map({.bytes = 2 * ring_footprint(1u << 22) + 4096}));
   Arena arena(memory.bytes());
   RingLink link(arena);
-  Watcher watcher(wanted, shared);
+  ProbingNode prober(settings, shared);
   Instant now = MonotonicClock::now();
-  watcher.fill(now);
+  prober.fill(now);
   std::thread other([&] { answer_through(link, shared); });
 
   constexpr std::size_t burst = 60;
   const Duration step =
-      Duration(1'000'000'000LL * static_cast<std::int64_t>(burst)) / wanted.hosted;
+      Duration(1'000'000'000LL * static_cast<std::int64_t>(burst)) / settings.hosted;
   double engine_seconds = 0;
-  std::uint64_t under_way = 0, sent = 0;
+  std::uint64_t in_flight = 0, sent = 0;
   std::vector<ByteVector> answers(burst);
   std::vector<RxPacket> rx;
-  const auto turn = [&] {
+  const auto advance = [&] {
     now += step;
     // Wait for the responses to packets sent two steps ago, as on a fast network.
-    while (under_way > 2 * burst && link.responses.second.empty()) std::this_thread::yield();
+    while (in_flight > 2 * burst && link.responses.second.empty()) std::this_thread::yield();
     do {
       rx.clear();
       std::size_t used = 0;
-      under_way -= link.responses.second.drain(burst, [&](Bytes record) {
+      in_flight -= link.responses.second.drain(burst, [&](Bytes record) {
         if (record.size() == sizeof(std::uint32_t)) return;
         std::uint32_t number = 0;
         std::memcpy(&number, record.data(), sizeof number);
@@ -243,31 +243,31 @@ int run_memory(const Wanted& wanted, Shared& shared) {
         rx.push_back({.from = {address_of(number), member_port}, .bytes = answer, .user_data = 0});
       });
       const double began = thread_seconds();
-      const PollResult result = watcher.poll(now, rx);
+      const PollResult result = prober.poll(now, rx);
       engine_seconds += thread_seconds() - began;
       CHECK(result.rx_consumed == rx.size());
-      for (const TxPacket& packet : watcher.tx_buffers().first(result.tx_count)) {
+      for (const TxPacket& packet : prober.tx_buffers().first(result.tx_count)) {
         const std::uint32_t number = number_of(packet.to.address.bytes());
         const MutableBytes buffer = link.requests.first.claim(sizeof number + packet.bytes);
         CHECK(!buffer.empty());
         std::memcpy(buffer.data(), &number, sizeof number);
         std::memcpy(buffer.data() + sizeof number, packet.buffer.data(), packet.bytes);
         link.requests.first.commit();
-        ++under_way;
+        ++in_flight;
         ++sent;
       }
-      watcher.drain(now);
-    } while (under_way > 4 * burst);
+      prober.drain(now);
+    } while (in_flight > 4 * burst);
   };
   // The sweep starts with the first probe. The first two intervals drain the broadcast queue.
   const Instant began = now;
-  while (now - began < 2s) turn();
+  while (now - began < 2s) advance();
   const Instant warm = now;
   const double engine_before = engine_seconds;
   const std::uint64_t sent_before = sent;
   const Instant clock_before = MonotonicClock::now();
-  while (shared.probed.load(std::memory_order_relaxed) < wanted.members && now - began < 300s) {
-    turn();
+  while (shared.probed.load(std::memory_order_relaxed) < settings.members && now - began < 300s) {
+    advance();
   }
   const double seconds = seconds_of(now - warm);
   const double cpu = engine_seconds - engine_before;
@@ -277,13 +277,13 @@ int run_memory(const Wanted& wanted, Shared& shared) {
       "\"engine_seconds_per_second\": %.3f, \"engine_ns_per_probe\": %.0f, "
       "\"probes_per_core_second\": %.0f, \"probes_per_wall_second\": %.0f,\n \"sweep_s\": %.2f, "
       "\"probed\": %u",
-      wanted.members, wanted.hosted, probes / seconds, cpu / seconds, cpu * 1e9 / probes,
+      settings.members, settings.hosted, probes / seconds, cpu / seconds, cpu * 1e9 / probes,
       probes / cpu, probes / seconds_of(MonotonicClock::now() - clock_before),
       seconds_of(now - began), shared.probed.load());
-  watcher.kill_some(now);
+  prober.kill_some(now);
   const Instant killed_at = now;
-  while (!watcher.all_found() && seconds_of(now - killed_at) < wanted.seconds) turn();
-  watcher.print_detection();
+  while (!prober.all_found() && seconds_of(now - killed_at) < settings.seconds) advance();
+  prober.print_detection();
   std::printf("}\n");
   shared.stop.store(true);
   other.join();
@@ -292,24 +292,24 @@ int run_memory(const Wanted& wanted, Shared& shared) {
 
 // ---- kernel transports --------------------------------------------------------------------------
 
-int run_sockets(const Wanted& wanted, Shared& shared) {
+int run_sockets(const ProbeBenchOptions& settings, Shared& shared) {
   const pid_t child = ::fork();
   CHECK(child >= 0);
   if (child == 0) {
     ::alarm(300);
     answer_socket(shared);
   }
-  Watcher watcher(wanted, shared);
+  ProbingNode prober(settings, shared);
   auto opened =
       io::open_transport({.bind = own,
-                          .choice = wanted.transport == "uring" ? io::TransportChoice::uring
-                                                                : io::TransportChoice::sockets});
+                          .choice = settings.transport == "uring" ? io::TransportChoice::uring
+                                                                  : io::TransportChoice::sockets});
   if (!opened) {
     std::fprintf(stderr, "probe_bench: %s\n", opened.error().c_str());
     ::kill(child, SIGKILL);
     return 1;
   }
-  watcher.fill(MonotonicClock::now());
+  prober.fill(MonotonicClock::now());
   std::atomic<bool> stop = false;
   struct Lap {
     Instant at;
@@ -340,22 +340,22 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
     }
     std::span<const StreamOp> take_stream_ops() { return shard.take_stream_ops(); }
     void on_stream(Instant now, const StreamEvent& event) { shard.on_stream(now, event); }
-    bool wants_streams() const { return shard.wants_streams(); }
+    bool accepts_stream_events() const { return shard.accepts_stream_events(); }
     bool has_shard_messages() const { return shard.has_shard_messages(); }
     MutableBytes take_idle_memory() { return shard.take_idle_memory(); }
-  } driven{watcher.shard(), [&](Instant now) {
-             watcher.drain(now);
+  } driven{prober.shard(), [&](Instant now) {
+             prober.drain(now);
              if (!warm && now - began.at > 2s) {
                warm = lap();
              }
              const std::uint32_t probed = shared.probed.load(std::memory_order_relaxed);
              const bool late = now - began.at > 120s;
-             if (warm && !swept && (probed >= wanted.members || late)) {
+             if (warm && !swept && (probed >= settings.members || late)) {
                swept = lap();
-               watcher.kill_some(now);
+               prober.kill_some(now);
              }
              const bool over =
-                 swept && (watcher.all_found() || seconds_of(now - swept->at) > wanted.seconds);
+                 swept && (prober.all_found() || seconds_of(now - swept->at) > settings.seconds);
              if (over) stop.store(true);
            }};
   io::run_shard(driven, *opened->transport, stop, [] {});
@@ -367,9 +367,9 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
       "{\"transport\": \"%s\", \"members\": %u, \"hosted\": %u,\n \"probes_per_second\": %.0f, "
       "\"core_seconds_per_second\": %.3f, \"cpu_us_per_probe\": %.2f, \"sweep_s\": %.2f, "
       "\"probed\": %u",
-      wanted.transport.c_str(), wanted.members, wanted.hosted, probes / seconds, cpu / seconds,
-      cpu * 1e6 / probes, seconds_of(swept->at - began.at), shared.probed.load());
-  watcher.print_detection();
+      settings.transport.c_str(), settings.members, settings.hosted, probes / seconds,
+      cpu / seconds, cpu * 1e6 / probes, seconds_of(swept->at - began.at), shared.probed.load());
+  prober.print_detection();
   std::printf("}\n");
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
@@ -382,22 +382,23 @@ int run_sockets(const Wanted& wanted, Shared& shared) {
 
 int main(int argc, char** argv) {
   using namespace starling::bench;
-  Wanted wanted;
+  ProbeBenchOptions settings;
   const auto number = [](const char* text) {
     return static_cast<std::uint32_t>(std::max(1L, std::strtol(text, nullptr, 10)));
   };
   for (int i = 1; i + 1 < argc; i += 2) {
     const std::string_view flag = argv[i];
-    if (flag == "--transport") wanted.transport = argv[i + 1];
-    if (flag == "--members") wanted.members = std::min(members_limit, number(argv[i + 1]));
-    if (flag == "--hosted") wanted.hosted = number(argv[i + 1]);
-    if (flag == "--kills") wanted.kills = number(argv[i + 1]);
-    if (flag == "--seconds") wanted.seconds = number(argv[i + 1]);
+    if (flag == "--transport") settings.transport = argv[i + 1];
+    if (flag == "--members") settings.members = std::min(members_limit, number(argv[i + 1]));
+    if (flag == "--hosted") settings.hosted = number(argv[i + 1]);
+    if (flag == "--kills") settings.kills = number(argv[i + 1]);
+    if (flag == "--seconds") settings.seconds = number(argv[i + 1]);
   }
-  wanted.kills = std::min(wanted.kills, wanted.members / 10);
-  void* const place =
+  settings.kills = std::min(settings.kills, settings.members / 10);
+  void* const mapping =
       ::mmap(nullptr, sizeof(Shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  CHECK(place != MAP_FAILED);
-  Shared& shared = *new (place) Shared;
-  return wanted.transport == "memory" ? run_memory(wanted, shared) : run_sockets(wanted, shared);
+  CHECK(mapping != MAP_FAILED);
+  Shared& shared = *new (mapping) Shared;
+  return settings.transport == "memory" ? run_memory(settings, shared)
+                                        : run_sockets(settings, shared);
 }

@@ -18,28 +18,28 @@ namespace starling::bench {
 namespace {
 
 // Responds on behalf of every member that the engine does not host, one datagram at a time.
-class Answerer {
+class PingResponder {
  public:
-  explicit Answerer(Shared& shared)
+  explicit PingResponder(Shared& shared)
       : shared_(shared), workspace_(EnvelopeDecoder::workspace_bytes({})) {}
 
   // Writes the response of member `number` to `buffer`. Returns its size, or 0 for no response.
   std::size_t answer(std::uint32_t number, Bytes datagram, MutableBytes buffer) {
     if (number >= members_limit || dead(number)) {
-      note(number);
+      count_ping(number);
       return 0;
     }
     EnvelopeDecoder envelope_decoder({}, workspace_);
-    const EnvelopeDecoder::Result peeled =
+    const EnvelopeDecoder::Result decoded =
         envelope_decoder.decode_envelope(datagram, {.compress = false}, cipher_, parts_);
     Writer out(buffer);
-    for (const Bytes part : std::span(parts_).first(peeled.parts)) {
+    for (const Bytes part : std::span(parts_).first(decoded.parts)) {
       Scratch scratch;
       const auto type = static_cast<MessageType>(part.front());
       if (type == MessageType::ping) {
         const auto ping = decode_ping(part.subspan(1), scratch);
         CHECK(ping.has_value());
-        note(number);
+        count_ping(number);
         encode(Ack{.sequence = ping->sequence, .payload = {}}, out);
         break;
       }
@@ -60,7 +60,7 @@ class Answerer {
 
  private:
   // There is a single writer, so no atomic read-modify-write is needed.
-  void note(std::uint32_t number) {
+  void count_ping(std::uint32_t number) {
     shared_.pings.store(shared_.pings.load(std::memory_order_relaxed) + 1,
                         std::memory_order_relaxed);
     if (number >= members_limit || shared_.seen[number].load(std::memory_order_relaxed)) return;
@@ -92,7 +92,7 @@ std::uint32_t number_of(Bytes address) {
 
 // Every datagram gets one record back. An empty response holds only the member's number.
 void answer_through(RingLink& link, Shared& shared) {
-  Answerer answerer(shared);
+  PingResponder responder(shared);
   while (!shared.stop.load(std::memory_order_relaxed)) {
     const std::size_t taken = link.requests.second.drain(64, [&](Bytes record) {
       std::uint32_t number = 0;
@@ -105,7 +105,7 @@ void answer_through(RingLink& link, Shared& shared) {
       }
       std::memcpy(buffer.data(), &number, sizeof number);
       const std::size_t bytes =
-          answerer.answer(number, record.subspan(sizeof number), buffer.subspan(sizeof number));
+          responder.answer(number, record.subspan(sizeof number), buffer.subspan(sizeof number));
       link.responses.first.commit(sizeof number + bytes);
     });
     if (taken == 0) std::this_thread::yield();
@@ -138,7 +138,7 @@ void answer_socket(Shared& shared) {
   std::array<sockaddr_in, batch> peers{};
   std::array<iovec, batch> in_vectors{}, out_vectors{};
   std::array<mmsghdr, batch> in{}, out{};
-  Answerer answerer(shared);
+  PingResponder responder(shared);
   const pid_t parent = ::getppid();
   while (::getppid() == parent) {
     for (std::size_t i = 0; i < batch; ++i) {
@@ -161,7 +161,7 @@ void answer_socket(Shared& shared) {
       std::memcpy(&info, CMSG_DATA(control), sizeof info);
       std::array<std::byte, 4> destination;
       std::memcpy(destination.data(), &info.ipi_addr, destination.size());
-      const std::size_t bytes = answerer.answer(
+      const std::size_t bytes = responder.answer(
           number_of(destination), Bytes(in_buffers[i]).first(in[i].msg_len), out_buffers[i]);
       if (bytes == 0) continue;
       // Respond from the address that the ping was sent to.

@@ -88,13 +88,13 @@ class World {
       tx_buffers_[i].buffer = MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(),
                                                              options_.tx_buffer_bytes());
     }
-    CHECK(host(*node_, now, {options_.name, options_.advertise, {}}) == HostProblem::none);
+    CHECK(host(*node_, now, {options_.name, options_.advertise, {}}) == HostError::none);
   }
   ShardState& operator*() { return *node_; }
   ShardState* operator->() { return node_.get(); }
 
   // Simulates the start of a poll: tx buffers are available and the event ring has been drained.
-  void begin_turn() {
+  void begin_poll() {
     node_->out.lend(tx_buffers_);
     while (reader_->drain(100'000, [](const Event&) {}) > 0) {
     }
@@ -102,20 +102,20 @@ class World {
   }
   void fill(std::uint32_t members) {
     for (std::uint32_t i = 0; i < members; ++i) {
-      if (i % 1024 == 0) begin_turn();
+      if (i % 1024 == 0) begin_poll();
       apply_alive(*node_, now, Member(i).alive(1), {});
     }
-    begin_turn();
+    begin_poll();
     CHECK(node_->nodes() == members + 1);
   }
   void kill(std::uint32_t members) {
     for (std::uint32_t i = 0; i < members; ++i) {
-      if (i % 1024 == 0) begin_turn();
+      if (i % 1024 == 0) begin_poll();
       apply_dead(
           *node_, now,
           {.incarnation = Incarnation{1}, .node = Member(i).name(), .from = "another-member"}, 0);
     }
-    begin_turn();
+    begin_poll();
   }
   std::size_t resident() const { return resident_bytes() - resident_before_; }
   std::size_t budget_member_bytes() const { return budget_of(options_).member_bytes(); }
@@ -216,7 +216,7 @@ void erase(benchmark::State& state) {
   }
 }
 
-void probe_turns(benchmark::State& state) {
+void probe_ticks(benchmark::State& state) {
   World world(members_of(state) + 1);
   world.fill(members_of(state));
   double longest = 0;
@@ -243,20 +243,20 @@ void reap_all(benchmark::State& state) {
     meter.begin();
     reap_nodes(*world, world.now);
     while (world->nodes() > 1) {
-      world.begin_turn();
+      world.begin_poll();
       const std::int64_t began = cpu_nanoseconds();
       reap_more_nodes(*world, world.now);
       longest_node_list = std::max(longest_node_list, microseconds(began));
       if (!world->peers.sweeping()) world->peers.start_sweep();
     }
     while (world->serf.counts().total > 1) {
-      world.begin_turn();
+      world.begin_poll();
       const std::int64_t began = cpu_nanoseconds();
       reap_tick(*world, world.now);
       longest_serf = std::max(longest_serf, microseconds(began));
     }
     meter.end();
-    world.begin_turn();
+    world.begin_poll();
     CHECK(world->members.size() == 1);
   }
   state.counters["longest_us"] = std::max(longest_node_list, longest_serf);
@@ -277,7 +277,7 @@ void churn(benchmark::State& state) {
     const std::uint64_t dropped_before = world->broadcasts.dropped();
     for (int ms = 0; ms < 60'000; ++ms) {
       world.now += 1ms;
-      world.begin_turn();
+      world.begin_poll();
       apply_alive(*world, world.now, Member(rng.below(members_of(state))).alive(incarnation++), {});
       const std::int64_t began = cpu_nanoseconds();
       world->wheel.advance(world.now, [&](TimerId id) {
@@ -320,7 +320,7 @@ const bool registered = [] {
   sized("counting", counting, 0, false);
   sized("bucket_scan", bucket_scan, 3, true);
   sized("erase", erase, 1, true);
-  sized("probe_ticks", probe_turns, 2'000'000, false);
+  sized("probe_ticks", probe_ticks, 2'000'000, false);
   sized("reap_all", reap_all, 1, true);
   sized("churn_1000_per_second", churn, 1, false);
   return true;

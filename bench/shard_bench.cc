@@ -76,14 +76,14 @@ class AlivePackets {
     }
     for (const ByteVector& packet : packets_) {
       rx_.push_back({.from = sender, .bytes = packet, .user_data = 0});
-      if (incarnation == incarnation_wide) note_incarnations(packet);
+      if (incarnation == incarnation_wide) find_incarnations(packet);
     }
   }
 
-  std::size_t turns() const { return rx_.size() / packets_per_poll; }
+  std::size_t batches() const { return rx_.size() / packets_per_poll; }
   std::size_t size() const { return rx_.size(); }
   std::span<const RxPacket> all() const { return rx_; }
-  std::span<const RxPacket> turn(std::size_t i) const {
+  std::span<const RxPacket> batch(std::size_t i) const {
     return std::span(rx_).subspan(i * packets_per_poll, packets_per_poll);
   }
 
@@ -99,12 +99,12 @@ class AlivePackets {
   }
 
  private:
-  void note_incarnations(const ByteVector& packet) {
+  void find_incarnations(const ByteVector& packet) {
     constexpr std::string_view key = "Incarnation\xce";
-    std::vector<std::size_t>& places = incarnations_.emplace_back();
+    std::vector<std::size_t>& offsets = incarnations_.emplace_back();
     const std::string_view text = as_text(packet);
     for (std::size_t at = text.find(key); at != text.npos; at = text.find(key, at + 1)) {
-      places.push_back(at + key.size());
+      offsets.push_back(at + key.size());
     }
   }
 
@@ -127,11 +127,11 @@ void alives_known(benchmark::State& state, std::uint32_t members) {
   const AlivePackets packets(0, members, incarnation_wide);
   receive_all(node, packets);
   CHECK(node.stats().nodes == members + 1);
-  std::size_t turn = 0;
+  std::size_t batch = 0;
   const Meter meter(state, packets_per_poll * alives_per_packet);
   for (auto _ : state) {
-    node.poll(packets.turn(turn));
-    turn = turn + 1 == packets.turns() ? 0 : turn + 1;
+    node.poll(packets.batch(batch));
+    batch = batch + 1 == packets.batches() ? 0 : batch + 1;
   }
 }
 
@@ -141,28 +141,28 @@ void alives_newer(benchmark::State& state, std::uint32_t members) {
   AlivePackets packets(0, members, incarnation_wide);
   receive_all(node, packets);
   const std::uint64_t applied_before = node.stats().counters.alive_messages_applied;
-  std::uint64_t turns = 0;
+  std::uint64_t batches = 0;
   {
     const Meter meter(state, packets_per_poll * alives_per_packet);
     for (auto _ : state) {
-      const std::size_t turn = turns++ % packets.turns();
-      packets.renew(turn);
-      node.poll(packets.turn(turn));
+      const std::size_t batch = batches++ % packets.batches();
+      packets.renew(batch);
+      node.poll(packets.batch(batch));
     }
   }
   CHECK(node.stats().counters.alive_messages_applied - applied_before ==
-        turns * packets_per_poll * alives_per_packet);
+        batches * packets_per_poll * alives_per_packet);
 }
 
 // New members, as many as the table already holds.
 void alives_new(benchmark::State& state, std::uint32_t members) {
   const AlivePackets known(0, members, 1);
   const AlivePackets new_members(members, members, 1);
-  const std::size_t joining = new_members.turns() * packets_per_poll * alives_per_packet;
+  const std::size_t joining = new_members.batches() * packets_per_poll * alives_per_packet;
   BenchNode node({.members_max = 2 * members + 1});
   const auto add_new_members = [&] {
-    for (std::size_t turn = 0; turn < new_members.turns(); ++turn)
-      node.poll(new_members.turn(turn));
+    for (std::size_t batch = 0; batch < new_members.batches(); ++batch)
+      node.poll(new_members.batch(batch));
   };
   receive_all(node, known);
   add_new_members();

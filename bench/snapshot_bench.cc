@@ -60,7 +60,7 @@ std::size_t status_kib(std::string_view field) {
   return 0;
 }
 // Resets VmHWM. Trims the heap first, so that reuse of freed memory does not hide new allocations.
-void forget_peak() {
+void reset_peak() {
   malloc_trim(0);
   std::ofstream("/proc/self/clear_refs") << "5";
 }
@@ -122,17 +122,17 @@ struct Waits {
 
 // Pings a node and posts a call to a loop every millisecond, from its own thread. Records each
 // latency under the phase that was current when the request was sent.
-class Asker {
+class LatencyProbe {
  public:
-  enum class Place : std::uint8_t { before, during };
-  Asker(EventLoop& loop, const Endpoint& node)
+  enum class Phase : std::uint8_t { before, during };
+  LatencyProbe(EventLoop& loop, const Endpoint& node)
       : loop_(loop), node_(node), thread_([this] { run(); }) {}
-  ~Asker() { stop(); }
+  ~LatencyProbe() { stop(); }
   void stop() {
     stopping_.store(true, std::memory_order_relaxed);  // publishes no other data
     if (thread_.joinable()) thread_.join();
   }
-  void set_place(Place place) { place_.store(place, std::memory_order_relaxed); }
+  void set_phase(Phase phase) { phase_.store(phase, std::memory_order_relaxed); }
   // Written by the loop's thread. Read on that thread, after stop().
   std::array<Waits, 2> calls;
   // Read only after stop().
@@ -149,9 +149,9 @@ class Asker {
     CHECK(connect(socket.descriptor(), reinterpret_cast<sockaddr*>(&there), sizeof there) == 0);
     std::uint32_t sequence = 0;
     while (!stopping_.load(std::memory_order_relaxed)) {
-      const auto place = static_cast<std::size_t>(place_.load(std::memory_order_relaxed));
+      const auto phase = static_cast<std::size_t>(phase_.load(std::memory_order_relaxed));
       const Instant start = EventLoop::now();
-      loop_.post([this, place, start] { calls[place].ms.push_back(1e3 * seconds_since(start)); });
+      loop_.post([this, phase, start] { calls[phase].ms.push_back(1e3 * seconds_since(start)); });
       const ByteVector ping =
           encoded(Ping{.sequence = SequenceNumber{++sequence}, .node = "bench"});
       CHECK(send(socket.descriptor(), ping.data(), ping.size(), 0) > 0);
@@ -159,7 +159,7 @@ class Asker {
       if (poll(&entry, 1, 1000) == 1) {
         std::array<char, 2048> buffer;
         static_cast<void>(recv(socket.descriptor(), buffer.data(), buffer.size(), 0));
-        acks[place].ms.push_back(1e3 * seconds_since(start));
+        acks[phase].ms.push_back(1e3 * seconds_since(start));
       } else {
         ++lost;
       }
@@ -169,7 +169,7 @@ class Asker {
 
   EventLoop& loop_;
   Endpoint node_;
-  std::atomic<Place> place_{Place::before};  // relaxed: publishes no other data
+  std::atomic<Phase> phase_{Phase::before};  // relaxed: publishes no other data
   std::atomic<bool> stopping_{false};
   std::thread thread_;
 };
@@ -261,9 +261,9 @@ class Rounds {
     // The threshold also counts the members from the previous run that the agent would try to
     // rejoin.
     const std::size_t rows = options_.members + agent::RecoveryOptions{}.nodes_max;
-    const std::size_t wanted = 256 * rows + 1;
+    const std::size_t target_bytes = 256 * rows + 1;
     std::size_t bytes = 0;
-    for (std::uint32_t number = 0; bytes < wanted; number = (number + 1) % options_.members) {
+    for (std::uint32_t number = 0; bytes < target_bytes; number = (number + 1) % options_.members) {
       const std::string line = members_.line(number);
       file << line;
       bytes += line.size();
@@ -280,7 +280,7 @@ class Rounds {
     }
     const auto engine = start_engine(loop);
     const auto snapshot = open(loop, mirror);
-    Asker asker(loop, engine->transport().bound());
+    LatencyProbe probe(loop, engine->transport().bound());
     std::uint64_t changes = 0;
     const auto churn = [&] {
       const auto other = static_cast<std::uint32_t>(changes++ * 7919 % options_.members);
@@ -300,16 +300,16 @@ class Rounds {
     const Instant baseline = EventLoop::now();
     run_until([&] { return seconds_since(baseline) > 1; });
 
-    forget_peak();
+    reset_peak();
     const std::size_t resident = status_kib("VmRSS");
-    asker.set_place(Asker::Place::during);
+    probe.set_phase(LatencyProbe::Phase::during);
     const Instant start = EventLoop::now();
     snapshot->start([&] { snapshot->on_numbers({.members_alive = options_.members}); });
     CHECK(snapshot->compacting());
     run_until([&] { return !snapshot->compacting(); });
     round.compaction_seconds = seconds_since(start);
     round.peak_kib = status_kib("VmHWM") - std::min(resident, status_kib("VmHWM"));
-    asker.stop();
+    probe.stop();
     loop.turn(1ms);
     snapshot->stop();
     engine->stop();
@@ -319,9 +319,9 @@ class Rounds {
                         return member.status == MemberStatus::alive;
                       })
                       .size();
-    round.calls = asker.calls;
-    round.acks = asker.acks;
-    round.acks_lost = asker.lost;
+    round.calls = probe.calls;
+    round.acks = probe.acks;
+    round.acks_lost = probe.lost;
     round.compaction_plain = write_plainly(plain_, round.compaction_bytes);
   }
 
@@ -375,19 +375,19 @@ void print(const Options& options, const std::vector<Round>& rounds) {
              ratio(&Round::recovery_seconds, &Round::recovery_plain), rounds.back().recovered,
              rounds.back().alive);
   const auto wait = [&](const char* name, std::array<Waits, 2> Round::*waits_of) {
-    for (const std::size_t place : {std::size_t{0}, std::size_t{1}}) {
-      std::vector<double> halves, worst_hundredths, worst;
+    for (const std::size_t phase : {std::size_t{0}, std::size_t{1}}) {
+      std::vector<double> p50s, p99s, worst;
       std::size_t count = 0;
       for (const Round& round : rounds) {
-        const Waits& waits = (round.*waits_of)[place];
-        halves.push_back(waits.at(0.5));
-        worst_hundredths.push_back(waits.at(0.99));
+        const Waits& waits = (round.*waits_of)[phase];
+        p50s.push_back(waits.at(0.5));
+        p99s.push_back(waits.at(0.99));
         worst.push_back(waits.at(1));
         count += waits.ms.size();
       }
       fmt::print("{} {}  p50 {:.2f} ms, p99 {:.2f} ms, max {:.2f} ms ({} samples)\n", name,
-                 place == 0 ? "without compaction" : "with compaction   ", median(halves),
-                 median(worst_hundredths), median(worst), count);
+                 phase == 0 ? "without compaction" : "with compaction   ", median(p50s),
+                 median(p99s), median(worst), count);
     }
   };
   wait("ack latency, ", &Round::acks);

@@ -18,13 +18,13 @@ struct Pair {
   test::MemberBag responder;
   std::uint32_t next_incarnation = 10;
 
-  Pair(bool plain_names, std::uint32_t cells)
-      : initiator({.cells = cells}), responder({.cells = cells}) {
+  Pair(bool plain_names, std::uint32_t coded_symbols)
+      : initiator({.coded_symbols = coded_symbols}), responder({.coded_symbols = coded_symbols}) {
     std::string name;
     for (test::MemberBag* bag : {&initiator, &responder}) {
       bag->filling = true;
       for (std::uint32_t i = 0; i < members; ++i) {
-        bag->put(test::made_up_record(i, plain_names, name));
+        bag->put(test::synthetic_record(i, plain_names, name));
       }
       bag->filling = false;
       bag->rebuild();
@@ -35,7 +35,7 @@ struct Pair {
     ++next_incarnation;
     for (std::uint32_t i = 0; i < rows; ++i) {
       const std::uint32_t number = static_cast<std::uint32_t>(std::uint64_t{i} * members / rows);
-      MemberRecord record = test::made_up_record(number, plain_names, name);
+      MemberRecord record = test::synthetic_record(number, plain_names, name);
       record.incarnation = Incarnation{next_incarnation};
       (i % 2 == 0 ? responder : initiator).put(record);
     }
@@ -45,12 +45,12 @@ struct Pair {
 void sync_1000000(benchmark::State& state) {
   const auto rows = static_cast<std::uint32_t>(state.range(0));
   const bool plain_names = state.range(1) == 1;
-  const auto cells = static_cast<std::uint32_t>(state.range(2));
-  Pair pair(plain_names, cells);
+  const auto coded_symbols = static_cast<std::uint32_t>(state.range(2));
+  Pair pair(plain_names, coded_symbols);
   double bytes = 0, messages = 0, round_trips = 0, converged = 0, links = 0;
   for (auto _ : state) {
     pair.differ_in(rows, plain_names);
-    test::SyncLink link(pair.initiator, pair.responder, {.cells_max = cells});
+    test::SyncLink link(pair.initiator, pair.responder, {.coded_symbols_max = coded_symbols});
     const std::int64_t began = cpu_nanoseconds();
     const ExchangeOutcome& outcome = link.run();
     state.SetIterationTime(static_cast<double>(cpu_nanoseconds() - began) * 1e-9);
@@ -77,7 +77,7 @@ void full_push_pull_1000000(benchmark::State& state) {
     std::string name;
     const std::array<std::byte, 6> versions = encode_versions(Versions{});
     for (std::uint32_t i = 0; i < members; ++i) {
-      const MemberRecord record = test::made_up_record(i, plain_names, name);
+      const MemberRecord record = test::synthetic_record(i, plain_names, name);
       Writer out(buffer);
       encode(NodeState{.name = record.name,
                        .address = record.endpoint.address.bytes(),

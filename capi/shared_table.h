@@ -21,24 +21,24 @@ namespace starling {
 
 class SharedTable {
  public:
-  SharedTable(Arena& arena, std::uint32_t numbers)
-      : rows_(arena.make_zeroed<Row>(numbers)),
-        changed_(arena.make_zeroed<std::uint32_t>(std::bit_ceil(numbers))) {}
-  static std::size_t footprint(std::uint32_t numbers) {
+  SharedTable(Arena& arena, std::uint32_t index_limit)
+      : rows_(arena.make_zeroed<Row>(index_limit)),
+        changed_(arena.make_zeroed<std::uint32_t>(std::bit_ceil(index_limit))) {}
+  static std::size_t footprint(std::uint32_t index_limit) {
     Footprint sum;
-    sum.make_zeroed<Row>(numbers);
-    sum.make_zeroed<std::uint32_t>(std::bit_ceil(numbers));
+    sum.make_zeroed<Row>(index_limit);
+    sum.make_zeroed<std::uint32_t>(std::bit_ceil(index_limit));
     return sum.total();
   }
 
   // Updates a row and logs the change. Writer thread only. Ignores an index that is out of range.
-  void set(std::uint32_t number, starling_state state, const starling_address& address) {
-    if (number >= rows_.size()) return;
+  void set(std::uint32_t index, starling_state state, const starling_address& address) {
+    if (index >= rows_.size()) return;
     const std::uint64_t change = changes_.load(std::memory_order_relaxed) + 1;
     Words words{};
     std::memcpy(words.data(), &address, sizeof address);
     words[3] = static_cast<std::uint64_t>(state);
-    Row& row = rows_[number];
+    Row& row = rows_[index];
     const std::uint32_t version = row.version;
     shared(row.version).store(version + 1, std::memory_order_relaxed);
     // Release stores ensure that a reader that sees a new word also sees the odd version.
@@ -46,19 +46,19 @@ class SharedTable {
       shared(row.words[i]).store(words[i], std::memory_order_release);
     }
     shared(row.version).store(version + 2, std::memory_order_release);
-    shared(changed_[change % changed_.size()]).store(number, std::memory_order_release);
-    if (number >= used_end_.load(std::memory_order_relaxed)) {
-      used_end_.store(number + 1, std::memory_order_relaxed);
+    shared(changed_[change % changed_.size()]).store(index, std::memory_order_release);
+    if (index >= used_end_.load(std::memory_order_relaxed)) {
+      used_end_.store(index + 1, std::memory_order_relaxed);
     }
     // Pairs with the acquire loads in changes().
     changes_.store(change, std::memory_order_release);
   }
 
   // Copies a row to `out`. Returns false if no member has this index.
-  bool read(std::uint32_t number, starling_member_info& out) const {
+  bool read(std::uint32_t index, starling_member_info& out) const {
     out = {};
-    if (number >= rows_.size()) return false;
-    Row& row = rows_[number];
+    if (index >= rows_.size()) return false;
+    Row& row = rows_[index];
     Words words;
     std::uint32_t before = 0, after = 0;
     do {
@@ -68,7 +68,7 @@ class SharedTable {
       }
       after = shared(row.version).load(std::memory_order_relaxed);
     } while (before != after || before % 2 != 0);
-    out.member_index = number;
+    out.member_index = index;
     std::memcpy(&out.address, words.data(), sizeof out.address);
     out.state = static_cast<starling_state>(words[3]);
     return out.state != STARLING_STATE_NONE;
@@ -86,20 +86,20 @@ class SharedTable {
         // Includes reaped members, which the reader may still hold.
         if (cursor.next < used_end_.load(std::memory_order_relaxed)) {
           Row& row = rows_[cursor.next];
-          const bool ever = shared(row.version).load(std::memory_order_relaxed) != 0;
+          const bool ever_used = shared(row.version).load(std::memory_order_relaxed) != 0;
           read(cursor.next++, out[count]);
-          count += ever;
+          count += ever_used;
           continue;
         }
         cursor.all = 0;
       }
       if (cursor.change == latest) break;
-      const std::uint32_t number =
+      const std::uint32_t index =
           shared(changed_[(cursor.change + 1) % changed_.size()]).load(std::memory_order_acquire);
       // The log entry may have been overwritten; the next iteration then starts a full scan.
       if (changes_.load(std::memory_order_acquire) - cursor.change >= changed_.size()) continue;
       ++cursor.change;
-      read(number, out[count]);
+      read(index, out[count]);
       ++count;
     }
     return count;

@@ -28,11 +28,11 @@ using namespace starling;  // NOLINT: the whole file wraps this namespace
 namespace {
 
 // Request ids of the commands whose results become events.
-constexpr std::uint64_t joining = 1, leaving = 2, counting = 3;
-constexpr std::size_t burst = Shard::burst_wanted;
+constexpr std::uint64_t join_request_id = 1, leave_request_id = 2, counters_request_id = 3;
+constexpr std::size_t burst = Shard::rx_burst_preferred;
 // Maximum poll interval with several shards. Shards exchange messages, and the C API has no way to
 // wake a shard.
-constexpr std::uint64_t between_shards_ns = 1'000'000;
+constexpr std::uint64_t shard_poll_interval_ns = 1'000'000;
 // Size of the name and payload of Serf's largest user event, plus a terminating NUL for each.
 constexpr std::size_t text_bytes = user_event_bytes_sane + 2;
 
@@ -67,7 +67,7 @@ std::uint64_t nanoseconds_of(Instant at, std::uint64_t start_ns) {
 }
 
 // Returns the fields that the caller's version of the header has, and defaults for the rest.
-starling_options whole(const starling_options* given) {
+starling_options with_defaults(const starling_options* given) {
   starling_options options;
   starling_options_init(&options, sizeof options);
   if (given != nullptr) std::memcpy(&options, given, std::min(given->size, sizeof options));
@@ -131,10 +131,10 @@ EngineOptions engine_options(const starling_options& options) {
 
 std::size_t footprint_of(const EngineOptions& options) {
   return round_up(Engine::footprint(options), cache_line_bytes) +
-         SharedTable::footprint(Engine::numbers_end(options));
+         SharedTable::footprint(Engine::member_index_limit(options));
 }
 
-std::string problem_of(const starling_options& options) {
+std::string options_error(const starling_options& options) {
   if (options.key != nullptr && options.key_bytes != 16 && options.key_bytes != 24 &&
       options.key_bytes != 32) {
     return "key_bytes must be 16, 24 or 32";
@@ -191,18 +191,18 @@ struct starling_node {
   std::size_t tx_buffer_size;
   std::uint64_t start_ns;
   bool streams;
-  bool met = false;                 // a join has succeeded
+  bool joined = false;              // a join has succeeded
   std::span<const StreamOp> ops{};  // from the last poll or stream event
   std::size_t ops_taken = 0;
-  std::array<char, text_bytes> texts{};  // name and payload of the last event
+  std::array<char, text_bytes> strings{};  // name and payload of the last event
   // payload of the last STARLING_COUNTERS event
   std::array<starling_counter, counter_count> counters{};
 
-  // Appends a NUL-terminated copy of `text` at offset `used` of `texts`, truncated to fit.
-  const char* keep(std::string_view text, std::size_t& used) {
-    if (used == texts.size()) return &texts.back();
-    const std::size_t bytes = std::min(text.size(), texts.size() - used - 1);
-    char* const copy = texts.data() + used;
+  // Appends a NUL-terminated copy of `text` at offset `used` of `strings`, truncated to fit.
+  const char* copy_text(std::string_view text, std::size_t& used) {
+    if (used == strings.size()) return &strings.back();
+    const std::size_t bytes = std::min(text.size(), strings.size() - used - 1);
+    char* const copy = strings.data() + used;
     std::memcpy(copy, text.data(), bytes);
     copy[bytes] = 0;
     used += bytes + 1;
@@ -210,16 +210,16 @@ struct starling_node {
   }
 
   // Converts `event` to `out` and updates the table. Returns false if the C API omits this event.
-  bool tell(const Event& event, starling_event& out) {
+  bool convert(const Event& event, starling_event& out) {
     std::size_t used = 0;
     if (const auto* member = event.as<events::Member>()) {
       if (!member->change) return false;
       out.kind = kind_of(*member->change);
       out.member_index = member->number;
-      out.name = keep(member->name, used);
+      out.name = copy_text(member->name, used);
       out.address = address_of(member->endpoint);
       table.set(out.member_index, state_after(*member->change), out.address);
-      out.payload = keep(as_text(member->meta), used);
+      out.payload = copy_text(as_text(member->meta), used);
       out.payload_bytes = member->meta.size();
       return true;
     }
@@ -227,8 +227,8 @@ struct starling_node {
       // Like Serf, the engine accepts events of any size that a datagram decompresses to.
       if (user->name.size() + user->payload.size() > user_event_bytes_sane) return false;
       out.kind = STARLING_USER_EVENT;
-      out.name = keep(user->name, used);
-      out.payload = keep(as_text(user->payload), used);
+      out.name = copy_text(user->name, used);
+      out.payload = copy_text(as_text(user->payload), used);
       out.payload_bytes = user->payload.size();
       return true;
     }
@@ -249,11 +249,11 @@ struct starling_node {
     const bool ok = done->result == CommandResult::ok;
     // A second starling_leave() during a leave produces no second completion event.
     if (done->result == CommandResult::leave_in_progress) return false;
-    met |= done->request_id == joining && ok;
-    out.kind = done->request_id == leaving ? STARLING_LEAVE_COMPLETE
-               : ok                        ? STARLING_JOIN_COMPLETE
-                                           : STARLING_JOIN_FAILED;
-    out.name = keep(done->text.empty() ? to_text(done->result) : done->text, used);
+    joined |= done->request_id == join_request_id && ok;
+    out.kind = done->request_id == leave_request_id ? STARLING_LEAVE_COMPLETE
+               : ok                                 ? STARLING_JOIN_COMPLETE
+                                                    : STARLING_JOIN_FAILED;
+    out.name = copy_text(done->text.empty() ? to_text(done->result) : done->text, used);
     return true;
   }
 };
@@ -268,27 +268,27 @@ void starling_options_init(starling_options* options, size_t size) {
 
 size_t starling_options_validate(const starling_options* options, char* buffer,
                                  size_t buffer_size) {
-  const std::string problem = problem_of(whole(options));
+  const std::string error = options_error(with_defaults(options));
   if (buffer_size > 0) {
-    const std::size_t bytes = std::min(problem.size(), buffer_size - 1);
-    std::memcpy(buffer, problem.data(), bytes);
+    const std::size_t bytes = std::min(error.size(), buffer_size - 1);
+    std::memcpy(buffer, error.data(), bytes);
     buffer[bytes] = 0;
   }
-  return problem.size();
+  return error.size();
 }
 
 size_t starling_footprint(const starling_options* options) {
-  const starling_options all = whole(options);
-  return problem_of(all).empty() ? footprint_of(engine_options(all)) : 0;
+  const starling_options all = with_defaults(options);
+  return options_error(all).empty() ? footprint_of(engine_options(all)) : 0;
 }
 
 int starling_create(const starling_options* options, void* memory, size_t bytes, uint64_t now_ns,
                     starling_node** node) try {
   if (node == nullptr) return STARLING_EINVAL;
   *node = nullptr;
-  const starling_options all = whole(options);
+  const starling_options all = with_defaults(options);
   if (all.key != nullptr && all.entropy == nullptr) return STARLING_ENOENTROPY;
-  if (!problem_of(all).empty()) return STARLING_EINVAL;
+  if (!options_error(all).empty()) return STARLING_EINVAL;
   const EngineOptions settings = engine_options(all);
   const bool aligned = reinterpret_cast<std::uintptr_t>(memory) % cache_line_bytes == 0;
   if (memory == nullptr || !aligned || bytes < footprint_of(settings)) return STARLING_ENOMEM;
@@ -296,7 +296,7 @@ int starling_create(const starling_options* options, void* memory, size_t bytes,
   auto engine = Engine::create(settings, arena.bytes(Engine::footprint(settings)), first_instant);
   if (!engine) return STARLING_EINVAL;
   *node = new starling_node{.engine = std::move(*engine),
-                            .table = {arena, Engine::numbers_end(settings)},
+                            .table = {arena, Engine::member_index_limit(settings)},
                             .detect = detect_text(all),
                             .tx_buffer_size = settings.tx_buffer_bytes(),
                             .start_ns = now_ns,
@@ -361,7 +361,7 @@ int starling_poll_budget(starling_node* node, uint32_t shard, uint64_t now_ns,
              .tx_count = polled.tx_count,
              .deadline_ns = nanoseconds_of(polled.next_due, node->start_ns)};
   if (shards.size() > 1)
-    result->deadline_ns = std::min(result->deadline_ns, now_ns + between_shards_ns);
+    result->deadline_ns = std::min(result->deadline_ns, now_ns + shard_poll_interval_ns);
   // Unconsumed datagrams need another poll immediately.
   if (rx_count > polled.rx_consumed) result->deadline_ns = now_ns;
   return STARLING_OK;
@@ -372,12 +372,12 @@ int starling_next_event(starling_node* node, starling_event* event) {
     return STARLING_EINVAL;
   starling_event out{};
   out.size = std::min(event->size, sizeof out);
-  bool told = false;
-  const auto tell = [&](const Event& one) { told = node->tell(one, out); };
-  while (!told && node->engine.events().drain(1, tell) != 0) {
+  bool found = false;
+  const auto convert = [&](const Event& one) { found = node->convert(one, out); };
+  while (!found && node->engine.events().drain(1, convert) != 0) {
   }
   std::memcpy(event, &out, out.size);
-  return told ? 1 : 0;
+  return found ? 1 : 0;
 }
 
 namespace {
@@ -391,13 +391,13 @@ int send(starling_node* node, std::uint64_t request_id, const commands::Any& wha
 
 int starling_join(starling_node* node, const starling_address* seed_address) {
   if (seed_address == nullptr || seed_address->port == 0) return STARLING_EINVAL;
-  return send(
-      node, joining,
-      commands::Join{.at = endpoint_of(*seed_address), .announce = true, .ignore_old = !node->met});
+  return send(node, join_request_id,
+              commands::Join{
+                  .at = endpoint_of(*seed_address), .announce = true, .ignore_old = !node->joined});
 }
 
 int starling_leave(starling_node* node) {
-  return send(node, leaving, commands::Leave{});
+  return send(node, leave_request_id, commands::Leave{});
 }
 
 int starling_set_tags(starling_node* node, const char* const* keys_and_values, size_t count) {
@@ -410,10 +410,10 @@ int starling_set_tags(starling_node* node, const char* const* keys_and_values, s
     if (keys_and_values[2 * i] == nullptr || keys_and_values[2 * i + 1] == nullptr)
       return STARLING_EINVAL;
     const Tag tag{keys_and_values[2 * i], keys_and_values[2 * i + 1]};
-    std::size_t place = 0;
-    while (place < used && tags[place].key != tag.key) ++place;
-    tags[place] = tag;
-    used = std::max(used, place + 1);
+    std::size_t index = 0;
+    while (index < used && tags[index].key != tag.key) ++index;
+    tags[index] = tag;
+    used = std::max(used, index + 1);
   }
   MetaBuffer buffer;
   const std::string_view meta = meta_of(std::span(tags).first(used), buffer);
@@ -434,7 +434,7 @@ int starling_send_event(starling_node* node, const char* name, const void* paylo
 }
 
 int starling_request_counters(starling_node* node) {
-  return send(node, counting, commands::Stats{});
+  return send(node, counters_request_id, commands::Stats{});
 }
 
 int starling_on_stream(starling_node* node, uint64_t now_ns, const starling_stream_event* event) {
@@ -443,7 +443,7 @@ int starling_on_stream(starling_node* node, uint64_t now_ns, const starling_stre
   const bool accepted = event->change == STARLING_STREAM_ACCEPTED;
   if (accepted && !is_accepted(StreamId{event->stream})) return STARLING_EINVAL;
   Shard& shard = node->engine.shard();
-  if (node->ops_taken < node->ops.size() || !shard.wants_streams()) return STARLING_EBUSY;
+  if (node->ops_taken < node->ops.size() || !shard.accepts_stream_events()) return STARLING_EBUSY;
   const StreamEvent given{.kind = static_cast<StreamEvent::Kind>(event->change),
                           .stream = StreamId{event->stream},
                           .peer = endpoint_of(event->peer),
@@ -483,7 +483,7 @@ int starling_tag(const starling_event* event, const char* key, char* buffer, siz
 }
 
 uint32_t starling_member_index_limit(const starling_node* node) {
-  return node->engine.numbers_end();
+  return node->engine.member_index_limit();
 }
 
 int starling_get_member(const starling_node* node, uint32_t member_index,

@@ -36,8 +36,8 @@ struct BackEnd {
 
 class BackEnds {
  public:
-  explicit BackEnds(std::uint32_t numbers_end) : rows_(numbers_end) {
-    bidders_.reserve(numbers_end);
+  explicit BackEnds(std::uint32_t member_index_limit) : rows_(member_index_limit) {
+    bidders_.reserve(member_index_limit);
   }
 
   // Returns the back end for `client`, or nullptr if there is none.

@@ -65,7 +65,7 @@ class Balancer {
         pool_(pool),
         settings_(settings),
         engine_(std::move(engine)),
-        back_ends_(engine_.numbers_end()) {
+        back_ends_(engine_.member_index_limit()) {
     rte_eth_conf conf{};
     CHECK(rte_eth_dev_configure(device_, 1, 1, &conf) == 0);
     CHECK(rte_eth_rx_queue_setup(device_, 0, 512, 0, nullptr, pool_) == 0);
@@ -78,7 +78,7 @@ class Balancer {
     service_ = io::LocalAddress::from(mac_, settings.service);
     // Peers that send to this address repeat their ARP requests, which refreshes their own MACs.
     auto neighbours =
-        io::Neighbours::create({.local = member_, .believed_max = std::chrono::hours(1)});
+        io::Neighbours::create({.local = member_, .entry_ttl = std::chrono::hours(1)});
     CHECK(neighbours.has_value());
     neighbours_.emplace(std::move(*neighbours));
     received_.reserve(2 * burst_max);
@@ -89,16 +89,16 @@ class Balancer {
   bool left() const { return left_; }
   void leave() {
     if (std::exchange(leaving_, true)) return;
-    command({.request_id = leave_token, .what = commands::Leave{}});
+    command({.request_id = leave_request_id, .what = commands::Leave{}});
   }
 
   // Runs one iteration of the loop. Returns false if no packet was received.
   bool run_once(Instant now) {
     const std::uint64_t began = rte_rdtsc();
-    const bool came = receive(now);
+    const bool received_any = receive(now);
     if (now >= join_at_ && mac_of(now, settings_.seed)) {
       join_at_ = never;
-      command({.request_id = join_token,
+      command({.request_id = join_request_id,
                .what = commands::Join{.at = settings_.seed, .announce = true}});
     }
     if (!received_.empty() || now >= poll_at_) {
@@ -108,14 +108,14 @@ class Balancer {
     }
     if (now >= refresh_at_) {
       const auto find = [&](const Endpoint& to) { return mac_of(now, to); };
-      refresh_at_ = back_ends_.find_macs(find) ? never : now + between_looks;
+      refresh_at_ = back_ends_.find_macs(find) ? never : now + mac_refresh_interval;
     }
     std::array<std::byte, io::discovery_bytes_max> request;
     while (const std::size_t bytes = neighbours_->take_request(request)) {
       send(Bytes(request).first(bytes));
     }
     cycles_ += rte_rdtsc() - began;
-    return came;
+    return received_any;
   }
 
   void print() const {
@@ -128,10 +128,10 @@ class Balancer {
   }
 
  private:
-  static constexpr std::uint64_t join_token = 1, leave_token = 2;
+  static constexpr std::uint64_t join_request_id = 1, leave_request_id = 2;
   static constexpr std::size_t events_max = 8;      // per poll; each may change the table
   static constexpr std::uint64_t poll_us_max = 20;  // 300 minimum-size frames at 10 Gbit/s
-  static constexpr Duration between_looks = std::chrono::milliseconds(10);
+  static constexpr Duration mac_refresh_interval = std::chrono::milliseconds(10);
 
   bool receive(Instant now) {
     if (received_.size() > burst_max) return true;  // the shard has a backlog
@@ -150,7 +150,7 @@ class Balancer {
         received_.push_back(io::received(mbuf, gossip));
         continue;
       } else if (gossip.kind == io::FrameKind::arp) {
-        answer(now, bytes);
+        handle_arp(now, bytes);
       }
       rte_pktmbuf_free(mbuf);
     }
@@ -178,14 +178,14 @@ class Balancer {
     return true;
   }
   // Handles ARP for the gossip address and the virtual address.
-  void answer(Instant now, Bytes frame) {
+  void handle_arp(Instant now, Bytes frame) {
     // the frame may reveal a back end's MAC
-    refresh_at_ = std::min(refresh_at_, now + between_looks);
+    refresh_at_ = std::min(refresh_at_, now + mac_refresh_interval);
     std::array<std::byte, io::discovery_bytes_max> buffer;
     std::size_t bytes = neighbours_->on_discovery(now, frame, buffer);
     const io::Neighbour service{settings_.service.address, mac_};
     const auto asked = io::read_discovery(frame, service);
-    if (asked && asked->asks_for_us && asked->sender) {
+    if (asked && asked->targets_own_address && asked->sender) {
       bytes = io::write_answer(buffer, service, *asked->sender);
     }
     if (bytes > 0) send(Bytes(buffer).first(bytes));
@@ -207,18 +207,18 @@ class Balancer {
       rte_pktmbuf_free(io::mbuf_of(packet.user_data));
     }
     received_.erase(received_.begin(), received_.begin() + result.rx_consumed);
-    const auto on_event = [&](const Event& event) { hear(now, event); };
+    const auto on_event = [&](const Event& event) { handle_event(now, event); };
     if (engine_.events().drain(events_max, on_event) == events_max) poll_at_ = now;
   }
-  void hear(Instant now, const Event& event) {
+  void handle_event(Instant now, const Event& event) {
     if (const auto* const member = event.as<events::Member>()) {
       back_ends_.put(member->number, served_by(*member));
       refresh_at_ = now;
     } else if (const auto* const done = event.as<events::Done>()) {
-      left_ |= done->request_id == leave_token;
-      const bool failed_attempts =
-          done->request_id == join_token && done->result != CommandResult::ok;
-      if (failed_attempts) join_at_ = now + std::chrono::seconds(1);
+      left_ |= done->request_id == leave_request_id;
+      const bool join_failed =
+          done->request_id == join_request_id && done->result != CommandResult::ok;
+      if (join_failed) join_at_ = now + std::chrono::seconds(1);
     }
   }
   void command(const Command& command) {
@@ -288,10 +288,11 @@ EngineOptions member(const Endpoint& own) {
 }
 
 // Returns nullopt unless the arguments are three IPv4 endpoints.
-std::optional<Settings> settings_from(std::span<char*> words) {
-  if (words.size() != 3) return std::nullopt;
-  const auto own = io::endpoint_from(words[0], 7946), service = io::endpoint_from(words[1], 0),
-             seed = io::endpoint_from(words[2], 7946);
+std::optional<Settings> settings_from(std::span<char*> arguments) {
+  if (arguments.size() != 3) return std::nullopt;
+  const auto own = io::endpoint_from(arguments[0], 7946),
+             service = io::endpoint_from(arguments[1], 0),
+             seed = io::endpoint_from(arguments[2], 7946);
   for (const auto& found : {own, service, seed}) {
     const bool good = found && found->endpoint.address.bytes().size() == 4;
     if (!good || found->endpoint.port == 0) return std::nullopt;
@@ -307,9 +308,9 @@ volatile std::sig_atomic_t stopped = 0;
 
 int run(int argc, char** argv) {
   const int taken = rte_eal_init(argc, argv);
-  const std::span words(argv + std::min(taken + 1, argc), argv + argc);
-  const bool alone = words.size() == 1;
-  const auto settings = alone ? std::optional(on_rings) : settings_from(words);
+  const std::span arguments(argv + std::min(taken + 1, argc), argv + argc);
+  const bool alone = arguments.size() == 1;
+  const auto settings = alone ? std::optional(on_rings) : settings_from(arguments);
   if (taken < 0 || !settings || (!alone && rte_eth_dev_count_avail() == 0)) {
     std::fprintf(stderr, "dpdk_balancer [EAL ARGUMENT...] -- OWN VIRTUAL:PORT SEED\n");
     return taken < 0 || settings ? 77 : 2;  // 77: DPDK or device unavailable; 2: usage error
@@ -322,7 +323,7 @@ int run(int argc, char** argv) {
   const Instant start = io::MonotonicClock::now();
   std::optional<RingLan> lan;
   if (alone) {
-    const std::chrono::duration<double> lasts(std::atof(words[0]));
+    const std::chrono::duration<double> lasts(std::atof(arguments[0]));
     lan.emplace(pool, settings->service, settings->seed,
                 std::chrono::duration_cast<Duration>(lasts), start);
   }
@@ -341,7 +342,7 @@ int run(int argc, char** argv) {
     if (idle > 1000 && !lan) rte_delay_us_sleep(50);  // a dedicated core would keep spinning
   }
   balancer.print();
-  return lan && !lan->judge() ? 1 : 0;
+  return lan && !lan->report_results() ? 1 : 0;
 }
 
 }  // namespace

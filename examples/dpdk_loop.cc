@@ -122,7 +122,7 @@ class Application {
     std::shift_left(received_.begin(), received_.begin() + static_cast<std::ptrdiff_t>(held_),
                     static_cast<std::ptrdiff_t>(result.rx_consumed));
     held_ -= result.rx_consumed;
-    answer_streams();
+    reject_stream_ops();
     engine_.events().drain(100, [](const Event&) {});
   }
 
@@ -164,7 +164,7 @@ class Application {
     lent_ -= filled;
   }
   // An application with a TCP stack would perform these operations. This one fails every connect.
-  void answer_streams() {
+  void reject_stream_ops() {
     for (const StreamOp& op : engine_.shard().take_stream_ops()) {
       if (op.kind != StreamOp::Kind::connect) continue;
       refused_.push_back({.kind = StreamEvent::Kind::failed,

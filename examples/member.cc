@@ -74,7 +74,7 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
       join_at = io::MonotonicClock::now() + std::chrono::seconds(1);
     }
   };
-  const auto on_news = [&] {
+  const auto on_events_ready = [&] {
     if (io::MonotonicClock::now() >= join_at) {
       join_at = Instant::max();
       engine->commands().send(
@@ -83,7 +83,7 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
     while (engine->events().drain(64, on_event) != 0) {
     }
   };
-  io::run_shard(engine->shard(), *transport->transport, stop, on_news,
+  io::run_shard(engine->shard(), *transport->transport, stop, on_events_ready,
                 {.application_interval = std::chrono::seconds(1)});
 }
 

@@ -35,9 +35,9 @@ class RingLan {
   static constexpr std::size_t burst = 32;
   static constexpr std::uint16_t first_port = 9001;
 
-  RingLan(rte_mempool* pool, const Endpoint& service, const Endpoint& members, Duration lasts,
+  RingLan(rte_mempool* pool, const Endpoint& service, const Endpoint& members, Duration run_time,
           Instant start)
-      : pool_(pool), service_(service), members_(members), lasts_(lasts), start_(start) {
+      : pool_(pool), service_(service), members_(members), duration_(run_time), start_(start) {
     to_device_ = rte_ring_create("to_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
     from_device_ =
         rte_ring_create("from_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
@@ -84,21 +84,22 @@ class RingLan {
     if (steady_ == Instant{} && seen_ == 7) {
       steady_ = now;
       lost_before_ = sent_ - arrived_;
-      served_by_.fill(nobody);
+      served_by_.fill(unassigned);
     }
-    if (steady_ != Instant{} && killed_ == Instant{} && now >= steady_ + lasts_ / 2) {
+    if (steady_ != Instant{} && killed_ == Instant{} && now >= steady_ + duration_ / 2) {
       killed_ = now;
       engine_->commands().send({.what = commands::Abandon{"back-3"}});
     }
     if (!over(now)) send_requests(balancer);
   }
   bool over(Instant now) const {
-    return steady_ == Instant{} ? now > start_ + std::chrono::seconds(30) : now > steady_ + lasts_;
+    return steady_ == Instant{} ? now > start_ + std::chrono::seconds(30)
+                                : now > steady_ + duration_;
   }
 
   // Prints the results and returns whether the run passed. Call after the run has ended and the
   // balancer has left.
-  bool judge() const {
+  bool report_results() const {
     const std::uint64_t lost = sent_ - arrived_ - lost_before_;
     const double switched =
         std::chrono::duration<double>(std::max(last_to_dead_, killed_) - killed_).count();
@@ -116,7 +117,7 @@ class RingLan {
  private:
   static constexpr std::size_t flows = 4096;
   static constexpr std::uint16_t first_client_port = 10'000;
-  static constexpr std::uint8_t nobody = 0xff;
+  static constexpr std::uint8_t unassigned = 0xff;
 
   void take(Instant now, rte_mbuf* mbuf) {
     const Bytes frame = io::frame_of(mbuf);
@@ -135,7 +136,7 @@ class RingLan {
   void answer_arp(Bytes frame) {
     const io::Neighbour own{members_.address, mac_};
     const auto asked = io::read_discovery(frame, own);
-    if (!asked || !asked->asks_for_us || !asked->sender) return;
+    if (!asked || !asked->targets_own_address || !asked->sender) return;
     rte_mbuf* const mbuf = rte_pktmbuf_alloc(pool_);
     CHECK(mbuf != nullptr);
     const MutableBytes buffer{rte_pktmbuf_mtod(mbuf, std::byte*), io::discovery_bytes_max};
@@ -166,7 +167,7 @@ class RingLan {
     if (back_end == 2) last_to_dead_ = now;
     // Only flows of the failed back end may move.
     std::uint8_t& served_by = served_by_[request.from.port - first_client_port];
-    const bool known = steady_ != Instant{} && served_by != nobody;
+    const bool known = steady_ != Instant{} && served_by != unassigned;
     if (known && served_by != back_end && served_by != 2) ++moved_;
     served_by = static_cast<std::uint8_t>(back_end);
   }
@@ -216,7 +217,7 @@ class RingLan {
 
   rte_mempool* pool_;
   const Endpoint service_, members_;
-  const Duration lasts_;
+  const Duration duration_;
   const Instant start_;
   Instant now_ = start_, real_ = start_;
   const io::MacAddress mac_{{std::byte{2}, {}, {}, {}, {}, std::byte{2}}};

@@ -14,8 +14,8 @@ namespace starling::io {
 namespace {
 
 constexpr int attempts_max = 10;
-constexpr int patient_milliseconds = 10;  // between attempts to bind a fixed port
-constexpr int backlog = 1024;             // the kernel caps it at net.core.somaxconn
+constexpr int bind_retry_interval_ms = 10;  // between attempts to bind a fixed port
+constexpr int backlog = 1024;               // the kernel caps it at net.core.somaxconn
 
 struct BindError {
   int number;
@@ -55,8 +55,8 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
 
 // Sets the largest receive buffer that the kernel grants, halving the request as memberlist does.
 // Privileged processes can exceed the system limit. The kernel reports twice the usable size.
-void enlarge_receive_buffer(const File& file, std::size_t bytes_wanted) {
-  for (std::size_t bytes = bytes_wanted; bytes >= 65'536; bytes /= 2) {
+void enlarge_receive_buffer(const File& file, std::size_t requested_bytes) {
+  for (std::size_t bytes = requested_bytes; bytes >= 65'536; bytes /= 2) {
     const int value = static_cast<int>(std::min<std::size_t>(bytes, 1u << 30));
     if (::setsockopt(file.descriptor(), SOL_SOCKET, SO_RCVBUFFORCE, &value, sizeof value) == 0) {
       return;
@@ -108,7 +108,7 @@ std::expected<BoundSockets, BindError> attempt(const TransportOptions& options) 
 
 std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& options) {
   const bool chosen_by_system = options.bind.port == 0;
-  const Instant give_up = MonotonicClock::now() + options.bind_patience;
+  const Instant give_up = MonotonicClock::now() + options.bind_timeout;
   for (int tried = 1;; ++tried) {
     auto sockets = attempt(options);
     if (sockets) return std::move(*sockets);
@@ -116,7 +116,7 @@ std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& op
                        (chosen_by_system ? tried < attempts_max : MonotonicClock::now() < give_up);
     if (!again) return std::unexpected(std::move(sockets.error().text));
     // A kernel-chosen TCP port can be in use for UDP. In that case retry at once with a new port.
-    if (!chosen_by_system) ::poll(nullptr, 0, patient_milliseconds);
+    if (!chosen_by_system) ::poll(nullptr, 0, bind_retry_interval_ms);
   }
 }
 

@@ -38,7 +38,7 @@ MappedMemory& MappedMemory::operator=(MappedMemory&& other) noexcept {
   return *this;
 }
 
-void MappedMemory::give_back(MutableBytes part) {
+void MappedMemory::release_pages(MutableBytes part) {
   const auto page = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
   const auto start = reinterpret_cast<std::uintptr_t>(part.data());
   const std::uintptr_t first = (start + page - 1) / page * page;

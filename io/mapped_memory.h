@@ -35,7 +35,7 @@ class MappedMemory {
   // Returns the pages that are entirely within `part` to the kernel (MADV_DONTNEED). `part` must be
   // inside a mapped block. The released pages remain usable and read as zeros; partial pages at
   // either end keep their contents. Best effort. Any thread may call this function.
-  static void give_back(MutableBytes part);
+  static void release_pages(MutableBytes part);
 
  private:
   void unmap();

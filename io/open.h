@@ -42,7 +42,7 @@ TransportFactory open_memory_network();
 // most `transports_max` transports can be open at a time. `each` holds the typical options of one
 // transport and sizes the shared packet pool. Starts DPDK if it is not running. Returns an error if
 // DPDK cannot be loaded or started, if it has too little memory, or if this build has no DPDK.
-std::expected<TransportFactory, std::string> open_ring_network(std::uint32_t ports_max,
+std::expected<TransportFactory, std::string> open_ring_network(std::uint32_t transports_max,
                                                                const TransportOptions& each);
 
 }  // namespace starling::io

@@ -37,8 +37,8 @@ void Segmentation::refused(int error_number, std::size_t segment_bytes) {
 }
 
 void SegmentHeader::attach(msghdr& message, std::size_t segment_bytes) {
-  message.msg_control = room_.data();
-  message.msg_controllen = room_.size();
+  message.msg_control = buffer_.data();
+  message.msg_controllen = buffer_.size();
   cmsghdr* const header = CMSG_FIRSTHDR(&message);
   header->cmsg_level = SOL_UDP;
   header->cmsg_type = UDP_SEGMENT;

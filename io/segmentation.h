@@ -48,7 +48,7 @@ class SegmentHeader {
   void attach(msghdr& message, std::size_t segment_bytes);
 
  private:
-  alignas(cmsghdr) std::array<std::byte, CMSG_SPACE(sizeof(std::uint16_t))> room_{};
+  alignas(cmsghdr) std::array<std::byte, CMSG_SPACE(sizeof(std::uint16_t))> buffer_{};
 };
 
 }  // namespace starling::io

@@ -26,7 +26,7 @@ bool known_to_shard(StreamRows::Phase phase) {
 
 StreamRows::StreamRows(const Limits& limits)
     : limits_(limits),
-      streams_(kinds_of_rows * limits.streams_max + limits.lasting_max),
+      streams_(kinds_of_rows * limits.streams_max + limits.long_lived_max),
       ids_(streams_.size()),
       in_due_(streams_.size()) {
   due_.reserve(streams_.size());
@@ -104,16 +104,16 @@ void StreamRows::close(std::size_t row, Instant now) {
 
 void StreamRows::keep(std::size_t row) {
   Stream& stream = streams_[row];
-  if (stream.lasts) return;
+  if (stream.long_lived) return;
   tasks_.push_back({Task::Kind::keep_alive, row});
-  if (lasting_ == limits_.lasting_max) return;
+  if (long_lived_count_ == limits_.long_lived_max) return;
   --count_of(stream);
-  stream.lasts = true;
-  ++lasting_;
+  stream.long_lived = true;
+  ++long_lived_count_;
 }
 
 std::size_t& StreamRows::count_of(const Stream& stream) {
-  if (stream.lasts) return lasting_;
+  if (stream.long_lived) return long_lived_count_;
   return stream.dialled ? dialled_ : accepted_;
 }
 
@@ -254,21 +254,21 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
   Stream& stream = streams_[row];
   if (!known_to_shard(stream.phase)) return 0;
   std::size_t reported = 0;
-  const auto say = [&](StreamEvent::Kind kind, Bytes bytes = {}) {
+  const auto emit = [&](StreamEvent::Kind kind, Bytes bytes = {}) {
     sink.on_event({.kind = kind, .stream = stream.id, .peer = stream.peer, .bytes = bytes});
     ++reported;
   };
   if (!stream.announced && stream.phase != Phase::connecting) {
     stream.announced = true;
-    say(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
+    emit(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
   }
   // Input received before a failure is delivered before the `failed` event.
   const bool more = !stream.chunk.empty();
-  if (more) say(StreamEvent::Kind::readable, std::exchange(stream.chunk, {}));
+  if (more) emit(StreamEvent::Kind::readable, std::exchange(stream.chunk, {}));
   if (stream.error_number != 0) return reported + end(row, StreamEvent::Kind::failed, sink);
   if (stream.writing && stream.unwritten.empty()) {
     stream.writing = false;
-    say(StreamEvent::Kind::written);
+    emit(StreamEvent::Kind::written);
   }
   // Delay `closed` until the pending write completes: the peer may be waiting for a response.
   if (stream.peer_ended && !stream.writing) {

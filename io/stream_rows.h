@@ -28,9 +28,9 @@ class StreamRows {
  public:
   // The limits from TransportOptions.
   struct Limits {
-    std::size_t streams_max = 0;  // maximum outbound streams; also the maximum accepted streams
-    Duration linger_max{};        // maximum wait for the peer's FIN after the local FIN
-    std::size_t lasting_max = 0;  // maximum long-lived streams, in addition to streams_max
+    std::size_t streams_max = 0;     // maximum outbound streams; also the maximum accepted streams
+    Duration linger_max{};           // maximum wait for the peer's FIN after the local FIN
+    std::size_t long_lived_max = 0;  // maximum long-lived streams, in addition to streams_max
   };
   // The state of a row.
   enum class Phase : std::uint8_t {
@@ -45,7 +45,7 @@ class StreamRows {
   struct Stream {
     Phase phase = Phase::free;
     bool dialled = false;      // outbound, not accepted
-    bool lasts = false;        // counts against long_lived_max instead of streams_max
+    bool long_lived = false;   // counts against long_lived_max instead of streams_max
     bool announced = false;    // the `connected` or `accepted` event was delivered
     bool writing = false;      // a write awaits its `written` event
     bool finishing = false;    // half-close after the pending write
@@ -148,7 +148,7 @@ class StreamRows {
   std::size_t tasks_taken_ = 0;
   std::size_t dialled_ = 0;
   std::size_t accepted_ = 0;
-  std::size_t lasting_ = 0;
+  std::size_t long_lived_count_ = 0;
   std::size_t detached_ = 0;
   std::size_t lingering_ = 0;  // detached and half-closed streams, which have a deadline
 };

@@ -30,7 +30,7 @@ struct TransportOptions {
   // How long to retry binding a fixed port that is in use. Zero means one attempt. The kernel
   // releases the sockets of a killed io_uring process with a delay (measured: 10 to 40 ms on an
   // idle machine), while a supervisor restarts the process immediately.
-  Duration bind_patience = std::chrono::seconds(1);
+  Duration bind_timeout = std::chrono::seconds(1);
   // The backend to open. In-process networks ignore it.
   TransportChoice choice = TransportChoice::automatic;
   // The node's number of shards, at least 1. Each shard has its own transport on the same address,
@@ -59,7 +59,7 @@ struct TransportOptions {
   std::size_t streams_max = 64;
   // Maximum long-lived streams (StreamOp::Kind::keep), which do not count against `streams_max`.
   // Beyond this limit they count as ordinary streams.
-  std::size_t lasting_max = 128;
+  std::size_t long_lived_max = 128;
   // How long a finished or closed stream waits for the peer's FIN before its socket is closed.
   Duration linger_max = std::chrono::seconds(1);
 };

@@ -21,14 +21,14 @@ constexpr std::size_t awaited_max = 256;
 void AntiEntropy::ask(const Positions& heads) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(MutableBytes(buffer).first(named_bytes_max));
-  begin_heads(DirectMessageKind::heads_wanted, out);
+  begin_heads(DirectMessageKind::heads_request, out);
   for (std::size_t named = 0; named < heads.size(); ++named, ++next_topic_) {
     const auto& [topic, last] = heads[next_topic_ % heads.size()];
     if (!put(TopicHead{.topic = topic, .last = last}, out)) break;
   }
   const std::size_t size = out.size();
   std::ranges::fill(MutableBytes(buffer).subspan(size), std::byte{});  // the padding
-  post_->send_to_anybody(Bytes(buffer).first(2 * size + spare_bytes));
+  post_->send_to_random_peer(Bytes(buffer).first(2 * size + spare_bytes));
   asked_ = true;
 }
 
@@ -41,7 +41,8 @@ void AntiEntropy::take(Instant now, const Heads& answer, Duration spread_time, s
     if (awaited_.size() >= awaited_max) return;
     if (has(head.topic, head.last)) continue;
     // Add jitter, because all members may be missing the same event.
-    const double seconds = static_cast<double>(members * (awaited_.size() + 1)) / doubts_a_second;
+    const double seconds =
+        static_cast<double>(members * (awaited_.size() + 1)) / rechecks_per_second;
     const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
     const Instant due = now + spread_time + second_gossip_time + later;
     if (awaited_.try_emplace(std::string(head.topic), Awaited{head.last, due}).second) {

@@ -28,7 +28,7 @@
 namespace starling::order {
 
 // The total request rate at a sequencer when all members recheck at once.
-inline constexpr double doubts_a_second = 2'000;
+inline constexpr double rechecks_per_second = 2'000;
 
 class AntiEntropy {
  public:

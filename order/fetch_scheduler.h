@@ -34,7 +34,7 @@ class FetchScheduler {
       if (question.next > now) continue;
       question.wait = std::min(2 * question.wait, longest_wait);
       question.next = now + question.wait;
-      question.reached = lack.after == mark_of_the_clock ? Hlc{} : lack.after;
+      question.reached = lack.after == clock_request_hlc ? Hlc{} : lack.after;
       if (std::exchange(question.answered, false) && question.attempts > 0) --question.attempts;
       send(lack, question.attempts++);
     }
@@ -46,7 +46,7 @@ class FetchScheduler {
   // earlier parts of the response may still arrive.
   static Hlc lost_until(const Events& answer, const std::vector<HoldbackQueue::Missing>& missing) {
     const auto lack = std::ranges::find(missing, answer.topic, &HoldbackQueue::Missing::topic);
-    if (lack == missing.end() || lack->after == mark_of_the_clock) return Hlc{};
+    if (lack == missing.end() || lack->after == clock_request_hlc) return Hlc{};
     return answer.after <= lack->after ? answer.until : Hlc{};
   }
   // Whether to apply the rest of a response after its events were passed to the queue. An event for
@@ -75,7 +75,7 @@ class FetchScheduler {
     Question& question = open->second;
     if (answer.until <= question.reached) return;  // duplicate response
     question.reached = answer.until;
-    question.next = now + between_notes;
+    question.next = now + between_messages;
     question.wait = first_wait;
     question.answered = true;
   }
@@ -90,7 +90,7 @@ class FetchScheduler {
  private:
   static constexpr Duration first_wait = std::chrono::milliseconds(100);
   static constexpr Duration longest_wait = std::chrono::seconds(3);
-  static constexpr Duration between_notes = std::chrono::milliseconds(5);
+  static constexpr Duration between_messages = std::chrono::milliseconds(5);
   static constexpr Duration refusing_max = std::chrono::seconds(30);
   struct Question {
     explicit Question(Instant at) : next(at) {}

@@ -52,7 +52,7 @@ constexpr std::uint64_t spread(std::uint64_t number) {
 }
 
 // The timestamp that the sender assigned, whether or not the event was sequenced.
-inline Hlc submitted_mark(const Stamp& stamp) {
+inline Hlc submitted_hlc(const Stamp& stamp) {
   return stamp.order == Order::total ? stamp.submitted : stamp.mark;
 }
 

@@ -192,18 +192,18 @@ void HoldbackQueue::take(Instant now, Hlc clock, const OrderedEvent& event) {
   if (stamp.mark <= chain.done) {
     // The event was skipped without a gap and arrived too late.
     if (stamp.mark <= chain.silent && !delivered_before(stamp)) {
-      tell_gap(chain, stamp.before, Hlc{to_number(stamp.mark) + 1});
+      deliver_gap(chain, stamp.before, Hlc{to_number(stamp.mark) + 1});
     }
     return;
   }
   const Wait wait = wait_of(chain, stamp);
   if (wait.any) {
     hold(now, chain, event, wait);
-    note_missing(chain);
+    update_missing(chain);
     return make_space();
   }
   deliver(chain, event);
-  note_missing(chain);
+  update_missing(chain);
   const auto others = waiting_for_.find(chain.id);
   if (!chain.held.empty() || others != waiting_for_.end()) advance(chain.id);
 }
@@ -222,7 +222,7 @@ bool HoldbackQueue::deliver_ready(Chain& chain) {
         return delivered;
       }
       if (wait.surely_sent) {
-        tell_gap(chain, chain.done, stamp.mark);
+        deliver_gap(chain, chain.done, stamp.mark);
       } else if (wait.any) {
         chain.silent = stamp.before;
       }
@@ -249,7 +249,7 @@ void HoldbackQueue::advance(ChainId first) {
     const auto chain = chains_.find(id);
     if (chain == chains_.end()) continue;
     moved = deliver_ready(chain->second) || moved;
-    note_missing(chain->second);
+    update_missing(chain->second);
     if (!std::exchange(moved, false)) continue;
     if (const auto others = waiting_for_.extract(id)) {
       work.insert(work.end(), others.mapped().begin(), others.mapped().end());
@@ -257,7 +257,7 @@ void HoldbackQueue::advance(ChainId first) {
   }
 }
 
-void HoldbackQueue::tell_gap(const Chain& chain, Hlc after, Hlc before) {
+void HoldbackQueue::deliver_gap(const Chain& chain, Hlc after, Hlc before) {
   ++chain.topic->gaps;
   reader_.on_gap({.order = chain.order,
                   .topic = chain.topic->name,
@@ -292,7 +292,7 @@ bool HoldbackQueue::delivered(std::string_view topic, std::string_view sender,
 }
 
 bool HoldbackQueue::delivered_before(const Stamp& stamp) {
-  const std::uint64_t identity = identity_of(stamp.topic, stamp.sender, submitted_mark(stamp));
+  const std::uint64_t identity = identity_of(stamp.topic, stamp.sender, submitted_hlc(stamp));
   if (!recent_.insert(identity).second) return true;
   const Recent now{.identity = identity,
                    .chain = stamp.order == Order::time ? chain_of(stamp) : ChainId{},
@@ -350,7 +350,7 @@ void HoldbackQueue::begin_topic(Chain& chain) {
     return go_on(chain.id, mark);
   }
   chain.done = begin;
-  note_missing(chain);
+  update_missing(chain);
 }
 
 void HoldbackQueue::turn(Instant now, Hlc clock) {
@@ -366,12 +366,12 @@ void HoldbackQueue::turn(Instant now, Hlc clock) {
       // Holes between the first events are fetched from the sequencer.
       dues_.erase(dues_.begin());
       dues_.insert({chain.held.at(due.mark).due = Instant::max(), due.chain, due.mark});
-      note_missing(chain);
+      update_missing(chain);
     }
   }
   while (!time_dues_.empty() && time_dues_.begin()->at <= now) {
     const TimeDue due = *time_dues_.begin();
-    tell_by_time(*topic_numbers_.at(due.topic), due.place);
+    deliver_by_time(*topic_numbers_.at(due.topic), due.place);
   }
 }
 
@@ -386,7 +386,7 @@ void HoldbackQueue::make_space() {
       go_on(first.chain, first.mark);
     } else {
       const TimeDue first = *time_dues_.begin();
-      tell_by_time(*topic_numbers_.at(first.topic), first.place);
+      deliver_by_time(*topic_numbers_.at(first.topic), first.place);
     }
   }
 }
@@ -421,7 +421,7 @@ void HoldbackQueue::take_by_time(Instant now, Hlc clock, Chain& chain, const Ord
   make_space();
 }
 
-void HoldbackQueue::tell_by_time(Topic& topic, const std::pair<Hlc, std::string>& up_to) {
+void HoldbackQueue::deliver_by_time(Topic& topic, const std::pair<Hlc, std::string>& up_to) {
   while (!topic.by_time.empty() && topic.by_time.begin()->first <= up_to) {
     const auto node = topic.by_time.extract(topic.by_time.begin());
     const Held& held = node.mapped();
@@ -480,8 +480,8 @@ std::vector<HoldbackQueue::TopicState> HoldbackQueue::topics() const {
     TopicState& state = states[chain.topic->name];
     state.held += chain.held.size();
     const Stamp first = stamp_of(chain.held.begin()->second.raw_stamp);
-    const std::string who = chain.order == Order::total ? "the sequencer" : chain.sender;
-    state.waits_for = "events of " + who + " before " + std::to_string(to_number(first.mark));
+    const std::string source = chain.order == Order::total ? "the sequencer" : chain.sender;
+    state.waits_for = "events of " + source + " before " + std::to_string(to_number(first.mark));
   }
   std::vector<TopicState> all;
   for (auto& [name, state] : states) all.push_back(std::move(state));

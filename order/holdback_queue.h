@@ -87,7 +87,7 @@ class HoldbackQueue {
 
   struct Missing {
     std::string topic;
-    Hlc after{};  // last delivered id, or mark_of_the_clock (order/messages.h)
+    Hlc after{};  // last delivered id, or clock_request_hlc (order/messages.h)
   };
   // The topics to fetch from the sequencer.
   std::vector<Missing> missing() const;
@@ -227,12 +227,12 @@ class HoldbackQueue {
   void advance(ChainId first);
   void go_on(ChainId first, Hlc up_to);
   void begin_topic(Chain& chain);
-  void note_missing(const Chain& chain);
-  void tell_gap(const Chain& chain, Hlc after, Hlc before);
+  void update_missing(const Chain& chain);
+  void deliver_gap(const Chain& chain, Hlc after, Hlc before);
   void deliver(Chain& chain, const OrderedEvent& event);
   bool delivered_before(const Stamp& stamp);
   void take_by_time(Instant now, Hlc clock, Chain& chain, const OrderedEvent& event);
-  void tell_by_time(Topic& topic, const std::pair<Hlc, std::string>& up_to);
+  void deliver_by_time(Topic& topic, const std::pair<Hlc, std::string>& up_to);
   void make_space();
 
   const HoldbackLimits limits_;
@@ -243,8 +243,8 @@ class HoldbackQueue {
   std::unordered_map<ChainId, Chain> chains_;
   std::map<std::string, Topic, std::less<>> topics_;
   std::unordered_map<std::uint32_t, Topic*> topic_numbers_;
-  std::set<std::string> missing_;                     // total order topics
-  std::map<std::string, Hlc, std::less<>> heard_of_;  // total order topics without a chain
+  std::set<std::string> missing_;                          // total order topics
+  std::map<std::string, Hlc, std::less<>> hinted_topics_;  // total order topics without a chain
   std::unordered_map<ChainId, std::set<ChainId>> waiting_for_;  // blocked chains, by blocking chain
   std::set<Due> dues_;
   std::set<TimeDue> time_dues_;

@@ -23,15 +23,15 @@ std::vector<HoldbackQueue::Missing> HoldbackQueue::missing() const {
       all.push_back({.topic = topic, .after = chain->done});
     }
   }
-  if (heard_of_.empty()) return all;
-  for (const auto& [topic, mark] : heard_of_) {
-    if (total_chain(topic) == nullptr) all.push_back({.topic = topic, .after = mark_of_the_clock});
+  if (hinted_topics_.empty()) return all;
+  for (const auto& [topic, mark] : hinted_topics_) {
+    if (total_chain(topic) == nullptr) all.push_back({.topic = topic, .after = clock_request_hlc});
   }
   std::ranges::sort(all, {}, &Missing::topic);
   return all;
 }
 
-void HoldbackQueue::note_missing(const Chain& chain) {
+void HoldbackQueue::update_missing(const Chain& chain) {
   if (chain.order != Order::total) return;
   if (chain.seen > chain.done && chain.done != Hlc{}) {
     missing_.insert(chain.topic->name);
@@ -41,7 +41,7 @@ void HoldbackQueue::note_missing(const Chain& chain) {
 }
 
 void HoldbackQueue::skip(std::string_view topic) {
-  heard_of_.erase(std::string(topic));
+  hinted_topics_.erase(std::string(topic));
   const Chain* const chain = total_chain(topic);
   if (chain != nullptr && !chain->held.empty()) go_on(chain->id, chain->held.begin()->first);
 }
@@ -53,7 +53,7 @@ void HoldbackQueue::lost(std::string_view topic, Hlc until) {
       go_on(chain->id, chain->held.begin()->first);
       continue;
     }
-    tell_gap(*chain, chain->done, Hlc{to_number(until) + 1});
+    deliver_gap(*chain, chain->done, Hlc{to_number(until) + 1});
     if (!chain->lost_after) chain->lost_after = chain->done;
     chain->done = until;
     advance(chain->id);
@@ -64,35 +64,35 @@ void HoldbackQueue::ends(std::string_view topic, Hlc last) {
   Chain* const chain = total_chain(topic);
   if (chain == nullptr) return;
   chain->seen = chain->held.empty() ? last : std::max(last, chain->held.rbegin()->first);
-  note_missing(*chain);
+  update_missing(*chain);
 }
 
 void HoldbackQueue::doubt(std::string_view topic) {
   Chain* const chain = total_chain(topic);
   if (chain == nullptr) return;
   chain->seen = std::max(chain->seen, Hlc{to_number(chain->done) + 1});
-  note_missing(*chain);
+  update_missing(*chain);
 }
 
 // The evidence is unverified, so it only triggers a fetch and never sets a position.
 void HoldbackQueue::heard_of(std::string_view topic, Hlc mark) {
-  constexpr std::size_t heard_of_max = 256;
+  constexpr std::size_t hinted_topics_max = 256;
   if (has(topic, mark)) return;
   if (total_chain(topic) != nullptr) return doubt(topic);
   if (!since_ || mark <= forgotten_) return;
   // These topics may be bogus. Real ones are reported again.
-  if (heard_of_.size() >= heard_of_max) heard_of_.clear();
-  heard_of_.insert_or_assign(std::string(topic), mark);
+  if (hinted_topics_.size() >= hinted_topics_max) hinted_topics_.clear();
+  hinted_topics_.insert_or_assign(std::string(topic), mark);
 }
 
 // A delayed response makes the topic start earlier, which loses nothing.
 void HoldbackQueue::begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last) {
-  const auto heard = heard_of_.find(topic);
-  if (heard == heard_of_.end()) return;
+  const auto heard = hinted_topics_.find(topic);
+  if (heard == hinted_topics_.end()) return;
   // Never start beyond the head, because the sequencer's clock may be set back. A deposed sequencer
   // does not know the last events.
   const Hlc marked = std::max(last, heard->second);
-  heard_of_.erase(heard);
+  hinted_topics_.erase(heard);
   if (last == Hlc{} || total_chain(topic) != nullptr) return;
   set_clock(now, clock);
   const std::uint64_t age = to_number(clock) - std::min(to_number(clock), to_number(*since_));
@@ -111,7 +111,7 @@ void HoldbackQueue::resume(std::string_view topic, Hlc delivered) {
   Chain& chain = chain_for({.order = Order::total, .topic = topic});
   chain.done = std::max(chain.done, delivered);
   chain.seen = std::max(chain.seen, Hlc{to_number(chain.done) + 1});
-  note_missing(chain);
+  update_missing(chain);
 }
 
 std::vector<std::pair<std::string, Hlc>> HoldbackQueue::positions() const {

@@ -29,11 +29,11 @@ class MapFile {
   // Whether peers may have dropped tombstones since, so that merging could resurrect deleted keys.
   bool is_old(Hlc now) const { return to_number(written_) + map_deleted_us < to_number(now); }
   // Calls the callback for each entry that changes the map.
-  template <class OnNews>
-  void merge_into(LwwMap& map, Hlc now, OnNews&& on_news) const {
+  template <class OnChanged>
+  void merge_into(LwwMap& map, Hlc now, OnChanged&& on_change) const {
     const MapEntries all{.entries = entries()};
     all.for_each([&](const MapEntry& entry) {
-      if (map.merge(entry, now) == LwwMap::Merged::news) on_news(entry);
+      if (map.merge(entry, now) == LwwMap::Merged::news) on_change(entry);
     });
   }
   void merge_into(LwwMap& map, Hlc now) const {

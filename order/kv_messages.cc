@@ -59,10 +59,10 @@ KeyVersion MapRange::operator[](std::size_t index) const {
   Reader in(marks.subspan(index * key_version_bytes));
   return take_key_version(in);
 }
-std::size_t MapWanted::size() const {
+std::size_t KeyRequestMessage::size() const {
   return numbers.size() / map_number_bytes;
 }
-KeyNumber MapWanted::operator[](std::size_t index) const {
+KeyNumber KeyRequestMessage::operator[](std::size_t index) const {
   return KeyNumber{Reader(numbers.subspan(index * map_number_bytes)).u64()};
 }
 
@@ -108,8 +108,8 @@ MapEntry take_map_entry(Reader& in) {
   return entry;
 }
 
-Decoded<KvMessage> decode_kv_message(Bytes note) {
-  Reader in(note, "kv message");
+Decoded<KvMessage> decode_kv_message(Bytes message) {
+  Reader in(message, "kv message");
   in.set_field("kind");
   const DirectMessageKind kind{in.u8()};
   const bool flag = (in.u8() & map_flag) != 0;
@@ -123,10 +123,10 @@ Decoded<KvMessage> decode_kv_message(Bytes note) {
       check_ranges(in);
       decoded = KeyVersions{.full = flag, .ranges = rest};
       break;
-    case DirectMessageKind::map_wanted:
+    case DirectMessageKind::key_request:
       in.set_field("numbers");
       if (in.left() % map_number_bytes != 0) in.fail(WireFault::truncated);
-      decoded = MapWanted{.numbers = rest};
+      decoded = KeyRequestMessage{.numbers = rest};
       break;
     case DirectMessageKind::map_entries:
       while (in.ok() && in.left() > 0) take_map_entry(in);
@@ -163,7 +163,7 @@ void put_map_range(KeyRange keys, std::span<const KeyVersion> marks, Writer& out
   }
 }
 
-void put_map_wanted(KeyNumber number, Writer& out) {
+void put_key_request(KeyNumber number, Writer& out) {
   out.u64(to_number(number));
 }
 

@@ -58,7 +58,7 @@ struct KeyVersions {
     for (Reader in(ranges); in.ok() && in.left() > 0;) visit(take_map_range(in));
   }
 };
-struct MapWanted {
+struct KeyRequestMessage {
   Bytes numbers;
   std::size_t size() const;
   KeyNumber operator[](std::size_t index) const;
@@ -71,16 +71,16 @@ struct MapEntries {
     for (Reader in(entries); in.ok() && in.left() > 0;) visit(take_map_entry(in));
   }
 };
-using KvMessage = std::variant<MapSums, KeyVersions, MapWanted, MapEntries>;
+using KvMessage = std::variant<MapSums, KeyVersions, KeyRequestMessage, MapEntries>;
 
 // Decodes one complete KV message.
-Decoded<KvMessage> decode_kv_message(Bytes note);
+Decoded<KvMessage> decode_kv_message(Bytes message);
 
 void put_map_sums(const MapSums& sums, Writer& out);
 // Writes the header of any other kind; the functions below append to it. Check out.ok().
 void begin_kv_message(DirectMessageKind kind, bool flag, Writer& out);
 void put_map_range(KeyRange keys, std::span<const KeyVersion> marks, Writer& out);
-void put_map_wanted(KeyNumber number, Writer& out);
+void put_key_request(KeyNumber number, Writer& out);
 void put_map_entry(const MapEntry& entry, Writer& out);
 
 // How many key versions fit in a range of `space` bytes, or nullopt if not even an empty range

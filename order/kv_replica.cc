@@ -19,7 +19,7 @@ constexpr std::uint32_t pause_intervals_max = 16;
 // An empty replica rarely compares, so that an unused store costs almost nothing.
 constexpr std::uint32_t pause_intervals_empty = 30;
 // Updates beyond this are left to anti-entropy.
-constexpr std::size_t news_max = 16'384;
+constexpr std::size_t kv_updates_max = 16'384;
 
 using KvMessageBytes = std::array<std::byte, direct_message_bytes_max>;
 
@@ -93,7 +93,7 @@ void KvReplica::set_members(std::size_t members, Instant now) {
   }
   members_ = members;
   // No peers are left to push to. Anti-entropy updates those that return.
-  if (members_ <= 1) news_.clear();
+  if (members_ <= 1) updates_.clear();
 }
 
 std::expected<MapEntry, std::string> KvReplica::write(const LwwMap::Write& write, Time time) {
@@ -104,8 +104,8 @@ std::expected<MapEntry, std::string> KvReplica::write(const LwwMap::Write& write
   return entry;
 }
 
-void KvReplica::take(const ReplyTo& from, Bytes note, Time time) {
-  const auto decoded = decode_kv_message(note);
+void KvReplica::take(const ReplyTo& from, Bytes message, Time time) {
+  const auto decoded = decode_kv_message(message);
   if (!decoded) {
     ++counters_.direct_messages_malformed;
     return;
@@ -118,14 +118,14 @@ Instant KvReplica::turn(Time time) {
     map_.forget_deleted(time.clock);
     forget_at_ = time.now + forget_deleted_interval;
   }
-  if (!news_.empty() && time.now >= tell_at_) push_updates(time.now);
+  if (!updates_.empty() && time.now >= push_at_) push_updates(time.now);
   if (members_ > 1 && time.now >= ask_at_) ask(time.now);
-  return next_turn();
+  return next_deadline();
 }
 
-Instant KvReplica::next_turn() const {
+Instant KvReplica::next_deadline() const {
   Instant next = forget_at_;
-  if (!news_.empty()) next = std::min(next, tell_at_);
+  if (!updates_.empty()) next = std::min(next, push_at_);
   if (members_ > 1) next = std::min(next, ask_at_);
   return next;
 }
@@ -141,23 +141,23 @@ std::size_t KvReplica::copies() const {
 void KvReplica::pass_on(const MapEntry& entry, Instant now) {
   if (members_ <= 1) return;
   ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // the replica may have been empty
-  if (news_.size() == news_max) news_.pop_front();
-  news_.push_back({.key = std::string(entry.key), .mark = entry.mark});
+  if (updates_.size() == kv_updates_max) updates_.pop_front();
+  updates_.push_back({.key = std::string(entry.key), .mark = entry.mark});
 }
 
 // An isolated update is sent immediately. Those that follow shortly after are batched.
 void KvReplica::push_updates(Instant now) {
-  tell_at_ = now + options_.gather;
-  while (!news_.empty()) {
+  push_at_ = now + options_.gather;
+  while (!updates_.empty()) {
     KvMessageBytes bytes;
     Writer out(bytes);
     begin_kv_message(DirectMessageKind::map_entries, true, out);
     const std::size_t head_bytes = out.size();
-    std::size_t told = 0;
-    for (; told < news_.size(); ++told) {
-      const auto entry = map_.find(news_[told].key);
+    std::size_t packed = 0;
+    for (; packed < updates_.size(); ++packed) {
+      const auto entry = map_.find(updates_[packed].key);
       // A superseded entry is either later in the queue or need not be pushed.
-      if (!entry || entry->mark != news_[told].mark) continue;
+      if (!entry || entry->mark != updates_[packed].mark) continue;
       const std::size_t before = out.size();
       put_map_entry(*entry, out);
       if (out.ok()) continue;
@@ -168,11 +168,11 @@ void KvReplica::push_updates(Instant now) {
       const std::size_t bytes_out = copies() * out.size();
       if (budget_.allowance(now) < bytes_out) return;
       budget_.spend(bytes_out);
-      for (std::size_t i = 0; i < copies(); ++i) post_.send_to_anybody(out.written());
+      for (std::size_t i = 0; i < copies(); ++i) post_.send_to_random_peer(out.written());
       counters_.direct_messages_sent += copies();
       counters_.bytes_out += bytes_out;
     }
-    news_.erase(news_.begin(), news_.begin() + static_cast<std::ptrdiff_t>(told));
+    updates_.erase(updates_.begin(), updates_.begin() + static_cast<std::ptrdiff_t>(packed));
   }
 }
 
@@ -186,14 +186,14 @@ void KvReplica::ask(Instant now) {
   Writer out(bytes);
   put_map_sums({.asks = true, .total = map_.total(), .parts = {}}, out);
   budget_.spend(out.size());
-  post_.send_to_anybody(out.written());
+  post_.send_to_random_peer(out.written());
   ++counters_.direct_messages_sent;
   counters_.bytes_out += out.size();
 }
 
 // The pause depends on the outcome of the last comparison.
 Duration KvReplica::pause_after_question() {
-  const bool is_new = others_.answers < answers_wanted;
+  const bool is_new = others_.answers < responses_min;
   failed_requests_ = is_new || (differs_ && !learnt_) ? failed_requests_ + 1 : 0;
   if (is_new ? failed_requests_ <= failed_requests_free : differs_ && learnt_) {
     return quick_ask_interval;
@@ -204,12 +204,12 @@ Duration KvReplica::pause_after_question() {
          std::min(1 + failed_requests_ / failed_requests_free, pause_intervals_max);
 }
 
-bool KvReplica::answer(const ReplyTo& to, Bytes note, Instant now) {
-  if (budget_.allowance(now) < note.size()) return false;
-  budget_.spend(note.size());
-  post_.answer(to, note);
+bool KvReplica::answer(const ReplyTo& to, Bytes message, Instant now) {
+  if (budget_.allowance(now) < message.size()) return false;
+  budget_.spend(message.size());
+  post_.answer(to, message);
   ++counters_.direct_messages_sent;
-  counters_.bytes_out += note.size();
+  counters_.bytes_out += message.size();
   return true;
 }
 
@@ -234,13 +234,13 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
 
 void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Instant now) {
   Answer entries(*this, to, now, DirectMessageKind::map_entries);
-  Answer marks_out(*this, to, now, DirectMessageKind::key_versions, !map_.has_space());
+  Answer versions_out(*this, to, now, DirectMessageKind::key_versions, !map_.has_space());
   std::vector<KeyVersion> marks;
   // Start at a random part, so that the rate limit does not starve the same parts every time.
   const std::size_t first = rng_.below(map_parts);
-  for (std::size_t i = 0; i < map_parts && marks_out.is_open(); ++i) {
+  for (std::size_t i = 0; i < map_parts && versions_out.is_open(); ++i) {
     const std::size_t part = (first + i) % map_parts;
-    if (part == 0) marks_out.flush();  // ranges must ascend within a message
+    if (part == 0) versions_out.flush();  // ranges must ascend within a message
     if (theirs[part] == map_.parts()[part]) continue;
     KeyRange keys = range_of_part(part);
     if (theirs[part] == 0) {
@@ -253,31 +253,31 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
     map_.visit(keys, [&marks](const KeyVersion& mark, const MapEntry&) { marks.push_back(mark); });
     std::span<const KeyVersion> left = marks;
     while (true) {
-      auto fit = key_versions_in(marks_out.space());
+      auto fit = key_versions_in(versions_out.space());
       if (!fit || (*fit == 0 && !left.empty())) {
-        marks_out.flush();
-        fit = key_versions_in(marks_out.space());
+        versions_out.flush();
+        fit = key_versions_in(versions_out.space());
       }
       const auto some = left.first(std::min(left.size(), fit.value()));
       left = left.subspan(some.size());
       // Keys with the same hash never span two ranges; any that do not fit are omitted.
       while (!left.empty() && left.front().number == some.back().number) left = left.subspan(1);
       keys.to = left.empty() ? end : some.back().number;
-      marks_out.add([&](Writer& out) { put_map_range(keys, some, out); });
+      versions_out.add([&](Writer& out) { put_map_range(keys, some, out); });
       if (left.empty()) break;
       keys.from = KeyNumber{to_number(keys.to) + 1};
     }
   }
-  marks_out.flush();
+  versions_out.flush();
   entries.flush();
 }
 
 void KvReplica::apply(const ReplyTo& from, const KeyVersions& marks, Time time) {
   if (!from.proven) return;
   Answer entries(*this, from, time.now, DirectMessageKind::map_entries);
-  Answer wanted(*this, from, time.now, DirectMessageKind::map_wanted);
+  Answer wanted(*this, from, time.now, DirectMessageKind::key_request);
   const auto want = [&](const KeyVersion& mark) {
-    wanted.add([&](Writer& out) { put_map_wanted(mark.number, out); });
+    wanted.add([&](Writer& out) { put_key_request(mark.number, out); });
   };
   const bool has_space = map_.has_space();
   marks.for_each([&](const MapRange& theirs) {
@@ -304,7 +304,7 @@ void KvReplica::apply(const ReplyTo& from, const KeyVersions& marks, Time time) 
   entries.flush();
 }
 
-void KvReplica::apply(const ReplyTo& from, const MapWanted& wanted, Time time) {
+void KvReplica::apply(const ReplyTo& from, const KeyRequestMessage& wanted, Time time) {
   if (!from.proven) return;
   Answer entries(*this, from, time.now, DirectMessageKind::map_entries);
   for (std::size_t i = 0; i < wanted.size() && entries.is_open(); ++i) {

@@ -51,14 +51,14 @@ class KvReplica {
   // Writes locally and queues the update for peers.
   std::expected<MapEntry, std::string> write(const LwwMap::Write& write, Time time);
   // Handles a KV message.
-  void take(const ReplyTo& from, Bytes note, Time time);
+  void take(const ReplyTo& from, Bytes message, Time time);
   // Runs due work and returns the next deadline. A write can move the deadline forward, so query it
   // again afterwards.
   Instant turn(Time time);
-  Instant next_turn() const;
+  Instant next_deadline() const;
 
   // A joining member compares at a high rate until it has this many responses.
-  static constexpr std::size_t answers_wanted = 3;
+  static constexpr std::size_t responses_min = 3;
   // Since the member was last alone: the number of checksum responses, and whether any was
   // non-empty.
   struct Others {
@@ -78,7 +78,7 @@ class KvReplica {
 
  private:
   class Answer;
-  struct News {
+  struct Update {
     std::string key;
     Hlc mark{};
   };
@@ -88,12 +88,12 @@ class KvReplica {
   void push_updates(Instant now);
   void ask(Instant now);
   Duration pause_after_question();
-  bool answer(const ReplyTo& to, Bytes note, Instant now);
+  bool answer(const ReplyTo& to, Bytes message, Instant now);
   void send_sums(const ReplyTo& to, const MapSums& sums, Instant now);
 
   void apply(const ReplyTo& from, const MapSums& sums, Time time);
   void apply(const ReplyTo& from, const KeyVersions& marks, Time time);
-  void apply(const ReplyTo& from, const MapWanted& wanted, Time time);
+  void apply(const ReplyTo& from, const KeyRequestMessage& wanted, Time time);
   void apply(const ReplyTo& from, const MapEntries& entries, Time time);
   void show_difference(const ReplyTo& to, const MapParts& theirs, Instant now);
 
@@ -107,8 +107,8 @@ class KvReplica {
   Others others_;
   Counters counters_;
 
-  std::deque<News> news_;  // to be pushed, oldest first
-  Instant tell_at_{};
+  std::deque<Update> updates_;  // to be pushed, oldest first
+  Instant push_at_{};
   Instant forget_at_;
 
   Instant ask_at_;

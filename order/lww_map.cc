@@ -73,8 +73,8 @@ KeyRange range_of_part(std::size_t part) {
 }
 
 std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) {
-  if (std::string problem = validate(write); !problem.empty()) {
-    return std::unexpected(std::move(problem));
+  if (std::string error = validate(write); !error.empty()) {
+    return std::unexpected(std::move(error));
   }
   const auto old = entries_.find(write.key);
   const bool is_known = old != entries_.end();

@@ -71,51 +71,52 @@ Items<Item> take_items(Reader& in) {
 }
 
 Submission read_submission(Reader& in) {
-  Submission note;
-  note.topic = take_topic(in);
-  note.sender = take_short(in, "sender", UINT8_MAX);
-  note.events = take_items<SubmittedEvent>(in);
+  Submission message;
+  message.topic = take_topic(in);
+  message.sender = take_short(in, "sender", UINT8_MAX);
+  message.events = take_items<SubmittedEvent>(in);
   // Timestamps must increase, so that the sender's order is unambiguous.
   in.set_field("mark");
   Hlc last{};
-  for (const SubmittedEvent& event : note.events) {
+  for (const SubmittedEvent& event : message.events) {
     if (in.ok() && event.mark <= last) in.fail(WireFault::out_of_range);
     last = event.mark;
   }
-  return note;
+  return message;
 }
 
 Refused read_refused(Reader& in) {
-  Refused note;
-  note.topic = take_topic(in);
+  Refused message;
+  message.topic = take_topic(in);
   in.set_field("submitted");
-  note.submitted = Hlc{in.u64()};
+  message.submitted = Hlc{in.u64()};
   in.set_field("why");
-  note.why = Refusal{in.u8()};
-  note.sequencer = take_short(in, "sequencer", UINT8_MAX);
-  return note;
+  message.why = Refusal{in.u8()};
+  message.sequencer = take_short(in, "sequencer", UINT8_MAX);
+  return message;
 }
 
 FetchRequest read_after(Reader& in) {
-  FetchRequest note;
-  note.topic = take_topic(in);
+  FetchRequest message;
+  message.topic = take_topic(in);
   in.set_field("mark");
-  note.mark = Hlc{in.u64()};
-  return note;
+  message.mark = Hlc{in.u64()};
+  return message;
 }
 
 Events read_events(Reader& in) {
-  Events note;
-  note.topic = take_topic(in);
+  Events message;
+  message.topic = take_topic(in);
   in.set_field("after");
-  note.after = Hlc{in.u64()};
-  note.until = Hlc{in.u64()};
-  note.last = Hlc{in.u64()};
+  message.after = Hlc{in.u64()};
+  message.until = Hlc{in.u64()};
+  message.last = Hlc{in.u64()};
   // A response cannot cover events beyond the topic's head.
-  const bool known = note.until >= note.after && note.until <= std::max(note.after, note.last);
+  const bool known =
+      message.until >= message.after && message.until <= std::max(message.after, message.last);
   if (in.ok() && !known) in.fail(WireFault::out_of_range);
-  note.events = take_items<StampedEvent>(in);
-  return note;
+  message.events = take_items<StampedEvent>(in);
+  return message;
 }
 
 void put_kind(DirectMessageKind kind, Writer& out) {
@@ -229,8 +230,8 @@ std::string_view to_text(Refusal why) {
   return "the sequencer rejected the event for an unknown reason";  // newer version
 }
 
-Decoded<OrderMessage> decode_order_message(Bytes note) {
-  Reader in(note, "order message");
+Decoded<OrderMessage> decode_order_message(Bytes message) {
+  Reader in(message, "order message");
   in.set_field("kind");
   const auto kind = DirectMessageKind{in.u8()};
   OrderMessage read;
@@ -252,14 +253,14 @@ Decoded<OrderMessage> decode_order_message(Bytes note) {
     case DirectMessageKind::events:
       read = read_events(in);
       break;
-    case DirectMessageKind::heads_wanted:
+    case DirectMessageKind::heads_request:
       read = HeadsRequest{take_items<TopicHead>(in)};
       break;
     case DirectMessageKind::heads:
       read = Heads{take_items<TopicHead>(in)};
       break;
-    case DirectMessageKind::failed_wanted:
-      read = FailedWanted{as_text(take_long(in, "topics"))};
+    case DirectMessageKind::failed_request:
+      read = FailedSequencersRequest{as_text(take_long(in, "topics"))};
       break;
     case DirectMessageKind::failed:
       read = Failed{take_items<FailedSequencer>(in)};
@@ -308,35 +309,35 @@ void begin_events(const Events& head, Writer& out) {
   out.u64(to_number(head.last));
 }
 void begin_heads(DirectMessageKind kind, Writer& out) {
-  CHECK(kind == DirectMessageKind::heads_wanted || kind == DirectMessageKind::heads);
+  CHECK(kind == DirectMessageKind::heads_request || kind == DirectMessageKind::heads);
   put_kind(kind, out);
 }
 void begin_failed(Writer& out) {
   put_kind(DirectMessageKind::failed, out);
 }
-void put_failed_wanted(const FailedWanted& note, Writer& out) {
-  put_kind(DirectMessageKind::failed_wanted, out);
-  put_long(as_bytes(note.topics), out);
+void put_failed_request(const FailedSequencersRequest& message, Writer& out) {
+  put_kind(DirectMessageKind::failed_request, out);
+  put_long(as_bytes(message.topics), out);
 }
-void put_refused(const Refused& note, Writer& out) {
+void put_refused(const Refused& message, Writer& out) {
   put_kind(DirectMessageKind::refused, out);
-  put_short(note.topic, out);
-  out.u64(to_number(note.submitted));
-  out.u8(static_cast<std::uint8_t>(note.why));
-  put_short(note.sequencer, out);
+  put_short(message.topic, out);
+  out.u64(to_number(message.submitted));
+  out.u8(static_cast<std::uint8_t>(message.why));
+  put_short(message.sequencer, out);
 }
-void put_after(const FetchRequest& note, Writer& out) {
+void put_after(const FetchRequest& message, Writer& out) {
   put_kind(DirectMessageKind::fetch_request, out);
-  put_short(note.topic, out);
-  out.u64(to_number(note.mark));
+  put_short(message.topic, out);
+  out.u64(to_number(message.mark));
   // Pad to the size of an empty response, whose cookie verifies the address for the next request.
   for (int i = 0; i < 2; ++i) out.u64(0);
 }
 
-void put_heads(const HeadsRequest& wanted, std::span<const std::pair<std::string, Hlc>> positions,
+void put_heads(const HeadsRequest& request, std::span<const std::pair<std::string, Hlc>> positions,
                Writer& out) {
   std::map<std::string_view, Hlc> known;
-  for (const TopicHead& head : wanted.heads) known[head.topic] = head.last;
+  for (const TopicHead& head : request.heads) known[head.topic] = head.last;
   std::vector<TopicHead> heads;
   for (const auto& [topic, last] : positions) {
     const auto named = known.find(topic);

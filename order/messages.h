@@ -145,7 +145,7 @@ struct Refused {
 
 // A FetchRequest for this id returns no events, but the sequencer's clock in `after` and `until`. A
 // member uses it to convert its join time for a new topic, because its own clock may be wrong.
-inline constexpr Hlc mark_of_the_clock{UINT64_MAX};
+inline constexpr Hlc clock_request_hlc{UINT64_MAX};
 // Requests the events after an id.
 struct FetchRequest {
   std::string_view topic;
@@ -173,7 +173,7 @@ struct Heads {
 
 // Asks for the failed sequencers of these topics (in tag format), which a new member cannot learn
 // of through gossip.
-struct FailedWanted {
+struct FailedSequencersRequest {
   std::string_view topics;
 };
 struct Failed {
@@ -181,10 +181,10 @@ struct Failed {
 };
 
 using OrderMessage = std::variant<Submission, Accepted, Refused, FetchRequest, Events, HeadsRequest,
-                                  Heads, OptimisticMessage, FailedWanted, Failed>;
+                                  Heads, OptimisticMessage, FailedSequencersRequest, Failed>;
 
 // Decodes one complete message. Kinds that do not belong to total order are `unsupported`.
-Decoded<OrderMessage> decode_order_message(Bytes note);
+Decoded<OrderMessage> decode_order_message(Bytes message);
 
 // Each begins a message; put() then appends items.
 void begin_submission(std::string_view topic, std::string_view sender, Writer& out);
@@ -194,9 +194,9 @@ void begin_events(const Events& head, Writer& out);
 void begin_heads(DirectMessageKind kind, Writer& out);
 void begin_failed(Writer& out);
 // Each writes a complete message.
-void put_refused(const Refused& note, Writer& out);
-void put_after(const FetchRequest& note, Writer& out);
-void put_failed_wanted(const FailedWanted& note, Writer& out);
+void put_refused(const Refused& message, Writer& out);
+void put_after(const FetchRequest& message, Writer& out);
+void put_failed_request(const FailedSequencersRequest& message, Writer& out);
 
 // Returns false, and writes nothing, if the item does not fit.
 template <class Item>
@@ -210,7 +210,7 @@ bool put(const Item& item, Writer& out) {
 // Writes the response to a HeadsRequest, given the local heads (HoldbackQueue::heads). Includes as
 // many topics in which this member is ahead as fit: the newest, then the named ones, then the rest
 // by age.
-void put_heads(const HeadsRequest& wanted, std::span<const std::pair<std::string, Hlc>> positions,
+void put_heads(const HeadsRequest& request, std::span<const std::pair<std::string, Hlc>> positions,
                Writer& out);
 // Pads a request to the size of the largest response that it should allow.
 void pad_to(std::size_t bytes, Writer& out);
@@ -222,10 +222,10 @@ inline constexpr std::size_t accepted_bytes_max = 1 + 8 + 8 + 10 + 1 + 1 + token
 // The maximum combined size of name and payload, such that the sequenced and signed event fits in a
 // message. At least 600.
 constexpr std::size_t event_buffer(std::string_view topic, std::string_view sender) {
-  constexpr std::size_t note = 2 + 3 * 8;
+  constexpr std::size_t message = 2 + 3 * 8;
   constexpr std::size_t item = 1 + 3 * 2;
   constexpr std::size_t stamp = 3 + 8 + 10 + 8 + 2 + token_bytes_max;
-  return direct_message_bytes_max - note - item - stamp - 2 * topic.size() - sender.size();
+  return direct_message_bytes_max - message - item - stamp - 2 * topic.size() - sender.size();
 }
 
 }  // namespace starling::order

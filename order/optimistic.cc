@@ -46,24 +46,24 @@ void OptimisticDelivery::withdraw(Instant now, std::string_view topic, Hlc mark)
   if (put(SubmittedEvent{.mark = mark}, out)) spread(now, out.written());
 }
 
-void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& note, Bytes raw) {
-  const auto patience =
-      static_cast<std::uint64_t>(options_.patience / std::chrono::microseconds(1));
-  bool news = false;
-  for (const SubmittedEvent& event : note.events) {
-    if (note.withdrawn) {
-      const auto at = all_.find({std::string(note.topic), std::string(note.sender), event.mark});
+void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& message, Bytes raw) {
+  const auto timeout = static_cast<std::uint64_t>(options_.timeout / std::chrono::microseconds(1));
+  bool is_new = false;
+  for (const SubmittedEvent& event : message.events) {
+    if (message.withdrawn) {
+      const auto at =
+          all_.find({std::string(message.topic), std::string(message.sender), event.mark});
       if (at == all_.end() || !at->second.open) continue;
       annul(at->first, at->second);
-      news = true;
+      is_new = true;
       continue;
     }
     // Ignore replayed messages and timestamps from wrong clocks.
     const bool timely = to_number(event.mark) <= to_number(clock) + hlc_lead_max &&
-                        to_number(event.mark) + patience >= to_number(clock);
-    news |= timely && show(now, note.topic, note.sender, event);
+                        to_number(event.mark) + timeout >= to_number(clock);
+    is_new |= timely && show(now, message.topic, message.sender, event);
   }
-  if (news) spread(now, raw);
+  if (is_new) spread(now, raw);
 }
 
 // Returns false if the event is known or does not fit.
@@ -72,7 +72,7 @@ bool OptimisticDelivery::show(Instant now, std::string_view topic, std::string_v
   const std::size_t bytes = size_of(topic, sender) + event.name.size() + event.payload.size();
   if (bytes_ + bytes > options_.bytes_max) return false;
   if (delegate_.is_delivered(topic, sender, event.mark)) return false;
-  const Instant until = now + options_.patience;
+  const Instant until = now + options_.timeout;
   const auto [at, fresh] =
       all_.try_emplace({std::string(topic), std::string(sender), event.mark},
                        Shown{.until = until,
@@ -121,11 +121,11 @@ void OptimisticDelivery::annul(const Key& key, Shown& shown) {
   shown.payload = {};
 }
 
-void OptimisticDelivery::spread(Instant now, Bytes note) {
-  const std::size_t bytes = options_.copies * note.size();
+void OptimisticDelivery::spread(Instant now, Bytes message) {
+  const std::size_t bytes = options_.copies * message.size();
   if (budget_.allowance(now) < bytes) return;
   budget_.spend(bytes);
-  for (std::uint32_t i = 0; i < options_.copies; ++i) post_.send_to_anybody(note);
+  for (std::uint32_t i = 0; i < options_.copies; ++i) post_.send_to_random_peer(message);
 }
 
 void OptimisticDelivery::turn(Instant now) {

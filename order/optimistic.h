@@ -51,7 +51,7 @@ class OptimisticDelivery {
     std::string self;  // this member's name
     // The fan-out. Four reaches 98 % of the members at any cluster size.
     std::uint32_t copies = 4;
-    Duration patience = optimistic_time_max;
+    Duration timeout = optimistic_time_max;
     std::size_t bytes_max = 1u << 20;  // beyond this, events are not delivered as tentative
     std::uint64_t bytes_per_second = 500'000;
   };
@@ -64,7 +64,7 @@ class OptimisticDelivery {
   // Voids a local event that will never be sequenced.
   void withdraw(Instant now, std::string_view topic, Hlc mark);
   // `clock`: microseconds since 1970.
-  void take(Instant now, Hlc clock, const OptimisticMessage& note, Bytes raw);
+  void take(Instant now, Hlc clock, const OptimisticMessage& message, Bytes raw);
   // Call on final delivery. Returns whether the event was tentative. `ordered` means that it was
   // sequenced, so no earlier submission of its sender will follow.
   bool settle(std::string_view topic, std::string_view sender, Hlc mark, bool ordered = true);
@@ -87,7 +87,7 @@ class OptimisticDelivery {
   bool show(Instant now, std::string_view topic, std::string_view sender,
             const SubmittedEvent& event);
   void annul(const Key& key, Shown& shown);
-  void spread(Instant now, Bytes note);
+  void spread(Instant now, Bytes message);
 
   const Options options_;
   DirectSender& post_;

@@ -12,9 +12,9 @@ namespace {
 // Redirects can form a loop, so only this many are followed without delay.
 constexpr std::uint32_t redirections_max = 3;
 
-constexpr std::string_view nobody =
+constexpr std::string_view no_sequencer_error =
     "no sequencer is known for this topic: start an agent with -sequencer all -journal DIRECTORY";
-constexpr std::string_view silence = "timed out waiting for the sequencer";
+constexpr std::string_view sequencer_timeout_error = "timed out waiting for the sequencer";
 
 }  // namespace
 
@@ -52,8 +52,8 @@ std::expected<void, std::string_view> Publisher::publish(Instant now, const Publ
   return {};
 }
 
-bool Publisher::on_direct_message(Instant now, Bytes note) {
-  const auto read = decode_order_message(note);
+bool Publisher::on_direct_message(Instant now, Bytes message) {
+  const auto read = decode_order_message(message);
   if (!read) return false;
   if (const auto* const accepted = std::get_if<Accepted>(&*read)) {
     on_accepted(now, *accepted);
@@ -67,11 +67,11 @@ bool Publisher::on_direct_message(Instant now, Bytes note) {
   return true;
 }
 
-void Publisher::on_accepted(Instant now, const Accepted& note) {
-  const auto found = lines_.find(note.topic);
+void Publisher::on_accepted(Instant now, const Accepted& message) {
+  const auto found = lines_.find(message.topic);
   if (found == lines_.end()) return;
   Line& line = found->second;
-  for (const AcceptedEvent& accepted : note.events) {
+  for (const AcceptedEvent& accepted : message.events) {
     const auto event =
         std::ranges::lower_bound(line.events, accepted.submitted, {}, &Waiting::mark);
     if (event == line.events.end() || event->mark != accepted.submitted) continue;
@@ -87,29 +87,29 @@ void Publisher::on_accepted(Instant now, const Accepted& note) {
   }
 }
 
-void Publisher::on_refused(Instant now, const Refused& note) {
-  const auto found = lines_.find(note.topic);
+void Publisher::on_refused(Instant now, const Refused& message) {
+  const auto found = lines_.find(message.topic);
   if (found == lines_.end()) return;
   Line& line = found->second;
-  const auto event = std::ranges::lower_bound(line.events, note.submitted, {}, &Waiting::mark);
+  const auto event = std::ranges::lower_bound(line.events, message.submitted, {}, &Waiting::mark);
   // A stale response.
-  if (event == line.events.end() || event->mark != note.submitted) return;
+  if (event == line.events.end() || event->mark != message.submitted) return;
   line.unanswered = 0;
-  line.refusal = note.why;
-  if (is_final(note.why)) {
+  line.refusal = message.why;
+  if (is_final(message.why)) {
     // A `forgotten` event may have been sequenced, and the response lost.
-    const bool never = note.why == Refusal::too_large;
+    const bool never = message.why == Refusal::too_large;
     outcomes_.push_back({.event = take(line, event),
                          .topic = found->first,
                          .failure = never ? Failure::refused : Failure::unknown,
-                         .why = to_text(note.why)});
+                         .why = to_text(message.why)});
     line.next_send = now;
     if (line.events.empty()) lines_.erase(found);
     return;
   }
   // For other reasons, retry the same member later.
-  if (note.why != Refusal::elsewhere && note.why != Refusal::failed) return;
-  line.redirected = note.sequencer;
+  if (message.why != Refusal::elsewhere && message.why != Refusal::failed) return;
+  line.redirected = message.sequencer;
   if (line.redirected.empty()) ++line.attempt;
   if (line.redirections++ < redirections_max) line.next_send = now;
 }
@@ -178,14 +178,14 @@ void Publisher::expire(Instant now, const std::string& topic, Line& line) {
       continue;
     }
     const bool sent = event->sent;
-    const auto place = event - line.events.begin();
+    const auto index = event - line.events.begin();
     outcomes_.push_back({.event = take(line, event),
                          .topic = topic,
                          .failure = sent ? Failure::unknown : Failure::refused,
                          .why = line.refusal ? to_text(*line.refusal)
-                                : sent       ? silence
-                                             : nobody});
-    event = line.events.begin() + place;
+                                : sent       ? sequencer_timeout_error
+                                             : no_sequencer_error});
+    event = line.events.begin() + index;
   }
 }
 

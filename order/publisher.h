@@ -67,7 +67,7 @@ class Publisher {
   // Queues the event for the next poll, or returns a user-facing error.
   std::expected<void, std::string_view> publish(Instant now, const Publication& event);
   // Returns false if the message is not for a publisher.
-  bool on_direct_message(Instant now, Bytes note);
+  bool on_direct_message(Instant now, Bytes message);
   // Sends, retries and expires events. Call at next_due() and after each on_direct_message().
   void turn(Instant now);
   // Instant::max() if no event is pending.
@@ -108,8 +108,8 @@ class Publisher {
   };
   using Lines = std::map<std::string, Line, std::less<>>;
 
-  void on_accepted(Instant now, const Accepted& note);
-  void on_refused(Instant now, const Refused& note);
+  void on_accepted(Instant now, const Accepted& message);
+  void on_refused(Instant now, const Refused& message);
   void send(Instant now, const std::string& topic, Line& line);
   void expire(Instant now, const std::string& topic, Line& line);
   Waiting take(Line& line, std::deque<Waiting>::iterator event);

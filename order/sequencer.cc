@@ -55,8 +55,8 @@ class Draft {
   // not. A timestamp far behind the sender's last one is accepted, because the sender has restarted
   // after its clock (or an impostor's) ran ahead.
   bool is_new(std::string_view topic, std::string_view sender, Hlc mark) {
-    const auto [place, fresh] = submitted_.try_emplace({topic, sender});
-    Hlc& last = place->second;
+    const auto [slot, fresh] = submitted_.try_emplace({topic, sender});
+    Hlc& last = slot->second;
     if (fresh) last = archive_->last_submitted(topic, sender);
     if (last == Hlc{} || mark <= last) {
       const bool late = last != Hlc{} && to_number(last) - to_number(mark) < hlc_lead_max;
@@ -71,12 +71,12 @@ class Draft {
   }
   // The last id in this topic.
   Hlc& last_of(std::string_view topic) {
-    const auto [place, fresh] = topics_.try_emplace(topic);
+    const auto [slot, fresh] = topics_.try_emplace(topic);
     if (fresh) {
       const Archive::Topic* const known = archive_->topic(topic);
-      place->second = known == nullptr ? Hlc{} : known->last;
+      slot->second = known == nullptr ? Hlc{} : known->last;
     }
-    return place->second;
+    return slot->second;
   }
   Hlc& last() { return last_; }
 
@@ -126,7 +126,7 @@ void Sequencer::on_open(std::vector<Journal::Content> kept) {
   opened_ = std::move(kept);
 }
 void Sequencer::on_waiting(std::string_view writer, std::string_view why) {
-  news_of_waiting_ = true;
+  waiting_changed_ = true;
   writer_ = writer;
   waiting_why_ = why;
 }
@@ -183,7 +183,7 @@ void Sequencer::take_submission(const ReplyTo& asker, const Submission& submissi
   waiting_.push_back(std::move(received));
 }
 
-Hlc Sequencer::next_mark(Hlc last, Hlc submitted) const {
+Hlc Sequencer::next_hlc(Hlc last, Hlc submitted) const {
   std::uint64_t mark = std::max(to_number(clock_), to_number(last) + 1);
   // The id must exceed the sender's timestamp, unless the sender's clock is wrong.
   if (to_number(submitted) <= to_number(clock_) + hlc_lead_max) {
@@ -208,7 +208,7 @@ void Sequencer::append_next() {
     Hlc& last_of_topic = draft.last_of(submission.topic);
     for (const SubmittedEvent& event : submission.events) {
       if (!draft.is_new(submission.topic, submission.sender, event.mark)) continue;
-      const Hlc mark = next_mark(draft.last(), event.mark);
+      const Hlc mark = next_hlc(draft.last(), event.mark);
       StampBytes buffer;
       Writer stamp(buffer);
       encode_stamp({.order = Order::total,
@@ -316,15 +316,16 @@ void Sequencer::answer(const Received& received) {
   send(head);
 }
 
-std::size_t Sequencer::refuse(const ReplyTo& asker, std::size_t came, const Refused& refused) {
+std::size_t Sequencer::refuse(const ReplyTo& asker, std::size_t request_bytes,
+                              const Refused& refused) {
   DirectMessageBytes buffer;
   Writer out(buffer);
   put_refused(refused, out);
-  if (!asker.proven && out.size() > came) {
+  if (!asker.proven && out.size() > request_bytes) {
     out.rewind(0);
     put_refused({.topic = refused.topic, .submitted = refused.submitted, .why = refused.why}, out);
   }
-  if (!asker.proven && out.size() > came) return 0;
+  if (!asker.proven && out.size() > request_bytes) return 0;
   post_->answer(asker, out.written());
   return out.size();
 }
@@ -340,25 +341,25 @@ void Sequencer::refuse_all(std::deque<Received>& all) {
   }
 }
 
-void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchRequest& question,
-                             std::size_t came) {
-  const bool wants_clock = question.mark == mark_of_the_clock;
-  if (!wants_clock) note_reached(question.topic, question.mark);
-  if (!serves(question.topic) || state_ != State::serving) {
-    refuse(asker, came,
-           {.topic = question.topic,
+void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchRequest& request,
+                             std::size_t request_bytes) {
+  const bool wants_clock = request.mark == clock_request_hlc;
+  if (!wants_clock) record_reached(request.topic, request.mark);
+  if (!serves(request.topic) || state_ != State::serving) {
+    refuse(asker, request_bytes,
+           {.topic = request.topic,
             .why = state_ == State::serving ? Refusal::elsewhere : reason_,
             .sequencer = writer_});
     return;
   }
   static const Archive::Topic nothing{};
-  const Archive::Topic* const known = archive_.topic(question.topic);
+  const Archive::Topic* const known = archive_.topic(request.topic);
   const Archive::Topic& topic = known == nullptr ? nothing : *known;
-  if (wants_clock) return tell_clock(now, asker, {.topic = question.topic, .last = topic.last});
-  auto next = std::ranges::upper_bound(topic.events, question.mark, {}, &SequencedEvent::mark);
+  if (wants_clock) return send_clock(now, asker, {.topic = request.topic, .last = topic.last});
+  auto next = std::ranges::upper_bound(topic.events, request.mark, {}, &SequencedEvent::mark);
   const std::size_t space_needed =
-      asker.proven ? direct_message_bytes_max : std::min(came, direct_message_bytes_max);
-  Events events{.topic = question.topic, .after = question.mark, .last = topic.last};
+      asker.proven ? direct_message_bytes_max : std::min(request_bytes, direct_message_bytes_max);
+  Events events{.topic = request.topic, .after = request.mark, .last = topic.last};
   for (std::uint32_t i = 0; i < (asker.proven ? response_messages_max : 1); ++i) {
     if (answers_.allowance(now) < space_needed) return;  // the member will retry
     DirectMessageBytes buffer;
@@ -388,7 +389,7 @@ void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchReque
 }
 
 // The response is never longer than a request.
-void Sequencer::tell_clock(Instant now, const ReplyTo& asker, Events answer) {
+void Sequencer::send_clock(Instant now, const ReplyTo& asker, Events answer) {
   const auto since_turn = std::max<std::int64_t>((now - turned_) / std::chrono::microseconds(1), 0);
   answer.after = answer.until = Hlc{to_number(clock_) + static_cast<std::uint64_t>(since_turn)};
   DirectMessageBytes buffer;
@@ -412,7 +413,7 @@ void Sequencer::turn(Instant now, Hlc clock) {
   turned_ = now;
   if (started_ == Hlc{}) started_ = clock;
   if (const auto appended = std::exchange(appended_, std::nullopt)) finish_batch(now, *appended);
-  if (std::exchange(news_of_waiting_, false) && state_ == State::waiting) {
+  if (std::exchange(waiting_changed_, false) && state_ == State::waiting) {
     reason_ = writer_.empty() ? Refusal::failed : Refusal::elsewhere;
     delegate_->on_state(state_,
                         writer_.empty() ? waiting_why_ : writer_ + " is the active sequencer");
@@ -425,8 +426,8 @@ void Sequencer::turn(Instant now, Hlc clock) {
   if (now >= asks_again()) ask_for_heads(now);
   if (now >= competitor_.ask_next) query_competitor(now);
   if (now >= competitor_.silent_until) competitor_.silent_until = {};
-  const bool marks = state_ == State::serving && competitor_.silent_until == Instant{};
-  while (marks && !batch_ && !waiting_.empty()) append_next();
+  const bool sequences = state_ == State::serving && competitor_.silent_until == Instant{};
+  while (sequences && !batch_ && !waiting_.empty()) append_next();
   check_spread(now);
 }
 

@@ -120,7 +120,7 @@ class Sequencer final : private Journal::User {
   void query_competitor(Instant now);
   void take_heads(const ReplyTo& asker, const Heads& heads);
   // Records a peer's position in a topic.
-  void note_reached(std::string_view name, Hlc last);
+  void record_reached(std::string_view name, Hlc last);
   Hlc surely_gossiped() const;
   bool others_have(const SequencedEvent& event) const;
   Instant asks_again() const;
@@ -129,14 +129,15 @@ class Sequencer final : private Journal::User {
   void take_submission(const ReplyTo& asker, const Submission& submission, Bytes message);
   void append_next();
   void finish_batch(Instant now, const Appended& appended);
-  Hlc next_mark(Hlc last, Hlc submitted) const;
+  Hlc next_hlc(Hlc last, Hlc submitted) const;
 
   void answer(const Received& received);
   // Returns the bytes sent. An unverified address receives at most the size of its request.
-  std::size_t refuse(const ReplyTo& asker, std::size_t came, const Refused& refused);
+  std::size_t refuse(const ReplyTo& asker, std::size_t request_bytes, const Refused& refused);
   void refuse_all(std::deque<Received>& all);
-  void answer_after(Instant now, const ReplyTo& asker, const FetchRequest& after, std::size_t came);
-  void tell_clock(Instant now, const ReplyTo& asker, Events answer);
+  void answer_after(Instant now, const ReplyTo& asker, const FetchRequest& after,
+                    std::size_t request_bytes);
+  void send_clock(Instant now, const ReplyTo& asker, Events answer);
   void check_spread(Instant now);
 
   Options options_;
@@ -150,7 +151,7 @@ class Sequencer final : private Journal::User {
   // Journal results since the last poll.
   std::optional<std::vector<Journal::Content>> opened_;
   std::optional<Appended> appended_;
-  bool news_of_waiting_ = false;
+  bool waiting_changed_ = false;
   std::string writer_;  // the journal's writer, if it is another member
   std::string waiting_why_;
   Refusal reason_ = Refusal::starting;  // sent for submissions while not serving

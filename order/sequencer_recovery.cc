@@ -65,7 +65,7 @@ void Sequencer::recover_from(std::string_view member, Instant now) {
 void Sequencer::query_competitor(Instant now) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  begin_heads(DirectMessageKind::heads_wanted, out);
+  begin_heads(DirectMessageKind::heads_request, out);
   pad_to(direct_message_bytes_max, out);
   post_->send(competitor_.name, out.written());
   heads_awaited_until_ = now + heads_answer_time;
@@ -80,7 +80,7 @@ void Sequencer::ask_for_heads(Instant now) {
   const Hlc gossiped = surely_gossiped();
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  begin_heads(DirectMessageKind::heads_wanted, out);
+  begin_heads(DirectMessageKind::heads_request, out);
   for (TopicHead head : heads) {
     // Peers respond only where they are ahead, which reveals whether they have the last events.
     head.last = std::min(head.last, gossiped);
@@ -88,7 +88,7 @@ void Sequencer::ask_for_heads(Instant now) {
   }
   pad_to(direct_message_bytes_max, out);
   for (std::size_t i = recovered_by_.size(); i < options_.asked; ++i) {
-    post_->send_to_anybody(out.written());
+    post_->send_to_random_peer(out.written());
   }
   ask_next_ = now + ask_again;
   heads_awaited_until_ = now + heads_answer_time;
@@ -103,14 +103,14 @@ void Sequencer::take_heads(const ReplyTo& asker, const Heads& heads) {
     const bool more = !batch_ && archive_.level(head.topic, head.last);
     // A competitor's events will never be in this journal.
     behind_ |= more && competitor_.name.empty();
-    note_reached(head.topic, head.last);
+    record_reached(head.topic, head.last);
   }
   if (recovered_by_.size() < options_.asked && std::ranges::count(recovered_by_, asker.at) == 0) {
     recovered_by_.push_back(asker.at);
   }
 }
 
-void Sequencer::note_reached(std::string_view name, Hlc last) {
+void Sequencer::record_reached(std::string_view name, Hlc last) {
   const Archive::Topic* const topic = archive_.topic(name);
   if (topic == nullptr || topic->events.empty()) return;
   // Positions matter only shortly after startup.

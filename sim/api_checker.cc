@@ -17,33 +17,34 @@ ApplicationLimits ApplicationLimits::of(const EngineOptions& options) {
 }
 
 ApiChecker::ApiChecker(const ApplicationLimits& limits, std::size_t nodes, Violations& violations)
-    : limits_(limits), violations_(violations), asked_(nodes), clocks_(nodes), slow_(nodes) {}
+    : limits_(limits), violations_(violations), pending_(nodes), clocks_(nodes), slow_(nodes) {}
 
 void ApiChecker::on_start(NodeId node) {
-  asked_[index_of(node)].clear();
+  pending_[index_of(node)].clear();
   clocks_[index_of(node)] = {};
   slow_[index_of(node)] = false;
 }
 
-void ApiChecker::on_answer(Instant now, NodeId node, std::uint64_t request_id) {
-  if (asked_[index_of(node)].erase(request_id) == 1) return;
-  violations_.add(Rule::answer_unasked, now, node, "request id " + std::to_string(request_id));
+void ApiChecker::on_completion(Instant now, NodeId node, std::uint64_t request_id) {
+  if (pending_[index_of(node)].erase(request_id) == 1) return;
+  violations_.add(Rule::unexpected_completion, now, node,
+                  "request id " + std::to_string(request_id));
 }
 
-std::size_t ApiChecker::unanswered(NodeId node, std::uint64_t request_id) const {
-  const std::set<std::uint64_t>& asked = asked_[index_of(node)];
-  return static_cast<std::size_t>(std::distance(asked.begin(), asked.upper_bound(request_id)));
+std::size_t ApiChecker::incomplete(NodeId node, std::uint64_t request_id) const {
+  const std::set<std::uint64_t>& pending = pending_[index_of(node)];
+  return static_cast<std::size_t>(std::distance(pending.begin(), pending.upper_bound(request_id)));
 }
 
 void ApiChecker::on_stats(Instant now, NodeId node, const Stats& stats,
-                          const ExpectedNumbers& expected) {
+                          const ExpectedCounts& expected) {
   Clocks& clocks = clocks_[index_of(node)];
   if (stats.member_time < clocks.member || stats.event_time < clocks.event ||
       stats.query_time < clocks.query) {
-    violations_.add(Rule::clock_fell, now, node, "");
+    violations_.add(Rule::clock_decreased, now, node, "");
   }
   if (stats.incarnation < clocks.incarnation) {
-    violations_.add(Rule::incarnation_fell, now, node, "local member");
+    violations_.add(Rule::incarnation_decreased, now, node, "local member");
   }
   clocks = {stats.member_time, stats.event_time, stats.query_time, stats.incarnation};
 
@@ -66,7 +67,7 @@ void ApiChecker::on_stats(Instant now, NodeId node, const Stats& stats,
   if (slow_[index_of(node)]) return;
   const auto same = [&](std::string_view what, std::uint32_t engine, std::uint32_t events) {
     if (engine == events || limits_.shards > 1) return;
-    violations_.add(Rule::numbers_disagree, now, node,
+    violations_.add(Rule::counts_disagree, now, node,
                     std::string(what) + ": stats report " + std::to_string(engine) +
                         ", events imply " + std::to_string(events));
   };

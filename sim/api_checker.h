@@ -31,7 +31,7 @@ struct ApplicationLimits {
 };
 
 // The counts that the checkers derive from a node's events.
-struct ExpectedNumbers {
+struct ExpectedCounts {
   std::uint32_t nodes = 0;
   std::uint32_t suspicions = 0;
   std::uint32_t members = 0;
@@ -49,16 +49,16 @@ class ApiChecker {
   // them.
   void on_slow_application(NodeId node) { slow_[index_of(node)] = true; }
   void on_command(NodeId node, std::uint64_t request_id) {
-    asked_[index_of(node)].insert(request_id);
+    pending_[index_of(node)].insert(request_id);
   }
-  void on_answer(Instant now, NodeId node, std::uint64_t request_id);
-  void on_stats(Instant now, NodeId node, const Stats& stats, const ExpectedNumbers& expected);
+  void on_completion(Instant now, NodeId node, std::uint64_t request_id);
+  void on_stats(Instant now, NodeId node, const Stats& stats, const ExpectedCounts& expected);
   void on_packet(Instant now, NodeId node, std::size_t bytes);
   // `polls` is the number of times that the shard was polled at this instant without becoming idle.
   void on_polls(Instant now, NodeId node, std::uint32_t polls);
 
   // Returns the number of incomplete commands with an id up to and including `request_id`.
-  std::size_t unanswered(NodeId node, std::uint64_t request_id) const;
+  std::size_t incomplete(NodeId node, std::uint64_t request_id) const;
 
  private:
   struct Clocks {
@@ -67,7 +67,7 @@ class ApiChecker {
   };
   ApplicationLimits limits_;
   Violations& violations_;
-  std::vector<std::set<std::uint64_t>> asked_;
+  std::vector<std::set<std::uint64_t>> pending_;
   std::vector<Clocks> clocks_;
   std::vector<bool> slow_;
 };

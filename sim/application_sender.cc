@@ -14,44 +14,44 @@ Hlc clock_of(Instant now) {
   return Hlc{start + static_cast<std::uint64_t>(since)};
 }
 
-order::ReplyTo asker_of(const events::DirectMessage& note) {
-  return {.at = note.at, .cookie = note.cookie, .proven = note.proven};
+order::ReplyTo reply_to_of(const events::DirectMessage& message) {
+  return {.at = message.at, .cookie = message.cookie, .proven = message.proven};
 }
 
 ApplicationSender::ApplicationSender(World& world, NodeId node, std::function<void()> on_wake)
-    : world_(world), node_(node), life_(world.life(node)), turn_(std::move(on_wake)) {}
+    : world_(world), node_(node), generation_(world.life(node)), on_wake_(std::move(on_wake)) {}
 
 void ApplicationSender::wake_at(Instant when) {
   when = std::max(when, world_.now());
-  if (when >= *alarm_) return;
-  *alarm_ = when;
-  world_.at_instant(when, [this, when, weak = std::weak_ptr(alarm_)] {
+  if (when >= *wake_time_) return;
+  *wake_time_ = when;
+  world_.at_instant(when, [this, when, weak = std::weak_ptr(wake_time_)] {
     if (const auto alarm = weak.lock(); alarm && *alarm == when) on_timer();
   });
 }
 
 void ApplicationSender::on_timer() {
-  *alarm_ = Instant::max();
+  *wake_time_ = Instant::max();
   if (!running()) return;
   if (world_.paused(node_)) return wake_at(world_.now() + paused_application_interval);
-  turn_();
+  on_wake_();
 }
 
-void ApplicationSender::tell(const commands::DirectMessage& note) {
-  if (running()) world_.command(node_, note);
+void ApplicationSender::send_message(const commands::DirectMessage& message) {
+  if (running()) world_.command(node_, message);
 }
 
-void ApplicationSender::send(std::string_view member, Bytes note) {
+void ApplicationSender::send(std::string_view member, Bytes message) {
   if (member.empty()) return;  // an empty name would select any peer
-  tell({.to = member, .at = {}, .content = note});
+  send_message({.to = member, .at = {}, .content = message});
 }
 
-void ApplicationSender::send_to_anybody(Bytes note) {
-  tell({.to = {}, .at = {}, .content = note});
+void ApplicationSender::send_to_random_peer(Bytes message) {
+  send_message({.to = {}, .at = {}, .content = message});
 }
 
-void ApplicationSender::answer(const order::ReplyTo& asker, Bytes note) {
-  tell({.to = {}, .at = asker.at, .shown = asker.cookie, .content = note});
+void ApplicationSender::answer(const order::ReplyTo& asker, Bytes message) {
+  send_message({.to = {}, .at = asker.at, .shown = asker.cookie, .content = message});
 }
 
 }  // namespace starling::sim

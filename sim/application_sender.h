@@ -16,11 +16,11 @@ namespace starling::sim {
 
 // To allow for clock skew, a hold-back queue does not wait for missing events for this long after
 // its start.
-inline constexpr Duration holdback_settling = std::chrono::seconds(15);
+inline constexpr Duration holdback_startup_grace = std::chrono::seconds(15);
 
 // Returns the wall clock in microseconds since 1970. All nodes have the same clock.
 Hlc clock_of(Instant now);
-order::ReplyTo asker_of(const events::DirectMessage& note);
+order::ReplyTo reply_to_of(const events::DirectMessage& message);
 
 class ApplicationSender final : public order::DirectSender {
  public:
@@ -29,26 +29,26 @@ class ApplicationSender final : public order::DirectSender {
   ApplicationSender(const ApplicationSender&) = delete;
   ApplicationSender& operator=(const ApplicationSender&) = delete;
 
-  bool running() const { return world_.running(node_) && world_.life(node_) == life_; }
+  bool running() const { return world_.running(node_) && world_.life(node_) == generation_; }
   // Schedules the callback for `when` at the latest, or for the end of a pause. The callback must
   // schedule its next call.
   void wake_at(Instant when);
 
-  void send(std::string_view member, Bytes note) override;
-  void send_to_anybody(Bytes note) override;
-  void answer(const order::ReplyTo& asker, Bytes note) override;
+  void send(std::string_view member, Bytes message) override;
+  void send_to_random_peer(Bytes message) override;
+  void answer(const order::ReplyTo& asker, Bytes message) override;
 
  private:
-  void tell(const commands::DirectMessage& note);
+  void send_message(const commands::DirectMessage& message);
   void on_timer();
 
   World& world_;
   const NodeId node_;
-  const std::uint32_t life_;
-  std::function<void()> turn_;
+  const std::uint32_t generation_;
+  std::function<void()> on_wake_;
   // The world cannot cancel scheduled actions. A stale action finds this value changed or
   // destroyed.
-  std::shared_ptr<Instant> alarm_ = std::make_shared<Instant>(Instant::max());
+  std::shared_ptr<Instant> wake_time_ = std::make_shared<Instant>(Instant::max());
 };
 
 }  // namespace starling::sim

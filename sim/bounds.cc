@@ -27,7 +27,7 @@ Duration suspicion_max(const SwimOptions& swim, std::size_t nodes) {
   return swim.probe_interval * (mult * thousandths(nodes)) / 1000 * stretch;
 }
 
-Duration pause_guard_max(const SwimOptions& swim) {
+Duration declaration_delay_max(const SwimOptions& swim) {
   return swim.probe_interval + 5 * swim.probe_timeout;
 }
 
@@ -50,7 +50,7 @@ Duration detection(const SwimOptions& swim, std::size_t nodes) {
   const Duration stretched =
       swim.probe_interval * static_cast<std::int64_t>(swim.awareness_max_multiplier);
   const Duration round = swim.probe_interval * static_cast<std::int64_t>(nodes);
-  return round + stretched + 2 * (suspicion_max(swim, nodes) + pause_guard_max(swim)) +
+  return round + stretched + 2 * (suspicion_max(swim, nodes) + declaration_delay_max(swim)) +
          2 * dissemination(swim, nodes) + 2 * push_pull_interval(swim, nodes);
 }
 
@@ -58,7 +58,7 @@ Duration delivery(const SwimOptions& swim, std::size_t nodes) {
   return dissemination(swim, nodes) + 4 * push_pull_interval(swim, nodes) + swim.stream_timeout;
 }
 
-Duration stayers(const SerfOptions& serf) {
+Duration stale_leaving_max(const SerfOptions& serf) {
   return 2 * (2 * serf.broadcast_timeout + serf.leave_propagate_delay) + serf.reap_interval;
 }
 
@@ -71,7 +71,7 @@ Duration convergence(const SwimOptions& swim, const SerfOptions& serf, std::size
   const Duration joins = 2 * swim.stream_timeout + std::chrono::seconds(2);
   const Duration reconnects = 14 * serf.reconnect_interval;
   const std::int64_t rounds = ceil_log2(nodes) + 4;
-  return joins + detection(swim, nodes) + reconnects + stayers(serf) +
+  return joins + detection(swim, nodes) + reconnects + stale_leaving_max(serf) +
          rounds * (push_pull_interval(swim, nodes) + dissemination(swim, nodes));
 }
 

@@ -16,7 +16,7 @@ Duration suspicion_max(const SwimOptions& swim, std::size_t nodes);
 
 // Maximum further delay until a member is declared dead. Nodes that only received the suspicion
 // wait for another node's dead message, and two quorum probes may be inconclusive.
-Duration pause_guard_max(const SwimOptions& swim);
+Duration declaration_delay_max(const SwimOptions& swim);
 
 // Time until gossip has reached all nodes or stopped. Each node sends an update at most
 // retransmit_mult * ceil(log10(n + 1)) times, to gossip_nodes peers per tick. An epidemic with
@@ -40,7 +40,7 @@ Duration delivery(const SwimOptions& swim, std::size_t nodes);
 
 // Time for which a member that sent a leave intent, but stayed or rejoined, is shown as leaving:
 // twice the longest leave, plus one reap interval.
-Duration stayers(const SerfOptions& serf);
+Duration stale_leaving_max(const SerfOptions& serf);
 
 // Time until a member that restarted at another address is accepted. Each node must detect the
 // failure of the old address (see detection()), stop gossiping to it, complete a probe cycle, which

@@ -15,12 +15,12 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-Profile draw_profile(Random& random) {
+Profile pick_profile(Random& random) {
   const std::uint64_t roll = random.below(10);
   return roll < 6 ? Profile::lan : roll < 9 ? Profile::local : Profile::wan;
 }
 
-LatencyModel draw_latency(Random& random) {
+LatencyModel pick_latency(Random& random) {
   switch (random.below(3)) {
     case 0:
       return {};
@@ -35,7 +35,7 @@ LatencyModel draw_latency(Random& random) {
   }
 }
 
-void switch_everything_on(WorldOptions& world) {
+void enable_everything(WorldOptions& world) {
   world.encrypted = world.compress = true;
   world.label = "cluster-a";
   if (world.hosted_members == 0) world.hosted_members = 2;
@@ -72,14 +72,14 @@ class Run {
   Run(std::uint64_t seed, const RunOptions& options, TraceSink sink)
       : random_(Random(seed).fork("campaign")),
         options_(options),
-        world_(draw_world(seed, options), std::move(sink)),
-        questions_(world_, Random(seed).fork("answers")) {
+        world_(sample_world(seed, options), std::move(sink)),
+        queries_(world_, Random(seed).fork("answers")) {
     result_.seed = seed;
     result_.cluster = describe(world_.options());
     if (options.everything || Random(seed).fork("with order").chance(0.3)) {
       causal_.emplace(world_, Random(seed).fork("ordered"));
-      total_.emplace(world_, Random(seed).fork("total"));
-      map_.emplace(world_, Random(seed).fork("map"));
+      total_order_.emplace(world_, Random(seed).fork("total"));
+      kv_.emplace(world_, Random(seed).fork("map"));
       result_.cluster += ", ordered events, KV store";
     }
   }
@@ -88,11 +88,11 @@ class Run {
     world_.trace().note(world_.now(), result_.cluster);
     boot();
     chaos();
-    events_arrive();
-    somebody_asks();
-    somebody_leaves();
-    somebody_crashes();
-    everything_answered();
+    check_user_events();
+    check_query();
+    check_leave();
+    check_crash();
+    check_commands_complete();
     return finish();
   }
 
@@ -100,7 +100,7 @@ class Run {
   std::size_t nodes() const { return world_.options().nodes; }
   std::size_t members() const { return world_.options().nodes + world_.options().hosted_members; }
   const SwimOptions& swim() const { return world_.options().swim; }
-  NodeId draw_node() { return NodeId{static_cast<std::uint16_t>(random_.below(nodes()))}; }
+  NodeId pick_node() { return NodeId{static_cast<std::uint16_t>(random_.below(nodes()))}; }
 
   void fail(Rule rule, std::string text) {
     world_.trace().note(world_.now(), "VIOLATION " + std::string(to_text(rule)) + ": " + text);
@@ -135,41 +135,41 @@ class Run {
 
   void chaos() {
     const Duration length = random_.between(Duration(seconds(20)), Duration(seconds(120)));
-    FaultPlan plan = draw_plan(Random(result_.seed).fork("plan"), nodes(), length, options_.without,
-                               options_.everything);
+    FaultPlan plan = sample_plan(Random(result_.seed).fork("plan"), nodes(), length,
+                                 options_.without, options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
-    Chaos chaos(world_, questions_, std::move(plan));
-    if (causal_) causal_->talk_for(length);
-    if (total_) total_->talk_for(length);
-    if (map_) map_->talk_for(length);
+    Chaos chaos(world_, queries_, std::move(plan));
+    if (causal_) causal_->schedule_for(length);
+    if (total_order_) total_order_->schedule_for(length);
+    if (kv_) kv_->schedule_for(length);
     world_.run_until(world_.now() + length + milliseconds(1));
-    chaos.calm();
-    const Instant calm = world_.now();
+    chaos.end_faults();
+    const Instant end_faults = world_.now();
     result_.convergence_bound = convergence(swim(), world_.options().serf, members());
     if (world_.report()[Count::moves] + world_.report()[Count::hosted_members_admitted] > 0) {
       result_.convergence_bound += moved(swim(), members());
     }
     // Groups that moves have isolated must first find each other.
     if (world_.report()[Count::moves] > 0) {
-      result_.convergence_bound += world_.options().look_round_interval;
+      result_.convergence_bound += world_.options().partition_check_interval;
     }
     if (!wait(result_.convergence_bound, [&] { return settled(world_); })) {
       fail(Rule::not_converged,
            "after the faults: " + disagreement(world_).value_or("a member is still suspected"));
     }
-    result_.converged_after = world_.now() - calm;
-    old_views_end();
-    if (map_) map_->expect_equal();
-    chaos_events_arrive(chaos);
+    result_.converged_after = world_.now() - end_faults;
+    wait_for_stale_state();
+    if (kv_) kv_->expect_equal();
+    check_chaos_events(chaos);
     if (causal_) causal_->expect_all();
-    if (total_) total_->expect_all();
+    if (total_order_) total_order_->expect_all();
   }
 
   // A push/pull that was in flight at convergence may carry older state. If gossip missed the join
   // intent of a member that left and rejoined, that state shows the member as leaving again.
-  void old_views_end() {
+  void wait_for_stale_state() {
     world_.run_until(world_.now() + 2 * swim().stream_timeout);
-    if (!wait(stayers(world_.options().serf), [&] { return settled(world_); })) {
+    if (!wait(stale_leaving_max(world_.options().serf), [&] { return settled(world_); })) {
       fail(Rule::not_converged, "after late push/pulls: " +
                                     disagreement(world_).value_or("a member is still suspected"));
     }
@@ -177,7 +177,7 @@ class Run {
 
   // Checks events sent during fault injection. If the sending process still runs, the event must
   // have reached every process that has run since it was sent.
-  void chaos_events_arrive(const Chaos& chaos) {
+  void check_chaos_events(const Chaos& chaos) {
     if (chaos.sent_events().empty()) return;
     world_.run_until(world_.now() + delivery(swim(), members()));
     for (const SentEvent& event : chaos.sent_events()) {
@@ -191,11 +191,11 @@ class Run {
     }
   }
 
-  void events_arrive() {
+  void check_user_events() {
     for (int i = 0; i < 3; ++i) {
       const std::string name = "quiet-" + std::to_string(i);
-      world_.send_user_event(draw_node(), name, std::string(100, 'p'),
-                             draw_rule(Random(result_.seed).fork(name)));
+      world_.send_user_event(pick_node(), name, std::string(100, 'p'),
+                             pick_stop_rule(Random(result_.seed).fork(name)));
     }
     const auto all_have_them = [&] {
       for (const NodeId node : world_.all_nodes()) {
@@ -213,19 +213,19 @@ class Run {
 
   // Only gossip carries queries, and nothing repairs its misses. But the reply of every node that
   // receives the query must arrive.
-  void somebody_asks() {
+  void check_query() {
     const LatencyModel& latency = world_.options().latency;
     const Duration one_way = latency.floor_max + latency.jitter_max;
     const std::string name = "quiet-query";
-    const NodeId asker = draw_node();
+    const NodeId sender = pick_node();
     const auto relays = static_cast<std::uint8_t>(random_.below(3));
-    if (!questions_.ask(asker, {.name = name,
-                                .payload = std::string(100, 'q'),
-                                .nodes = {},
-                                .tagged = {},
-                                .timeout = {},
-                                .want_acks = true,
-                                .relay_factor = relays})) {
+    if (!queries_.ask(sender, {.name = name,
+                               .payload = std::string(100, 'q'),
+                               .nodes = {},
+                               .tagged = {},
+                               .timeout = {},
+                               .want_acks = true,
+                               .relay_factor = relays})) {
       return fail(Rule::over_bound, "command ring full: query");
     }
     world_.report().add(Count::queries_started);
@@ -234,10 +234,10 @@ class Run {
                           [&] { return queries.is_over(name); })) {
       fail(Rule::query_end, "query in the fault-free phase never ended");
     }
-    world_.report().add(Count::quiet_hearers_meant, nodes());
-    world_.report().add(Count::quiet_hearers, queries.heard_by(name));
-    if (queries.heard_by(name) < 2) fail(Rule::query_lost, "only the sender received the query");
-    queries.expect_answers(world_.now(), name, one_way);
+    world_.report().add(Count::clean_query_targets, nodes());
+    world_.report().add(Count::clean_query_receivers, queries.received_by(name));
+    if (queries.received_by(name) < 2) fail(Rule::query_lost, "only the sender received the query");
+    queries.expect_replies(world_.now(), name, one_way);
   }
 
   std::vector<NodeId> hosted_members_of(NodeId node) {
@@ -249,8 +249,8 @@ class Run {
     return hosted_members;
   }
 
-  void somebody_leaves() {
-    const NodeId node = draw_node();
+  void check_leave() {
+    const NodeId node = pick_node();
     // they leave with their node
     const std::vector<NodeId> hosted_members = hosted_members_of(node);
     if (!world_.leave(node)) return fail(Rule::over_bound, "command ring full: leave");
@@ -259,14 +259,14 @@ class Run {
                            delivery(swim(), members());
     // A node that missed the intent learns of the leave by push/pull. If its peers have already
     // reaped the member, the node keeps it as failed, as Serf does.
-    const bool forgotten_early = world_.options().serf.tombstone_timeout < bound;
+    const bool reaped_early = world_.options().serf.tombstone_timeout < bound;
     const auto seen = [&] {
       if (!std::ranges::all_of(hosted_members, [&](NodeId hosted_member) {
             return all_gone(world_, hosted_member);
           })) {
         return false;
       }
-      return forgotten_early ? all_gone(world_, node) : all_show(world_, node, MemberStatus::left);
+      return reaped_early ? all_gone(world_, node) : all_show(world_, node, MemberStatus::left);
     };
     if (!wait(bound, seen)) {
       fail(Rule::not_converged, name_of(node) + " left, but not all nodes report it");
@@ -275,18 +275,18 @@ class Run {
     left_ = node;
   }
 
-  void somebody_crashes() {
-    NodeId node = draw_node();
+  void check_crash() {
+    NodeId node = pick_node();
     if (node == left_) node = NodeId{static_cast<std::uint16_t>((index_of(node) + 1) % nodes())};
     world_.report().add(Count::crashes);
     std::vector<NodeId> gone = hosted_members_of(node);
     gone.push_back(node);
     world_.stop(node, random_.chance(0.5));
-    const auto all_say_so = [&] {
+    const auto all_report_failed = [&] {
       return std::ranges::all_of(
           gone, [&](NodeId each) { return all_show(world_, each, MemberStatus::failed); });
     };
-    if (!wait(detection(swim(), members()), all_say_so)) {
+    if (!wait(detection(swim(), members()), all_report_failed)) {
       fail(Rule::not_converged, name_of(node) + " crashed, but not all nodes report it");
     }
     if (const std::optional<std::string> text = disagreement(world_)) {
@@ -294,17 +294,17 @@ class Run {
     }
   }
 
-  void everything_answered() {
-    const std::uint64_t last = world_.last_token();
+  void check_commands_complete() {
+    const std::uint64_t last = world_.last_request_id();
     world_.run_until(world_.now() + 2 * swim().stream_timeout + seconds(10));
     for (const NodeId node : world_.all_nodes()) {
       if (!world_.running(node)) continue;
       if (world_.checkers().queries().unfinished(world_.now(), node, seconds(10)) > 0) {
         fail(Rule::query_end, name_of(node) + " has an unfinished query");
       }
-      const std::size_t missing = world_.checkers().owner().unanswered(node, last);
+      const std::size_t missing = world_.checkers().owner().incomplete(node, last);
       if (missing == 0) continue;
-      fail(Rule::answer_missing, name_of(node) + ": " + std::to_string(missing));
+      fail(Rule::completion_missing, name_of(node) + ": " + std::to_string(missing));
     }
   }
 
@@ -322,22 +322,22 @@ class Run {
   RunOptions options_;
   RunResult result_;
   World world_;
-  QueryWorkload questions_;
+  QueryWorkload queries_;
   std::optional<CausalOrderWorkload> causal_;
-  std::optional<TotalOrderWorkload> total_;
-  std::optional<KvWorkload> map_;
+  std::optional<TotalOrderWorkload> total_order_;
+  std::optional<KvWorkload> kv_;
   NodeId left_{};
 };
 
 }  // namespace
 
-WorldOptions draw_world(std::uint64_t seed, const RunOptions& options) {
+WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
   Random random = Random(seed).fork("world");
   WorldOptions world;
   world.seed = seed;
   world.nodes = random.between(3, 16);
-  world.swim = SwimOptions::of(draw_profile(random));
-  world.latency = draw_latency(random);
+  world.swim = SwimOptions::of(pick_profile(random));
+  world.latency = pick_latency(random);
   world.encrypted = random.chance(0.4);
   world.compress = random.chance(0.7);
   world.label = random.chance(0.3) ? "cluster-a" : "";
@@ -359,7 +359,7 @@ WorldOptions draw_world(std::uint64_t seed, const RunOptions& options) {
   }
   // In half of the runs, a short tombstone timeout exercises Serf's reaper.
   if (random.chance(0.5)) world.serf.tombstone_timeout = seconds(30);
-  if (options.everything) switch_everything_on(world);
+  if (options.everything) enable_everything(world);
   return world;
 }
 

@@ -39,7 +39,7 @@ struct RunResult {
 };
 
 // Returns the cluster configuration that the seed selects.
-WorldOptions draw_world(std::uint64_t seed, const RunOptions& options);
+WorldOptions sample_world(std::uint64_t seed, const RunOptions& options);
 
 RunResult run_seed(std::uint64_t seed, const RunOptions& options = {}, TraceSink sink = {});
 

@@ -29,20 +29,20 @@ struct CausalOrderWorkload::Sent {
 
 class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
  public:
-  Delegate(CausalOrderWorkload& talk, NodeId at)
+  Delegate(CausalOrderWorkload& workload, NodeId at)
       : node(at),
-        life(talk.world_.life(at)),
-        started(talk.world_.now()),
+        life(workload.world_.life(at)),
+        started(workload.world_.now()),
         holdback({}, *this),
         stamper(name_of(at), static_cast<std::uint16_t>(life)),
-        talk_(talk) {
+        workload_(workload) {
     holdback.joined(clock_of(started));
   }
 
   void on_event(const order::OrderedEvent& event) override {
-    const auto found = std::ranges::find(talk_.sent_, event.name, &Sent::name);
-    if (found == talk_.sent_.end() || found->mark != event.stamp.mark) {
-      return fault(Rule::foreign_event, "invalid stamp on " + std::string(event.name));
+    const auto found = std::ranges::find(workload_.sent_, event.name, &Sent::name);
+    if (found == workload_.sent_.end() || found->mark != event.stamp.mark) {
+      return fault(Rule::unexpected_event, "invalid stamp on " + std::string(event.name));
     }
     Hlc& last = last_of_[{found->sender, found->life, found->order}];
     if (found->mark <= last)
@@ -51,11 +51,11 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
     for (const std::size_t earlier : found->seen) {
       // A gap is reported for the chain that waited, regardless of which sender's event was
       // missing.
-      if (!misses(earlier) || talk_.sent_[earlier].mark < last_gap_end_) continue;
-      fault(Rule::out_of_order, found->name + " delivered before " + talk_.sent_[earlier].name);
+      if (!misses(earlier) || workload_.sent_[earlier].mark < last_gap_end_) continue;
+      fault(Rule::out_of_order, found->name + " delivered before " + workload_.sent_[earlier].name);
     }
-    delivered.insert(static_cast<std::size_t>(found - talk_.sent_.begin()));
-    talk_.world_.report().add(Count::ordered_events);
+    delivered.insert(static_cast<std::size_t>(found - workload_.sent_.begin()));
+    workload_.world_.report().add(Count::ordered_events);
   }
   void on_gap(const order::Gap& gap) override {
     gaps_.push_back({std::string(gap.sender), gap.after, gap.before});
@@ -64,16 +64,17 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
 
   // Returns true if this process must receive the event but has neither the event nor a gap for it.
   bool misses(std::size_t number) const {
-    const Sent& sent = talk_.sent_[number];
-    const auto covers = [&](const Announced& gap) {
+    const Sent& sent = workload_.sent_[number];
+    const auto covers = [&](const ReportedGap& gap) {
       return (gap.sender.empty() || gap.sender == name_of(sent.sender)) && gap.after < sent.mark &&
              sent.mark <= gap.before;
     };
-    return sent.at >= started + holdback_settling && !delivered.contains(number) &&
-           !told_plainly.contains(sent.name) && std::ranges::none_of(gaps_, covers);
+    return sent.at >= started + holdback_startup_grace && !delivered.contains(number) &&
+           !delivered_unstamped.contains(sent.name) && std::ranges::none_of(gaps_, covers);
   }
   void fault(Rule rule, std::string text) {
-    talk_.world_.checkers().violations().add(rule, talk_.world_.now(), node, std::move(text));
+    workload_.world_.checkers().violations().add(rule, workload_.world_.now(), node,
+                                                 std::move(text));
   }
 
   const NodeId node;
@@ -82,21 +83,21 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
   order::HoldbackQueue holdback;
   order::Stamper stamper;
   std::set<std::size_t> delivered;
-  std::set<std::string> told_plainly;  // events whose stamps a Serf push/pull dropped
+  std::set<std::string> delivered_unstamped;  // events whose stamps a Serf push/pull dropped
 
  private:
-  struct Announced {
+  struct ReportedGap {
     std::string sender;
     Hlc after{}, before{};
   };
-  CausalOrderWorkload& talk_;
+  CausalOrderWorkload& workload_;
   std::map<std::tuple<NodeId, std::uint32_t, Order>, Hlc> last_of_;
-  std::vector<Announced> gaps_;
+  std::vector<ReportedGap> gaps_;
   Hlc last_gap_end_{};
 };
 
 CausalOrderWorkload::CausalOrderWorkload(World& world, Random random)
-    : world_(world), random_(random), owners_(world.options().nodes) {
+    : world_(world), random_(random), delegates_(world.options().nodes) {
   world_.add_listener([this](Instant, NodeId node, const Event& event) {
     if (const auto* const user = event.as<events::User>()) on_event(node, *user);
   });
@@ -105,84 +106,86 @@ CausalOrderWorkload::CausalOrderWorkload(World& world, Random random)
 
 CausalOrderWorkload::~CausalOrderWorkload() = default;
 
-CausalOrderWorkload::Delegate* CausalOrderWorkload::owner_of(NodeId node) {
+CausalOrderWorkload::Delegate* CausalOrderWorkload::delegate_of(NodeId node) {
   if (!world_.running(node) || is_serf_peer(world_.options(), node)) return nullptr;
-  std::unique_ptr<Delegate>& owner = owners_[index_of(node)];
-  if (!owner || owner->life != world_.life(node)) owner = std::make_unique<Delegate>(*this, node);
-  return owner.get();
+  std::unique_ptr<Delegate>& delegate = delegates_[index_of(node)];
+  if (!delegate || delegate->life != world_.life(node))
+    delegate = std::make_unique<Delegate>(*this, node);
+  return delegate.get();
 }
 
-void CausalOrderWorkload::talk_for(Duration length) {
+void CausalOrderWorkload::schedule_for(Duration length) {
   for (int i = 0; i < ordered_events; ++i) {
-    const NodeId node{static_cast<std::uint16_t>(random_.below(owners_.size()))};
+    const NodeId node{static_cast<std::uint16_t>(random_.below(delegates_.size()))};
     world_.at_instant(world_.now() + random_.between(Duration::zero(), length),
                       [this, node] { publish(node); });
   }
 }
 
 void CausalOrderWorkload::publish(NodeId node) {
-  Delegate* const owner = owner_of(node);
-  if (owner == nullptr || world_.paused(node) || world_.leaving(node)) return;
+  Delegate* const delegate = delegate_of(node);
+  if (delegate == nullptr || world_.paused(node) || world_.leaving(node)) return;
   const Order order = random_.chance(0.5) ? Order::fifo : Order::causal;
-  const auto stamp = owner->stamper.stamp(order, "web", clock_of(world_.now()), owner->holdback);
+  const auto stamp =
+      delegate->stamper.stamp(order, "web", clock_of(world_.now()), delegate->holdback);
   CHECK(stamp.has_value());
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
   encode_stamp(*stamp, out);
   Sent sent{.name = "ordered-" + std::to_string(sent_.size()),
             .sender = node,
-            .life = owner->life,
+            .life = delegate->life,
             .order = order,
             .mark = stamp->mark,
             .at = world_.now(),
             .seen = {}};
   if (!world_.send_user_event(node, sent.name, "", {}, out.written())) {
-    return owner->stamper.take_back(order, "web", stamp->mark);
+    return delegate->stamper.take_back(order, "web", stamp->mark);
   }
-  for (const std::size_t seen : owner->delivered) {
+  for (const std::size_t seen : delegate->delivered) {
     if (order == Order::causal && sent_[seen].order == order) sent.seen.insert(seen);
   }
   sent_.push_back(std::move(sent));
 }
 
 void CausalOrderWorkload::on_event(NodeId node, const events::User& event) {
-  Delegate* const owner = owner_of(node);
-  if (owner == nullptr) return;
+  Delegate* const delegate = delegate_of(node);
+  if (delegate == nullptr) return;
   if (event.stamp.empty()) {
-    owner->told_plainly.emplace(event.name);
+    delegate->delivered_unstamped.emplace(event.name);
     return;
   }
   const auto stamp = decode_stamp(event.stamp);
   if (!stamp)
-    return owner->fault(Rule::foreign_event, "invalid stamp on " + std::string(event.name));
+    return delegate->fault(Rule::unexpected_event, "invalid stamp on " + std::string(event.name));
   if (stamp->order == Order::total) return;
-  owner->holdback.take(world_.now(), clock_of(world_.now()),
-                       {.raw_stamp = event.stamp,
-                        .stamp = *stamp,
-                        .time = event.time,
-                        .name = event.name,
-                        .payload = event.payload,
-                        .already_delivered = event.repeated});
+  delegate->holdback.take(world_.now(), clock_of(world_.now()),
+                          {.raw_stamp = event.stamp,
+                           .stamp = *stamp,
+                           .time = event.time,
+                           .name = event.name,
+                           .payload = event.payload,
+                           .already_delivered = event.repeated});
 }
 
 void CausalOrderWorkload::tick() {
   for (const NodeId node : world_.all_nodes()) {
-    Delegate* const owner = owner_of(node);
-    if (owner == nullptr || world_.paused(node)) continue;
-    owner->holdback.turn(world_.now(), clock_of(world_.now()));
+    Delegate* const delegate = delegate_of(node);
+    if (delegate == nullptr || world_.paused(node)) continue;
+    delegate->holdback.turn(world_.now(), clock_of(world_.now()));
   }
   world_.at_instant(world_.now() + holdback_interval, [this] { tick(); });
 }
 
 void CausalOrderWorkload::expect_all() {
-  const auto missed = [&](const Delegate* owner, std::size_t number) {
+  const auto missed = [&](const Delegate* delegate, std::size_t number) {
     const Sent& sent = sent_[number];
-    return owner != nullptr && world_.life(sent.sender) == sent.life && owner->misses(number);
+    return delegate != nullptr && world_.life(sent.sender) == sent.life && delegate->misses(number);
   };
   const auto first_missed = [&]() -> std::optional<std::pair<Delegate*, std::size_t>> {
     for (const NodeId node : world_.all_nodes()) {
       for (std::size_t number = 0; number < sent_.size(); ++number) {
-        if (missed(owner_of(node), number)) return std::pair(owner_of(node), number);
+        if (missed(delegate_of(node), number)) return std::pair(delegate_of(node), number);
       }
     }
     return std::nullopt;

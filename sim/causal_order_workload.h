@@ -25,7 +25,7 @@ class CausalOrderWorkload {
   CausalOrderWorkload& operator=(const CausalOrderWorkload&) = delete;
 
   // Schedules a few dozen events at random times within the next `length`.
-  void talk_for(Duration length);
+  void schedule_for(Duration length);
   // Runs the world until no event can still be held back, then reports a missing event.
   void expect_all();
 
@@ -34,14 +34,14 @@ class CausalOrderWorkload {
   class Delegate;
   // Returns the delegate of the node's current process, or nullptr for a Serf peer or a stopped
   // node.
-  Delegate* owner_of(NodeId node);
+  Delegate* delegate_of(NodeId node);
   void publish(NodeId node);
   void on_event(NodeId node, const events::User& event);
   void tick();
 
   World& world_;
   Random random_;
-  std::vector<std::unique_ptr<Delegate>> owners_;
+  std::vector<std::unique_ptr<Delegate>> delegates_;
   std::vector<Sent> sent_;
 };
 

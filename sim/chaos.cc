@@ -5,36 +5,36 @@
 
 namespace starling::sim {
 
-Question query_of(const Fault& fault, std::uint32_t number) {
+QuerySpec query_of(const Fault& fault, std::uint32_t number) {
   // Each choice uses different digits of the same random number.
-  const auto draw = [&](unsigned step, unsigned below) {
+  const auto digit = [&](unsigned step, unsigned below) {
     return static_cast<unsigned>(fault.amount * step * below) % below;
   };
-  Question question{.name = "chaos-query-" + std::to_string(number),
-                    .payload = std::string(draw(101, 400), 'q'),
-                    .nodes = {},
-                    .tagged = {},
-                    .timeout = {},
-                    .want_acks = draw(53, 4) != 0,
-                    .relay_factor = static_cast<std::uint8_t>(draw(37, 4))};
+  QuerySpec query{.name = "chaos-query-" + std::to_string(number),
+                  .payload = std::string(digit(101, 400), 'q'),
+                  .nodes = {},
+                  .tagged = {},
+                  .timeout = {},
+                  .want_acks = digit(53, 4) != 0,
+                  .relay_factor = static_cast<std::uint8_t>(digit(37, 4))};
   constexpr std::array<std::chrono::milliseconds, 4> timeouts{
       std::chrono::milliseconds(0), std::chrono::milliseconds(300), std::chrono::milliseconds(2000),
       std::chrono::milliseconds(10'000)};
-  question.timeout = timeouts[draw(71, 4)];
-  switch (draw(1, 3)) {
+  query.timeout = timeouts[digit(71, 4)];
+  switch (digit(1, 3)) {
     case 0:
       break;
     case 1:
-      question.nodes = {fault.node, fault.other};
+      query.nodes = {fault.node, fault.other};
       break;
     default:
-      question.tagged = fault.other;
+      query.tagged = fault.other;
       break;
   }
-  return question;
+  return query;
 }
 
-StopRule draw_rule(Random random) {
+StopRule pick_stop_rule(Random random) {
   StopRule rule{.kind = StopKind{static_cast<std::uint8_t>(random.below(stop_kinds))}};
   if (random.chance(0.5)) rule.limit = static_cast<std::uint8_t>(random.between(2, 60));
   if (random.chance(0.3)) rule.fanout = static_cast<std::uint8_t>(random.between(1, 6));
@@ -43,13 +43,13 @@ StopRule draw_rule(Random random) {
 
 namespace {
 // Returns a random number below 1000, for a kind of fault that does not use `amount` otherwise.
-std::uint64_t draw_of(const Fault& fault) {
+std::uint64_t choice_of(const Fault& fault) {
   return static_cast<std::uint64_t>(fault.amount * 1000);
 }
 }  // namespace
 
-Chaos::Chaos(World& world, QueryWorkload& questions, FaultPlan plan)
-    : world_(world), questions_(questions), plan_(std::move(plan)), active_(plan_.faults.size()) {
+Chaos::Chaos(World& world, QueryWorkload& queries, FaultPlan plan)
+    : world_(world), queries_(queries), plan_(std::move(plan)), active_(plan_.faults.size()) {
   for (const FaultPlan::Change& change : plan_.changes()) {
     world_.at_instant(world_.now() + change.at, [this, change] {
       if (over_) return;
@@ -106,12 +106,12 @@ void Chaos::begin(std::uint32_t number) {
       for (const NodeId node : world_.all_nodes()) {
         event.lives.push_back(world_.running(node) ? world_.life(node) : 0);
       }
-      const StopRule rule = draw_rule(Random(world_.options().seed).fork("rule", number));
+      const StopRule rule = pick_stop_rule(Random(world_.options().seed).fork("rule", number));
       if (world_.send_user_event(fault.node, event.name, "payload", rule)) sent_.push_back(event);
       break;
     }
     case FaultKind::query:
-      if (questions_.ask(fault.node, query_of(fault, number))) {
+      if (queries_.ask(fault.node, query_of(fault, number))) {
         report.add(Count::queries_started);
       }
       break;
@@ -130,10 +130,10 @@ void Chaos::begin(std::uint32_t number) {
       world_.keys().rotate();
       break;
     case FaultKind::name_conflict:
-      world_.claim(fault.node, fault.other, draw_of(fault) % 2 == 0 ? fault.node : fault.other);
+      world_.claim(fault.node, fault.other, choice_of(fault) % 2 == 0 ? fault.node : fault.other);
       break;
-    case FaultKind::odd_message:
-      world_.send_odd_message(fault.node, fault.other, draw_of(fault));
+    case FaultKind::invalid_message:
+      world_.send_invalid_message(fault.node, fault.other, choice_of(fault));
       break;
     case FaultKind::slow_application:
       world_.set_application_slow(fault.node, true);
@@ -189,7 +189,7 @@ void Chaos::end(std::uint32_t number) {
     case FaultKind::host:
     case FaultKind::rotate_keys:
     case FaultKind::name_conflict:
-    case FaultKind::odd_message:
+    case FaultKind::invalid_message:
       break;
     case FaultKind::loss:
     case FaultKind::duplicate:
@@ -228,7 +228,7 @@ void Chaos::set_conditions() {
   streams.bytes_per_s = static_cast<std::uint64_t>(slowest);
 }
 
-void Chaos::calm() {
+void Chaos::end_faults() {
   over_ = true;
   world_.trace().note(world_.now(), "faults end");
   std::fill(active_.begin(), active_.end(), false);

@@ -20,19 +20,19 @@ struct SentEvent {
 };
 
 // Returns the query that a fault of kind `query` sends.
-Question query_of(const Fault& fault, std::uint32_t number);
+QuerySpec query_of(const Fault& fault, std::uint32_t number);
 
 // Picks a stop rule uniformly at random, with default or random parameters.
-StopRule draw_rule(Random random);
+StopRule pick_stop_rule(Random random);
 
 class Chaos {
  public:
   // Times in `plan` are relative to now.
-  Chaos(World& world, QueryWorkload& questions, FaultPlan plan);
+  Chaos(World& world, QueryWorkload& queries, FaultPlan plan);
 
   // Ends all faults: repairs the network and starts or resumes every node. The cluster must then
   // converge within a bound.
-  void calm();
+  void end_faults();
 
   const std::vector<SentEvent>& sent_events() const { return sent_; }
 
@@ -43,7 +43,7 @@ class Chaos {
   double combined(FaultKind kind) const;
 
   World& world_;
-  QueryWorkload& questions_;
+  QueryWorkload& queries_;
   FaultPlan plan_;
   std::vector<bool> active_;
   bool over_ = false;

@@ -11,7 +11,7 @@ namespace {
 
 SwimLimits limits_of(const SwimOptions& swim, std::size_t nodes) {
   return {.suspicion_min = suspicion_min(swim),
-          .suspicion_max = suspicion_max(swim, nodes) + pause_guard_max(swim),
+          .suspicion_max = suspicion_max(swim, nodes) + declaration_delay_max(swim),
           .reap_after = swim.gossip_to_the_dead_time};
 }
 
@@ -32,7 +32,7 @@ bool about_a_member(TraceKind kind) {
     case TraceKind::suspect_confirmed:
     case TraceKind::suspect_timed_out:
     case TraceKind::quorum_result:
-    case TraceKind::silence_failed:
+    case TraceKind::heartbeat_failed:
     case TraceKind::host_failed:
     case TraceKind::process_ended:
     case TraceKind::refuted:
@@ -54,13 +54,13 @@ Checkers::Checkers(const EngineOptions& options, std::size_t nodes, Report& repo
       claimed_(nodes),
       swim_(limits_of(options.swim, nodes), nodes, violations_),
       serf_(nodes, violations_),
-      owner_(ApplicationLimits::of(options), nodes, violations_),
+      api_(ApplicationLimits::of(options), nodes, violations_),
       queries_(nodes, violations_) {}
 
 void Checkers::on_start(NodeId node, std::string_view meta) {
   swim_.on_start(node);
   serf_.on_start(node, meta);
-  owner_.on_start(node);
+  api_.on_start(node);
   queries_.on_start(node);
 }
 
@@ -81,7 +81,7 @@ void Checkers::on_hosted(NodeId hosted_member, NodeId node, const Endpoint& endp
 void Checkers::on_slow_application(NodeId node) {
   swim_.on_slow_application(node);
   serf_.on_slow_application(node);
-  owner_.on_slow_application(node);
+  api_.on_slow_application(node);
   queries_.on_slow_application(node);
 }
 
@@ -105,20 +105,20 @@ struct Checkers::Check {
   void operator()(const events::User& event) { checkers.serf_.on_user_event(now, observer, event); }
   void operator()(const events::Done& event) {
     checkers.queries_.on_command_done(now, observer, event);
-    checkers.owner_.on_answer(now, observer, event.request_id);
+    checkers.api_.on_completion(now, observer, event.request_id);
   }
   void operator()(const events::Stats& event) {
-    checkers.owner_.on_answer(now, observer, event.request_id);
+    checkers.api_.on_completion(now, observer, event.request_id);
     const SwimChecker& swim = checkers.swim_;
     const SerfChecker& serf = checkers.serf_;
-    checkers.owner_.on_stats(now, observer, event.stats,
-                             {.nodes = swim.listed(observer),
-                              .suspicions = swim.suspects(observer),
-                              .members = serf.rows(observer),
-                              .members_alive = serf.rows(observer, MemberStatus::alive) +
-                                               serf.rows(observer, MemberStatus::leaving),
-                              .members_failed = serf.rows(observer, MemberStatus::failed),
-                              .members_left = serf.rows(observer, MemberStatus::left)});
+    checkers.api_.on_stats(now, observer, event.stats,
+                           {.nodes = swim.listed(observer),
+                            .suspicions = swim.suspects(observer),
+                            .members = serf.rows(observer),
+                            .members_alive = serf.rows(observer, MemberStatus::alive) +
+                                             serf.rows(observer, MemberStatus::leaving),
+                            .members_failed = serf.rows(observer, MemberStatus::failed),
+                            .members_left = serf.rows(observer, MemberStatus::left)});
   }
   void operator()(const events::Query& event) { checkers.queries_.on_query(now, observer, event); }
   void operator()(const events::QueryAck& event) {
@@ -133,7 +133,7 @@ struct Checkers::Check {
   void operator()(const events::Conflict& event) {
     if (const auto subject = checkers.subject_of(now, observer, event.name);
         subject && !checkers.claimed_[index_of(*subject)]) {
-      checkers.violations_.add(Rule::foreign_conflict, now, observer, std::string(event.name));
+      checkers.violations_.add(Rule::unexpected_conflict, now, observer, std::string(event.name));
     }
   }
   void operator()(const events::DeliveryReport&) {}
@@ -159,14 +159,14 @@ void Checkers::on_trace(Instant now, NodeId observer, const events::Trace& event
 
 void Checkers::count(const Event& event) {
   if (event.as<events::User>()) report_.add(Count::user_events);
-  if (event.as<events::Query>()) report_.add(Count::queries_heard);
+  if (event.as<events::Query>()) report_.add(Count::queries_delivered);
   if (event.as<events::QueryAck>()) report_.add(Count::query_acks);
   if (event.as<events::QueryResponse>()) report_.add(Count::query_responses);
   const auto* const done = event.as<events::Done>();
   if (done != nullptr &&
-      (done->result == CommandResult::already_answered || done->result == CommandResult::too_late ||
-       done->result == CommandResult::too_large)) {
-    report_.add(Count::answers_refused);
+      (done->result == CommandResult::already_responded ||
+       done->result == CommandResult::too_late || done->result == CommandResult::too_large)) {
+    report_.add(Count::responses_rejected);
   }
   const auto* const member = event.as<events::Member>();
   if (member != nullptr && member->change) {
@@ -211,8 +211,8 @@ void Checkers::count(const Event& event) {
       return report_.add(Count::reaps);
     case TraceKind::push_pull_sent:
       return report_.add(Count::push_pulls);
-    case TraceKind::answer_relayed:
-      return report_.add(Count::answers_relayed);
+    case TraceKind::reply_relayed:
+      return report_.add(Count::replies_relayed);
     case TraceKind::reconnect:
       return report_.add(Count::reconnects);
     case TraceKind::health_changed:

@@ -113,9 +113,9 @@ std::expected<CommandLine, std::string> read_command_line(
     }
     const std::string_view value = arguments[++i];
     const auto number = number_from<std::uint64_t>(value);
-    const bool wants_number = argument != "--without" && argument != "--profile" &&
+    const bool needs_number = argument != "--without" && argument != "--profile" &&
                               argument != "--json" && argument != "--within";
-    if (wants_number && !number) {
+    if (needs_number && !number) {
       return std::unexpected(std::string(argument) +
                              ": unknown option, or the value is not a number");
     }

@@ -17,7 +17,7 @@ constexpr std::array<std::string_view, fault_kinds> fault_names = {
 // Returns the label that seeds the random stream of a kind. Changing it changes every seed's plan.
 constexpr std::string_view seed_label(FaultKind kind) {
   if (kind == FaultKind::name_conflict) return "claim";
-  if (kind == FaultKind::odd_message) return "odd_message";
+  if (kind == FaultKind::invalid_message) return "odd_message";
   if (kind == FaultKind::slow_application) return "slow_owner";
   return fault_names[static_cast<std::size_t>(kind)];
 }
@@ -31,7 +31,7 @@ constexpr bool ends(FaultKind kind) {
     case FaultKind::host:
     case FaultKind::rotate_keys:
     case FaultKind::name_conflict:
-    case FaultKind::odd_message:
+    case FaultKind::invalid_message:
       return false;
     default:
       return true;
@@ -45,7 +45,7 @@ constexpr std::size_t episodes_max(FaultKind kind) {
     case FaultKind::set_meta:
     case FaultKind::query:
     case FaultKind::name_conflict:
-    case FaultKind::odd_message:
+    case FaultKind::invalid_message:
       return 8;
     case FaultKind::crash:
     case FaultKind::pause:
@@ -57,25 +57,25 @@ constexpr std::size_t episodes_max(FaultKind kind) {
   }
 }
 
-double draw_amount(FaultKind kind, double draw) {
+double scale_amount(FaultKind kind, double unit) {
   switch (kind) {
     case FaultKind::loss:
-      return 0.4 * draw;
+      return 0.4 * unit;
     case FaultKind::duplicate:
     case FaultKind::reorder:
     case FaultKind::corrupt:
-      return 0.3 * draw;
+      return 0.3 * unit;
     case FaultKind::stream_loss:
-      return 0.2 * draw;
+      return 0.2 * unit;
     case FaultKind::slow_streams:
-      return 500.0 + 20'000.0 * draw;
+      return 500.0 + 20'000.0 * unit;
     default:
-      return draw;
+      return unit;
   }
 }
 
 // Consumes the same random numbers for every kind of fault.
-Fault draw_fault(FaultKind kind, Random& random, std::size_t nodes, Duration length) {
+Fault sample_fault(FaultKind kind, Random& random, std::size_t nodes, Duration length) {
   Fault fault;
   fault.kind = kind;
   fault.begin = random.between(Duration::zero(), length);
@@ -85,7 +85,7 @@ Fault draw_fault(FaultKind kind, Random& random, std::size_t nodes, Duration len
   // Pick a different node: one of the following ones, wrapping around.
   fault.other = NodeId{
       static_cast<std::uint16_t>((index_of(fault.node) + 1 + random.below(nodes - 1)) % nodes)};
-  fault.amount = draw_amount(kind, random.unit());
+  fault.amount = scale_amount(kind, random.unit());
   const std::uint64_t groups = random.between(2, 3);
   const bool isolated = random.chance(0.3);
   for (std::size_t i = 0; i < nodes; ++i) {
@@ -119,7 +119,7 @@ std::string to_text(const Fault& fault) {
     case FaultKind::one_way:
     case FaultKind::force_leave:
     case FaultKind::name_conflict:
-    case FaultKind::odd_message:
+    case FaultKind::invalid_message:
       text += " " + name_of(fault.node) + ">" + name_of(fault.other);
       break;
     case FaultKind::partition:
@@ -156,8 +156,8 @@ std::vector<FaultPlan::Change> FaultPlan::changes() const {
   return changes;
 }
 
-FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
-                    bool every_kind) {
+FaultPlan sample_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
+                      bool every_kind) {
   FaultPlan plan;
   for (std::size_t i = 0; i < fault_kinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
@@ -165,7 +165,7 @@ FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask
     const bool on = own.chance(0.55) || every_kind;
     const std::uint64_t episodes = own.between(1, episodes_max(kind));
     for (std::uint64_t episode = 0; episode < episodes; ++episode) {
-      Fault fault = draw_fault(kind, own, nodes, length);
+      Fault fault = sample_fault(kind, own, nodes, length);
       if (on && !without[i]) plan.faults.push_back(std::move(fault));
     }
   }

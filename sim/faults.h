@@ -41,7 +41,7 @@ enum class FaultKind : std::uint8_t {
   host,              // the hosted member that `amount` selects migrates to `node`; no end
   rotate_keys,       // rotates the encryption key on all nodes; no end
   name_conflict,     // `node` sends `other` a forged address for one of the two; no end
-  odd_message,       // `other` receives the invalid message that `amount` selects; no end
+  invalid_message,   // `other` receives the invalid message that `amount` selects; no end
   slow_application,  // the application of `node` stops draining events
 };
 inline constexpr std::size_t fault_kinds =
@@ -78,7 +78,7 @@ struct FaultPlan {
 
 // Generates a plan. The seed selects the enabled kinds, unless `every_kind` enables all of them.
 // The kinds in `without` are then removed.
-FaultPlan draw_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
-                    bool every_kind = false);
+FaultPlan sample_plan(Random random, std::size_t nodes, Duration length, FaultMask without,
+                      bool every_kind = false);
 
 }  // namespace starling::sim

@@ -13,11 +13,11 @@ namespace {
 constexpr std::array<std::byte, 6> good_versions{std::byte{1}, std::byte{5}, std::byte{2},
                                                  std::byte{2}, std::byte{5}, std::byte{5}};
 
-Alive stranger(Bytes versions) {
+Alive forged_alive(Bytes versions) {
   static constexpr std::array<std::byte, 4> octets{std::byte{10}, std::byte{250}, std::byte{0},
                                                    std::byte{1}};
   return {.incarnation = Incarnation{1},
-          .node = stranger_name,
+          .node = forged_name,
           .address = octets,
           .port = 7946,
           .meta = {},
@@ -44,7 +44,7 @@ Bytes Forger::sealed(Bytes message) {
 }
 
 Bytes Forger::claim(std::string_view name, const Endpoint& endpoint) {
-  Alive alive = stranger(good_versions);
+  Alive alive = forged_alive(good_versions);
   alive.node = name;
   alive.address = endpoint.address.bytes();
   Writer out(message_);
@@ -52,38 +52,38 @@ Bytes Forger::claim(std::string_view name, const Endpoint& endpoint) {
   return sealed(out.written());
 }
 
-Bytes Forger::odd_message(std::uint64_t draw) {
+Bytes Forger::invalid_message(std::uint64_t choice) {
   static const std::string long_text(50'000, 'x');
   Writer out(message_);
   const auto user = [&] { out.u8(static_cast<std::uint8_t>(MessageType::user)); };
-  switch (draw % odd_kinds) {
+  switch (choice % invalid_kinds) {
     case 0:  // too many version bytes
-      encode(stranger(as_bytes(long_text).first(5000)), out);
+      encode(forged_alive(as_bytes(long_text).first(5000)), out);
       break;
     case 1:
-      encode(stranger(Bytes(good_versions).first(5)), out);
+      encode(forged_alive(Bytes(good_versions).first(5)), out);
       break;
     case 2: {  // unsupported protocol version
-      std::array<std::byte, 6> odd = good_versions;
-      odd[2] = std::byte{9};
-      encode(stranger(odd), out);
+      std::array<std::byte, 6> unsupported = good_versions;
+      unsupported[2] = std::byte{9};
+      encode(forged_alive(unsupported), out);
       break;
     }
     case 3: {
-      Alive alive = stranger(good_versions);
+      Alive alive = forged_alive(good_versions);
       alive.node = std::string_view(long_text).substr(0, 20'000);
       encode(alive, out);
       break;
     }
     case 4: {
-      Alive alive = stranger(good_versions);
+      Alive alive = forged_alive(good_versions);
       alive.meta = as_bytes(long_text).first(513);
       encode(alive, out);
       break;
     }
     case 5:
       encode(Suspect{.incarnation = Incarnation{1},
-                     .node = stranger_name,
+                     .node = forged_name,
                      .from = std::string_view(long_text).substr(0, 5000)},
              out);
       break;
@@ -92,13 +92,12 @@ Bytes Forger::odd_message(std::uint64_t draw) {
       break;
     case 7:  // the maximum Lamport time, which no clock may adopt
       user();
-      encode(
-          UserEvent{.time = LamportTime{~std::uint64_t{0}}, .name = stranger_name, .payload = {}},
-          out);
+      encode(UserEvent{.time = LamportTime{~std::uint64_t{0}}, .name = forged_name, .payload = {}},
+             out);
       break;
     default:
       user();
-      encode(LeaveIntent{.time = LamportTime{~std::uint64_t{0}}, .node = stranger_name}, out);
+      encode(LeaveIntent{.time = LamportTime{~std::uint64_t{0}}, .node = forged_name}, out);
       break;
   }
   CHECK(out.ok());

@@ -13,7 +13,7 @@
 namespace starling::sim {
 
 // A name that no node has. A node that lists it has accepted a forged message.
-inline constexpr std::string_view stranger_name = "stranger";
+inline constexpr std::string_view forged_name = "stranger";
 
 class Forger {
  public:
@@ -24,10 +24,10 @@ class Forger {
   Bytes claim(std::string_view name, const Endpoint& endpoint);
   // Returns a message that every node must reject without changing its tables. The argument selects
   // which one.
-  Bytes odd_message(std::uint64_t draw);
+  Bytes invalid_message(std::uint64_t choice);
 
   // Number of different invalid messages.
-  static constexpr std::size_t odd_kinds = 9;
+  static constexpr std::size_t invalid_kinds = 9;
 
  private:
   Bytes sealed(Bytes message);

@@ -7,7 +7,7 @@
 namespace starling::sim {
 
 namespace {
-constexpr Duration ask_again_after = std::chrono::seconds(1);
+constexpr Duration host_retry_delay = std::chrono::seconds(1);
 }  // namespace
 
 SimHostedMembers::SimHostedMembers(World& world, std::size_t nodes, std::size_t count)
@@ -19,19 +19,19 @@ SimHostedMembers::SimHostedMembers(World& world, std::size_t nodes, std::size_t 
 
 std::optional<NodeId> SimHostedMembers::host_of(NodeId hosted_member) const {
   const SimHostedMember& of = hosted_members_[index_of(hosted_member) - nodes_];
-  return of.taken_in ? std::optional(of.home) : std::nullopt;
+  return of.hosted ? std::optional(of.home) : std::nullopt;
 }
 
 std::size_t SimHostedMembers::at(NodeId node) const {
   return static_cast<std::size_t>(
       std::ranges::count_if(hosted_members_, [&](const SimHostedMember& hosted_member) {
-        return hosted_member.taken_in && hosted_member.home == node;
+        return hosted_member.hosted && hosted_member.home == node;
       }));
 }
 
 bool SimHostedMembers::waits(NodeId hosted_member) const {
   const SimHostedMember& of = hosted_members_[index_of(hosted_member) - nodes_];
-  return !of.taken_in && world_.running(of.home) && !world_.leaving(of.home);
+  return !of.hosted && world_.running(of.home) && !world_.leaving(of.home);
 }
 
 void SimHostedMembers::move(NodeId hosted_member, NodeId node) {
@@ -61,21 +61,21 @@ void SimHostedMembers::on_stop(NodeId node) {
 void SimHostedMembers::try_host(std::size_t number) {
   SimHostedMember& hosted_member = hosted_members_[number];
   hosted_member.request_id = 0;
-  if (hosted_member.taken_in || !world_.running(hosted_member.home) ||
+  if (hosted_member.hosted || !world_.running(hosted_member.home) ||
       world_.leaving(hosted_member.home))
     return;
-  const NodeId who = member(number);
-  const std::string name = name_of(who), meta = "\xff\x81\xa4role\xa5guest";
+  const NodeId id = member(number);
+  const std::string name = name_of(id), meta = "\xff\x81\xa4role\xa5guest";
   const Endpoint endpoint = world_.links().endpoint(hosted_member.home);
   // The engine reports the member before it completes the command.
-  world_.checkers().on_hosted(who, hosted_member.home, endpoint, meta);
+  world_.checkers().on_hosted(id, hosted_member.home, endpoint, meta);
   const commands::Host host{.advertise = endpoint, .name = name, .meta = as_bytes(meta)};
-  if (!world_.command(hosted_member.home, host)) return ask_later(number);
-  hosted_member.request_id = world_.last_token();
+  if (!world_.command(hosted_member.home, host)) return retry_later(number);
+  hosted_member.request_id = world_.last_request_id();
 }
 
-void SimHostedMembers::ask_later(std::size_t number) {
-  world_.at_instant(world_.now() + ask_again_after, [this, number] {
+void SimHostedMembers::retry_later(std::size_t number) {
+  world_.at_instant(world_.now() + host_retry_delay, [this, number] {
     if (hosted_members_[number].request_id == 0) try_host(number);
   });
 }
@@ -84,8 +84,8 @@ void SimHostedMembers::on_done(NodeId node, std::uint64_t request_id, CommandRes
   for (std::size_t i = 0; i < hosted_members_.size(); ++i) {
     if (hosted_members_[i].request_id != request_id || hosted_members_[i].home != node) continue;
     hosted_members_[i].request_id = 0;
-    hosted_members_[i].taken_in = result == CommandResult::ok;
-    if (!hosted_members_[i].taken_in) return ask_later(i);
+    hosted_members_[i].hosted = result == CommandResult::ok;
+    if (!hosted_members_[i].hosted) return retry_later(i);
     world_.report().add(Count::hosted_members_admitted);
   }
 }

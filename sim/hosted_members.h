@@ -47,15 +47,15 @@ class SimHostedMembers {
 
  private:
   struct SimHostedMember {
-    NodeId home{};          // the node assigned to host the member
-    bool taken_in = false;  // `home` has accepted the Host command
+    NodeId home{};        // the node assigned to host the member
+    bool hosted = false;  // `home` has accepted the Host command
     std::uint64_t request_id = 0;
   };
   SimHostedMember& of(NodeId hosted_member) {
     return hosted_members_[index_of(hosted_member) - nodes_];
   }
   void try_host(std::size_t number);
-  void ask_later(std::size_t number);
+  void retry_later(std::size_t number);
 
   World& world_;
   std::size_t nodes_;

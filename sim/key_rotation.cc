@@ -6,70 +6,70 @@ namespace starling::sim {
 
 namespace {
 constexpr Duration between_steps = std::chrono::seconds(2);
-constexpr Duration refused_again_after = std::chrono::milliseconds(100);
+constexpr Duration step_retry_delay = std::chrono::milliseconds(100);
 }  // namespace
 
 KeyRotation::KeyRotation(World& world, std::size_t nodes, Random random, bool encrypted)
-    : world_(world), random_(random), asked_(nodes) {
-  if (encrypted) CHECK(keyring_.add(draw_key()).has_value());
+    : world_(world), random_(random), pending_(nodes) {
+  if (encrypted) CHECK(keyring_.add(random_key()).has_value());
 }
 
-AesKey KeyRotation::draw_key() {
+AesKey KeyRotation::random_key() {
   std::array<std::byte, 16> octets;
   for (std::byte& octet : octets) octet = static_cast<std::byte>(random_.next() & 0xff);
   return *AesKey::from(octets);
 }
 
 void KeyRotation::rotate() {
-  if (keyring_.empty() || turning_) return;
-  turning_ = true;
-  const AesKey old = keyring_.primary(), fresh = draw_key();
+  if (keyring_.empty() || rotating_) return;
+  rotating_ = true;
+  const AesKey old = keyring_.primary(), fresh = random_key();
   CHECK(keyring_.add(fresh).has_value());
   world_.on_keys();
-  everybody(Change::install, fresh);
+  send_to_all(Change::install, fresh);
   world_.at_instant(world_.now() + between_steps, [this, fresh] {
     CHECK(keyring_.use(fresh).has_value());
-    everybody(Change::use, fresh);
+    send_to_all(Change::use, fresh);
   });
   world_.at_instant(world_.now() + 2 * between_steps, [this, old] {
     CHECK(keyring_.remove(old).has_value());
-    everybody(Change::remove, old);
+    send_to_all(Change::remove, old);
     world_.report().add(Count::key_rotations);
-    turning_ = false;
+    rotating_ = false;
   });
 }
 
-void KeyRotation::everybody(Change change, const AesKey& key) {
+void KeyRotation::send_to_all(Change change, const AesKey& key) {
   ++changes_;
   for (const NodeId node : world_.all_nodes()) {
     if (!world_.running(node)) continue;
-    std::deque<Step>& steps = asked_[index_of(node)].steps;
+    std::deque<Step>& steps = pending_[index_of(node)].steps;
     steps.push_back({change, key});
     if (steps.size() == 1) send_step(node);
   }
 }
 
 void KeyRotation::send_step(NodeId node) {
-  Asked& asked = asked_[index_of(node)];
-  if (asked.steps.empty() || !world_.running(node)) return;
-  const Step& step = asked.steps.front();
+  PendingSteps& pending = pending_[index_of(node)];
+  if (pending.steps.empty() || !world_.running(node)) return;
+  const Step& step = pending.steps.front();
   if (world_.command(node, commands::ChangeKeys{step.change, step.key.bytes()})) {
-    asked.request_id = world_.last_token();
+    pending.request_id = world_.last_request_id();
     return;
   }
-  world_.at_instant(world_.now() + refused_again_after, [this, node, life = world_.life(node)] {
+  world_.at_instant(world_.now() + step_retry_delay, [this, node, life = world_.life(node)] {
     if (world_.life(node) == life) send_step(node);
   });
 }
 
 void KeyRotation::on_done(NodeId node, std::uint64_t request_id, CommandResult result) {
-  Asked& asked = asked_[index_of(node)];
-  if (asked.steps.empty() || asked.request_id != request_id) return;
+  PendingSteps& pending = pending_[index_of(node)];
+  if (pending.steps.empty() || pending.request_id != request_id) return;
   if (result == CommandResult::ok) {
-    asked.steps.pop_front();
+    pending.steps.pop_front();
     return send_step(node);
   }
-  world_.at_instant(world_.now() + refused_again_after, [this, node, life = world_.life(node)] {
+  world_.at_instant(world_.now() + step_retry_delay, [this, node, life = world_.life(node)] {
     if (world_.life(node) == life) send_step(node);
   });
 }

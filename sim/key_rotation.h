@@ -32,7 +32,7 @@ class KeyRotation {
   void rotate();
 
   // Notifications from the world.
-  void on_start(NodeId node) { asked_[index_of(node)] = {}; }
+  void on_start(NodeId node) { pending_[index_of(node)] = {}; }
   void on_done(NodeId node, std::uint64_t request_id, CommandResult result);
 
  private:
@@ -41,20 +41,20 @@ class KeyRotation {
     Change change{};
     AesKey key;
   };
-  struct Asked {
+  struct PendingSteps {
     std::deque<Step> steps;
     std::uint64_t request_id = 0;  // request id of the first step
   };
-  void everybody(Change change, const AesKey& key);
+  void send_to_all(Change change, const AesKey& key);
   void send_step(NodeId node);
-  AesKey draw_key();
+  AesKey random_key();
 
   World& world_;
   Random random_;
   Keyring keyring_;
-  std::vector<Asked> asked_;
+  std::vector<PendingSteps> pending_;
   std::uint64_t changes_ = 0;
-  bool turning_ = false;
+  bool rotating_ = false;
 };
 
 }  // namespace starling::sim

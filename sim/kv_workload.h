@@ -26,25 +26,25 @@ class KvWorkload {
   KvWorkload& operator=(const KvWorkload&) = delete;
 
   // Schedules a dozen writes at random times within the next `length`.
-  void talk_for(Duration length);
+  void schedule_for(Duration length);
   // Runs the world until the replicas are equal, then checks them. Destroys the replicas afterward,
   // because their sync requests would slow down the rest of the run.
   void expect_equal();
 
  private:
   struct Written;
-  class Keeper;
+  class Replica;
   // Returns the replica of the node's current process, or nullptr for a Serf peer or a stopped
   // node.
-  Keeper* keeper_of(NodeId node);
-  std::vector<Keeper*> keepers();
+  Replica* replica_of(NodeId node);
+  std::vector<Replica*> replicas();
   void write(NodeId node);
-  void judge(const std::vector<Keeper*>& all);
+  void check(const std::vector<Replica*>& all);
 
   World& world_;
   Random random_;
-  std::vector<std::unique_ptr<Keeper>> keepers_;  // by node; empty after expect_equal()
-  std::vector<Written> written_;                  // in chronological order
+  std::vector<std::unique_ptr<Replica>> replicas_;  // by node; empty after expect_equal()
+  std::vector<Written> written_;                    // in chronological order
 };
 
 }  // namespace starling::sim

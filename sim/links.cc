@@ -15,22 +15,22 @@ void Links::heal(std::uint32_t number) {
 }
 
 void Links::open_again(NodeId from, NodeId to) {
-  std::uint16_t& closed = deaf_[at(from, to)];
+  std::uint16_t& closed = blocked_[at(from, to)];
   if (closed > 0) --closed;  // heal_all() may already have reset it
 }
 
 void Links::heal_all() {
   partitions_.clear();
-  std::fill(deaf_.begin(), deaf_.end(), std::uint16_t{0});
+  std::fill(blocked_.begin(), blocked_.end(), std::uint16_t{0});
 }
 
-bool Links::parted(NodeId a, NodeId b) const {
+bool Links::partitioned(NodeId a, NodeId b) const {
   return std::any_of(partitions_.begin(), partitions_.end(), [&](const Partition& each) {
     return each.group_of_node[index_of(a)] != each.group_of_node[index_of(b)];
   });
 }
 
-Duration Links::way(NodeId from, NodeId to) const {
+Duration Links::propagation(NodeId from, NodeId to) const {
   if (model_.plane_side == Duration::zero()) return Duration::zero();
   Random one = Random(seed_).fork("place", index_of(from));
   Random other = Random(seed_).fork("place", index_of(to));
@@ -42,14 +42,14 @@ Duration Links::way(NodeId from, NodeId to) const {
 
 Duration Links::floor(NodeId from, NodeId to) const {
   Random link = Random(seed_).fork("floor", at(from, to));
-  return link.between(model_.floor_min, model_.floor_max) + way(from, to);
+  return link.between(model_.floor_min, model_.floor_max) + propagation(from, to);
 }
 
 Duration Links::latency(NodeId from, NodeId to, Random& random) const {
-  if (model_.drawn) return model_.drawn(from, to, random);
-  const double draw = random.unit();
+  if (model_.sampler) return model_.sampler(from, to, random);
+  const double unit = random.unit();
   return floor(from, to) +
-         Duration(static_cast<Duration::rep>(draw * draw * draw *
+         Duration(static_cast<Duration::rep>(unit * unit * unit *
                                              static_cast<double>(model_.jitter_max.count())));
 }
 

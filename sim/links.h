@@ -26,7 +26,7 @@ struct LatencyModel {
   // two nodes adds to the base latency. Zero puts all nodes at the same position.
   Duration plane_side = Duration::zero();
   // If set, samples the whole latency and overrides the fields above.
-  std::function<Duration(NodeId from, NodeId to, Random& random)> drawn;
+  std::function<Duration(NodeId from, NodeId to, Random& random)> sampler;
 };
 
 class Links {
@@ -36,16 +36,16 @@ class Links {
       : nodes_(nodes),
         model_(model),
         seed_(seed),
-        dark_(nodes),
-        deaf_(nodes * nodes),
-        homes_(nodes) {}
+        powered_off_(nodes),
+        blocked_(nodes * nodes),
+        moves_(nodes) {}
 
   std::size_t nodes() const { return nodes_; }
 
   // Gives the node a new address. The old address becomes unreachable.
-  void move(NodeId node) { ++homes_[index_of(node)]; }
-  Endpoint endpoint(NodeId node) const { return endpoint_of(node, homes_[index_of(node)]); }
-  std::optional<NodeId> who_lives_at(const Endpoint& endpoint) const {
+  void move(NodeId node) { ++moves_[index_of(node)]; }
+  Endpoint endpoint(NodeId node) const { return endpoint_of(node, moves_[index_of(node)]); }
+  std::optional<NodeId> current_node_at(const Endpoint& endpoint) const {
     const std::optional<NodeId> node = node_at(endpoint, nodes_);
     return node && this->endpoint(*node) == endpoint ? node : std::nullopt;
   }
@@ -55,19 +55,19 @@ class Links {
   void split(std::uint32_t number, std::vector<std::uint8_t> group_of_node);
   void heal(std::uint32_t number);
   // Drops all traffic in one direction. Calls nest: each needs one open_again().
-  void close(NodeId from, NodeId to) { ++deaf_[at(from, to)]; }
+  void close(NodeId from, NodeId to) { ++blocked_[at(from, to)]; }
   void open_again(NodeId from, NodeId to);
   // Powers the machine off or on. While off, it sends and receives nothing, not even resets.
-  void set_dark(NodeId node, bool dark) { dark_[index_of(node)] = dark; }
+  void set_powered_off(NodeId node, bool dark) { powered_off_[index_of(node)] = dark; }
   // Ends all partitions and one-way blocks. Machines that are off stay off.
   void heal_all();
 
   bool open(NodeId from, NodeId to) const {
-    return deaf_[at(from, to)] == 0 && !dark(from) && !dark(to) && !parted(from, to);
+    return blocked_[at(from, to)] == 0 && !dark(from) && !dark(to) && !partitioned(from, to);
   }
-  bool dark(NodeId node) const { return dark_[index_of(node)]; }
-  bool deaf(NodeId from, NodeId to) const { return deaf_[at(from, to)] != 0; }
-  bool parted(NodeId a, NodeId b) const;
+  bool dark(NodeId node) const { return powered_off_[index_of(node)]; }
+  bool blocked(NodeId from, NodeId to) const { return blocked_[at(from, to)] != 0; }
+  bool partitioned(NodeId a, NodeId b) const;
 
   // Returns the minimum latency of a link.
   Duration floor(NodeId from, NodeId to) const;
@@ -80,15 +80,15 @@ class Links {
     std::vector<std::uint8_t> group_of_node;
   };
   // Returns the propagation delay between the positions of two nodes.
-  Duration way(NodeId from, NodeId to) const;
+  Duration propagation(NodeId from, NodeId to) const;
   std::size_t at(NodeId from, NodeId to) const { return index_of(from) * nodes_ + index_of(to); }
 
   std::size_t nodes_;
   LatencyModel model_;
   std::uint64_t seed_;
-  std::vector<bool> dark_;
-  std::vector<std::uint16_t> deaf_;
-  std::vector<std::uint8_t> homes_;
+  std::vector<bool> powered_off_;
+  std::vector<std::uint16_t> blocked_;
+  std::vector<std::uint8_t> moves_;
   std::vector<Partition> partitions_;
 };
 

@@ -15,9 +15,9 @@ constexpr std::size_t burst_max = 32;
 constexpr std::size_t events_drained_max = 1u << 20;
 }  // namespace
 
-Machine::Machine(NodeId id, std::size_t tx_buffer_bytes, HostOutlet& outlet, double short_polls)
+Machine::Machine(NodeId id, std::size_t tx_buffer_bytes, MachineOutput& output, double short_polls)
     : id_(id),
-      outlet_(outlet),
+      output_(output),
       short_polls_(short_polls),
       buffers_(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)),
       tx_buffers_(Shard::tx_buffers_preferred) {
@@ -33,16 +33,16 @@ void Machine::start(const EngineOptions& options, Instant now) {
   process_ = std::make_unique<Process>(options, now);
   paused_ = 0;
   application_slow_ = false;
-  seats_ = std::vector<Seat>(options.shards);
-  for (Seat& seat : seats_) {
-    seat.dirty = true;
-    seat.due = now;
+  slots_ = std::vector<ShardSlot>(options.shards);
+  for (ShardSlot& slot : slots_) {
+    slot.dirty = true;
+    slot.due = now;
   }
 }
 
 void Machine::stop() {
   process_.reset();
-  seats_.clear();
+  slots_.clear();
   unsent_.clear();
   paused_ = stalled_ = 0;
 }
@@ -53,13 +53,13 @@ bool Machine::pause() {
 
 bool Machine::resume() {
   if (!running() || paused_ == 0) return false;
-  for (Seat& seat : seats_) seat.dirty = true;
+  for (ShardSlot& slot : slots_) slot.dirty = true;
   return --paused_ == 0;
 }
 
 void Machine::set_application_slow(bool slow) {
   application_slow_ = slow;
-  for (Seat& seat : seats_) seat.dirty = true;
+  for (ShardSlot& slot : slots_) slot.dirty = true;
 }
 
 void Machine::stall() {
@@ -68,43 +68,43 @@ void Machine::stall() {
 
 void Machine::go_on() {
   if (stalled_ == 0 || --stalled_ > 0) return;
-  for (const auto& [to, bytes] : std::exchange(unsent_, {})) outlet_.on_packet(id_, to, bytes);
+  for (const auto& [to, bytes] : std::exchange(unsent_, {})) output_.on_packet(id_, to, bytes);
 }
 
 bool Machine::send(const Command& command) {
   if (!running() || !process_->engine().commands().send(command)) return false;
-  seats_.front().dirty = true;
+  slots_.front().dirty = true;
   return true;
 }
 
-Machine::Seat& Machine::seat_for(const Datagram& datagram) {
+Machine::ShardSlot& Machine::slot_for(const Datagram& datagram) {
   // Any hash of the sender that spreads consecutive ids will do.
   const std::size_t mixed = (index_of(datagram.from) + 1) * 0x9e37'79b9u >> 7;
-  return seats_[mixed % seats_.size()];
+  return slots_[mixed % slots_.size()];
 }
 
 void Machine::put(Datagram&& datagram, Network& network) {
-  if (!running() || seat_for(datagram).rx_queue.size() >= socket_datagrams_max) {
+  if (!running() || slot_for(datagram).rx_queue.size() >= socket_datagrams_max) {
     network.recycle(std::move(datagram.bytes));
     return;
   }
-  seat_for(datagram).rx_queue.push_back(std::move(datagram));
+  slot_for(datagram).rx_queue.push_back(std::move(datagram));
 }
 
 void Machine::on_stream(Instant now, const StreamEvent& event) {
   if (!running()) return;
   Shard& shard = process_->engine().shard();
   shard.on_stream(now, event);
-  outlet_.on_stream_ops(id_, shard.take_stream_ops());
-  seats_.front().dirty = true;
+  output_.on_stream_ops(id_, shard.take_stream_ops());
+  slots_.front().dirty = true;
 }
 
 Instant Machine::next_due() const {
   if (!running() || paused()) return Instant::max();
   Instant due = Instant::max();
-  for (const Seat& seat : seats_) {
-    if (has_input(seat)) return Instant::min();
-    due = std::min(due, seat.due);
+  for (const ShardSlot& slot : slots_) {
+    if (has_input(slot)) return Instant::min();
+    due = std::min(due, slot.due);
   }
   return due;
 }
@@ -123,8 +123,8 @@ std::uint32_t Machine::poll(Instant now, Random& random, Network& network,
 void Machine::poll_once(Instant now, Random& random, Network& network) {
   std::array<std::size_t, shards_max> order;
   std::size_t count = 0;
-  for (std::size_t shard = 0; shard < seats_.size(); ++shard) {
-    if (has_input(seats_[shard]) || seats_[shard].due <= now) order[count++] = shard;
+  for (std::size_t shard = 0; shard < slots_.size(); ++shard) {
+    if (has_input(slots_[shard]) || slots_[shard].due <= now) order[count++] = shard;
   }
   if (count > 1) random.shuffle(std::span(order).first(count));
   for (const std::size_t shard : std::span(order).first(count)) {
@@ -135,41 +135,41 @@ void Machine::poll_once(Instant now, Random& random, Network& network) {
 void Machine::poll_shard(std::size_t number, Instant now, Random& random, Network& network) {
   Engine& engine = process_->engine();
   Shard& shard = engine.shards()[number];
-  Seat& seat = seats_[number];
-  seat.dirty = false;
+  ShardSlot& slot = slots_[number];
+  slot.dirty = false;
   received_.clear();
-  for (const Datagram& each : seat.rx_queue) {
+  for (const Datagram& each : slot.rx_queue) {
     if (stalled() || received_.size() == burst_max) break;
     received_.push_back({each.source, each.bytes, each.order});
   }
   const bool scarce = random.chance(short_polls_);
   const std::size_t few = 1 + random.below(8);
   const std::size_t tx_buffers = scarce ? few : tx_buffers_.size();
-  const PollResult turn = shard.poll(now, received_, std::span(tx_buffers_).first(tx_buffers));
-  CHECK(turn.rx_consumed <= received_.size() && turn.tx_count <= tx_buffers);
-  for (const TxPacket& packet : std::span(tx_buffers_).first(turn.tx_count)) {
+  const PollResult result = shard.poll(now, received_, std::span(tx_buffers_).first(tx_buffers));
+  CHECK(result.rx_consumed <= received_.size() && result.tx_count <= tx_buffers);
+  for (const TxPacket& packet : std::span(tx_buffers_).first(result.tx_count)) {
     CHECK(packet.bytes <= packet.buffer.size());
     const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
     if (!stalled()) {
-      outlet_.on_packet(id_, packet.to, bytes);
+      output_.on_packet(id_, packet.to, bytes);
     } else if (unsent_.size() < unsent_max) {
       unsent_.emplace_back(packet.to, std::vector(bytes.begin(), bytes.end()));
     }
   }
-  outlet_.on_stream_ops(id_, shard.take_stream_ops());
-  for (std::uint32_t i = 0; i < turn.rx_consumed; ++i) {
-    network.recycle(std::move(seat.rx_queue.front().bytes));
-    seat.rx_queue.pop_front();
+  output_.on_stream_ops(id_, shard.take_stream_ops());
+  for (std::uint32_t i = 0; i < result.rx_consumed; ++i) {
+    network.recycle(std::move(slot.rx_queue.front().bytes));
+    slot.rx_queue.pop_front();
   }
-  seat.due = turn.next_due;
+  slot.due = result.next_due;
   // As in production, a shard runs again if it has pending messages or another shard wakes it.
-  seat.dirty |= shard.has_shard_messages();
-  for (std::size_t i = 0; i < seats_.size(); ++i)
-    seats_[i].dirty |= (turn.shards_to_wake >> i & 1) != 0;
-  unread_ = stalled() ? 0 : seat.rx_queue.size();
+  slot.dirty |= shard.has_shard_messages();
+  for (std::size_t i = 0; i < slots_.size(); ++i)
+    slots_[i].dirty |= (result.shards_to_wake >> i & 1) != 0;
+  unread_ = stalled() ? 0 : slot.rx_queue.size();
   if (application_slow_) return;
   engine.events().drain(events_drained_max,
-                        [&](const Event& event) { outlet_.on_event(id_, event); });
+                        [&](const Event& event) { output_.on_event(id_, event); });
 }
 
 }  // namespace starling::sim

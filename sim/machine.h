@@ -16,9 +16,9 @@ namespace starling::sim {
 
 // Receives the output of a machine. Bytes and events are valid only during the call, except that
 // the bytes of a stream write stay valid as documented for StreamOp.
-class HostOutlet {
+class MachineOutput {
  public:
-  virtual ~HostOutlet() = default;
+  virtual ~MachineOutput() = default;
   virtual void on_packet(NodeId from, const Endpoint& to, Bytes bytes) = 0;
   virtual void on_stream_ops(NodeId from, std::span<const StreamOp> ops) = 0;
   virtual void on_event(NodeId from, const Event& event) = 0;
@@ -28,7 +28,7 @@ class Machine {
  public:
   // `tx_buffer_bytes` is the size that EngineOptions requires. `short_polls` is the share of polls
   // in which the transport offers only a few tx buffers.
-  Machine(NodeId id, std::size_t tx_buffer_bytes, HostOutlet& outlet, double short_polls = 0.05);
+  Machine(NodeId id, std::size_t tx_buffer_bytes, MachineOutput& output, double short_polls = 0.05);
 
   bool running() const { return process_ != nullptr; }
   bool paused() const { return paused_ > 0; }
@@ -61,22 +61,22 @@ class Machine {
 
  private:
   // Per-shard state: the socket buffer and the next poll deadline.
-  struct Seat {
+  struct ShardSlot {
     std::deque<Datagram> rx_queue;
     Instant due = Instant::max();
     bool dirty = false;  // commands or stream events are pending
   };
 
   // Selects the shard for a datagram by hashing the sender, as the kernel does.
-  Seat& seat_for(const Datagram& datagram);
-  bool has_input(const Seat& seat) const {
-    return seat.dirty || (!stalled() && !seat.rx_queue.empty());
+  ShardSlot& slot_for(const Datagram& datagram);
+  bool has_input(const ShardSlot& slot) const {
+    return slot.dirty || (!stalled() && !slot.rx_queue.empty());
   }
   void poll_once(Instant now, Random& random, Network& network);
   void poll_shard(std::size_t shard, Instant now, Random& random, Network& network);
 
   NodeId id_;
-  HostOutlet& outlet_;
+  MachineOutput& output_;
   double short_polls_;
   std::unique_ptr<Process> process_;
   std::uint32_t paused_ = 0;
@@ -84,7 +84,7 @@ class Machine {
   std::size_t unread_ = 0;
   std::uint32_t stalled_ = 0;
   std::vector<std::pair<Endpoint, std::vector<std::byte>>> unsent_;  // held back during a stall
-  std::vector<Seat> seats_;
+  std::vector<ShardSlot> slots_;
   std::vector<std::vector<std::byte>> buffers_;
   std::vector<TxPacket> tx_buffers_;
   std::vector<RxPacket> received_;

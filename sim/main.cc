@@ -12,16 +12,16 @@ namespace {
 
 // The current seed, which on_abort() prints if a CHECK aborts the process.
 volatile std::sig_atomic_t aborted = 0;
-std::uint64_t seed_under_way = 0;
+std::uint64_t current_seed = 0;
 
 void on_abort(int) {
   if (aborted != 0) return;
   aborted = 1;
-  std::fprintf(stderr, "seed %llu aborted\n", static_cast<unsigned long long>(seed_under_way));
+  std::fprintf(stderr, "seed %llu aborted\n", static_cast<unsigned long long>(current_seed));
 }
 
 // Minimum share of nodes that queries must reach. A lower share means that forwarding is broken.
-constexpr double heard_share_min = 0.97;
+constexpr double query_reach_min = 0.97;
 
 double seconds_of(Duration time) {
   return std::chrono::duration<double>(time).count();
@@ -62,7 +62,7 @@ int run_campaign(const CommandLine& line) {
   Duration slowest{};
   std::uint64_t done = 0;
   for (std::uint64_t seed = line.first_seed; line.seeds == 0 || done < line.seeds; ++seed, ++done) {
-    seed_under_way = seed;
+    current_seed = seed;
     const RunResult result = run_seed(seed, line.run);
     total.merge(result.report);
     slowest = std::max(slowest, result.converged_after);
@@ -77,9 +77,9 @@ int run_campaign(const CommandLine& line) {
     std::printf("never seen: %s\n", std::string(to_text(count)).c_str());
   }
   // Without faults gossip misses few nodes, like Serf's with the same number of transmissions.
-  const bool unheard = total.heard_share() < heard_share_min;
-  if (unheard) std::printf("queries reached only %.3f of the nodes\n", total.heard_share());
-  return line.demand_all && (unheard || !missing.empty()) ? 1 : 0;
+  const bool low_reach = total.query_reach() < query_reach_min;
+  if (low_reach) std::printf("queries reached only %.3f of the nodes\n", total.query_reach());
+  return line.demand_all && (low_reach || !missing.empty()) ? 1 : 0;
 }
 
 // Disables one kind of fault after another, as long as the seed still fails.
@@ -130,7 +130,7 @@ int measure_stalls(const CommandLine& line) {
   StallReports sum;
   std::printf("stalled  stall     resumed  at healthy members  at any\n");
   for (StallOptions options : stall_grid(line.stalls)) {
-    seed_under_way = options.seed;
+    current_seed = options.seed;
     const StallReports reports = run_stalls(options);
     std::printf("%7zu %5.1f s  %6.3f s  %18llu  %6llu\n", options.stalled,
                 seconds_of(options.stall), seconds_of(options.go_on),
@@ -153,10 +153,11 @@ int measure_weak_links(WeakLinkOptions options) {
     options.bad = bad;
     const WeakLinkReports reports = run_weak_links(options);
     std::printf("%-22s  %13.0f %%  %16.1f  %14llu\n", what, 100 * reports.weak_shown_failed,
-                reports.changes_a_minute, static_cast<unsigned long long>(reports.healthy_failed));
+                reports.changes_per_minute,
+                static_cast<unsigned long long>(reports.healthy_failed));
     wrong += reports.healthy_failed;
   };
-  seed_under_way = options.seed;
+  current_seed = options.seed;
   std::printf("loss at two members     shown as failed    changes/minute  healthy failed\n");
   row("80 % inbound", 0.8, {});
   row("100 %, 20 s on and off", 1, std::chrono::seconds(20));
@@ -170,7 +171,7 @@ int run(std::span<const std::string_view> arguments) {
     return 2;
   }
   std::signal(SIGABRT, on_abort);
-  seed_under_way = line->seed;
+  current_seed = line->seed;
   switch (line->task) {
     case CommandLine::Task::trace:
       return print_trace(*line);

@@ -27,28 +27,28 @@ class MemoryJournal {
 
     void open(User& user) override {
       user_ = &user;
-      wants_ = true;
+      opening_ = true;
       try_to_open();
     }
     void append(Batch batch) override {
-      CHECK(!pending_ && !wants_);
+      CHECK(!pending_ && !opening_);
       pending_ = std::move(batch);
     }
 
     void close() override {
-      CHECK(!pending_ && !wants_);
+      CHECK(!pending_ && !opening_);
       shared_->leave(*this);
     }
 
     // Completes a pending open() if no other handle is the writer. Call when the writer may be
     // gone.
     void try_to_open() {
-      if (!wants_) return;
+      if (!opening_) return;
       if (shared_->writer_ != nullptr && shared_->writer_ != this) {
         return user_->on_waiting(shared_->writer_->name_, "");
       }
       shared_->writer_ = this;
-      wants_ = false;
+      opening_ = false;
       std::vector<Content> kept;
       for (const Batch& batch : shared_->batches_) kept.push_back(batch.content);
       user_->on_open(std::move(kept));
@@ -70,7 +70,7 @@ class MemoryJournal {
       user_->on_appended(result, "");
     }
     // Reports the pending append as durable without storing it.
-    void lie() {
+    void fake_durable() {
       CHECK(pending_.has_value());
       pending_.reset();
       user_->on_appended(Result::durable, "");
@@ -81,7 +81,7 @@ class MemoryJournal {
     MemoryJournal* shared_;
     std::string name_;
     User* user_ = nullptr;
-    bool wants_ = false;
+    bool opening_ = false;
     std::optional<Batch> pending_;
   };
 

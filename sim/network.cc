@@ -12,7 +12,7 @@ bool later(const Datagram& a, const Datagram& b) {
 constexpr std::size_t spare_max = 4096;
 }  // namespace
 
-struct Network::Draws {
+struct Network::Samples {
   bool lost, duplicated, reordered, corrupted;
   Duration latency, second_latency, held_back;
   std::uint64_t bits;
@@ -26,56 +26,56 @@ Network::Network(const Links& links, Random random, bool deliver_corrupted, Repo
       report_(report),
       in_flight_max_(in_flight_max) {}
 
-Fate Network::send(Instant now, NodeId from, const Endpoint& to, Bytes bytes) {
+SendResult Network::send(Instant now, NodeId from, const Endpoint& to, Bytes bytes) {
   report_.add(Count::datagrams_sent);
-  const std::optional<NodeId> target = links_.who_lives_at(to);
+  const std::optional<NodeId> target = links_.current_node_at(to);
   const NodeId receiver = target.value_or(from);
   // Sample everything first, in a fixed order, whether or not it is used.
-  Draws draws{};
-  draws.lost = random_.chance(conditions_.loss);
-  draws.duplicated = random_.chance(conditions_.duplicate);
-  draws.reordered = random_.chance(conditions_.reorder);
-  draws.corrupted = random_.chance(conditions_.corrupt);
-  draws.latency = links_.latency(from, receiver, random_);
-  draws.second_latency = links_.latency(from, receiver, random_);
-  draws.held_back = random_.between(Duration::zero(), conditions_.reorder_delay_max);
-  draws.bits = random_.next();
+  Samples samples{};
+  samples.lost = random_.chance(conditions_.loss);
+  samples.duplicated = random_.chance(conditions_.duplicate);
+  samples.reordered = random_.chance(conditions_.reorder);
+  samples.corrupted = random_.chance(conditions_.corrupt);
+  samples.latency = links_.latency(from, receiver, random_);
+  samples.second_latency = links_.latency(from, receiver, random_);
+  samples.held_back = random_.between(Duration::zero(), conditions_.reorder_delay_max);
+  samples.bits = random_.next();
   if (const auto weak = loss_to_.find(receiver); weak != loss_to_.end()) {
-    draws.lost = random_.chance(weak->second) || draws.lost;
+    samples.lost = random_.chance(weak->second) || samples.lost;
   }
 
-  if (!target) return Fate::misaddressed;
-  if (links_.parted(from, receiver)) {
+  if (!target) return SendResult::misaddressed;
+  if (links_.partitioned(from, receiver)) {
     report_.add(Count::partition_drops);
-    return Fate::blocked;
+    return SendResult::blocked;
   }
-  if (links_.deaf(from, receiver)) {
+  if (links_.blocked(from, receiver)) {
     report_.add(Count::one_way_drops);
-    return Fate::blocked;
+    return SendResult::blocked;
   }
-  if (links_.dark(receiver)) return Fate::blocked;
-  if (draws.lost) {
+  if (links_.dark(receiver)) return SendResult::blocked;
+  if (samples.lost) {
     report_.add(Count::datagrams_lost);
-    return Fate::lost;
+    return SendResult::lost;
   }
-  if (draws.duplicated &&
-      put(now + draws.second_latency, from, receiver, bytes, std::nullopt) == Fate::sent) {
+  if (samples.duplicated &&
+      put(now + samples.second_latency, from, receiver, bytes, std::nullopt) == SendResult::sent) {
     report_.add(Count::datagrams_duplicated);
   }
-  if (draws.reordered) report_.add(Count::datagrams_reordered);
-  const Duration held_back = draws.reordered ? draws.held_back : Duration::zero();
-  if (draws.corrupted && !bytes.empty()) {
+  if (samples.reordered) report_.add(Count::datagrams_reordered);
+  const Duration held_back = samples.reordered ? samples.held_back : Duration::zero();
+  if (samples.corrupted && !bytes.empty()) {
     report_.add(Count::datagrams_corrupted);
-    if (!deliver_corrupted_) return Fate::lost;
+    if (!deliver_corrupted_) return SendResult::lost;
   }
   const std::optional<std::uint64_t> bits =
-      draws.corrupted ? std::optional(draws.bits) : std::nullopt;
-  return put(now + draws.latency + held_back, from, receiver, bytes, bits);
+      samples.corrupted ? std::optional(samples.bits) : std::nullopt;
+  return put(now + samples.latency + held_back, from, receiver, bytes, bits);
 }
 
-Fate Network::put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
-                  std::optional<std::uint64_t> flip_bits) {
-  if (heap_.size() >= in_flight_max_) return Fate::overflow;
+SendResult Network::put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
+                        std::optional<std::uint64_t> flip_bits) {
+  if (heap_.size() >= in_flight_max_) return SendResult::overflow;
   Datagram datagram{arrival, order_++, from, to, links_.endpoint(from), {}};
   if (!spare_.empty()) {
     datagram.bytes = std::move(spare_.back());
@@ -85,15 +85,15 @@ Fate Network::put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
   if (flip_bits) flip(datagram.bytes, *flip_bits);
   heap_.push_back(std::move(datagram));
   std::push_heap(heap_.begin(), heap_.end(), later);
-  return Fate::sent;
+  return SendResult::sent;
 }
 
-void Network::flip(MutableBytes bytes, std::uint64_t draw) {
+void Network::flip(MutableBytes bytes, std::uint64_t bits) {
   if (bytes.empty()) return;
-  const std::size_t flips = 1 + draw % 3;
+  const std::size_t flips = 1 + bits % 3;
   for (std::size_t i = 0; i < flips; ++i) {
-    draw = draw * 6364136223846793005ULL + 1442695040888963407ULL;
-    const std::size_t bit = static_cast<std::size_t>((draw >> 20) % (bytes.size() * 8));
+    bits = bits * 6364136223846793005ULL + 1442695040888963407ULL;
+    const std::size_t bit = static_cast<std::size_t>((bits >> 20) % (bytes.size() * 8));
     bytes[bit / 8] ^= std::byte{1} << (bit % 8);
   }
 }

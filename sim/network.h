@@ -42,7 +42,7 @@ struct Datagram {
 };
 
 // The outcome of sending a datagram, for the trace.
-enum class Fate : std::uint8_t { sent, lost, blocked, misaddressed, overflow };
+enum class SendResult : std::uint8_t { sent, lost, blocked, misaddressed, overflow };
 
 class Network {
  public:
@@ -54,9 +54,9 @@ class Network {
   // Sets an additional loss probability for datagrams to `node`.
   void set_loss_to(NodeId node, double loss) { loss_to_[node] = loss; }
 
-  Fate send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
+  SendResult send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
   // Delivers at the current instant if the link is open, ignoring the network conditions.
-  Fate send_immediately(Instant now, NodeId from, NodeId to, Bytes bytes) {
+  SendResult send_immediately(Instant now, NodeId from, NodeId to, Bytes bytes) {
     return put(now, from, to, bytes, std::nullopt);
   }
 
@@ -70,10 +70,10 @@ class Network {
   std::size_t in_flight() const { return heap_.size(); }
 
  private:
-  struct Draws;
-  Fate put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
-           std::optional<std::uint64_t> flip_bits);
-  static void flip(MutableBytes bytes, std::uint64_t draw);
+  struct Samples;
+  SendResult put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
+                 std::optional<std::uint64_t> flip_bits);
+  static void flip(MutableBytes bytes, std::uint64_t bits);
 
   const Links& links_;
   Random random_;

@@ -16,7 +16,7 @@ int main() {
     }
   }
   const std::vector<std::string> broken = checker.broken();
-  for (const std::string& sentence : broken) std::cout << sentence << "\n";
+  for (const std::string& violation : broken) std::cout << violation << "\n";
   std::cout << checker.calls() << " events published, " << checker.deliveries() << " delivered, "
             << checker.gaps() << " gaps, " << broken.size() << " violations\n";
   return broken.empty() ? 0 : 1;

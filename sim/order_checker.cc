@@ -29,50 +29,50 @@ void OrderChecker::published(OrderedCall call) {
 void OrderChecker::ordered(const OrderedDelivery& delivery) {
   ++deliveries_;
   const Member& member = members_[delivery.member];
-  topics_[delivery.topic].told[delivery.member].push_back({.life = member.life,
-                                                           .memory = member.memory,
-                                                           .id = delivery.id,
-                                                           .after = {},
-                                                           .sender = delivery.sender,
-                                                           .payload = delivery.payload});
+  topics_[delivery.topic].delivered[delivery.member].push_back({.life = member.life,
+                                                                .resets = member.resets,
+                                                                .id = delivery.id,
+                                                                .after = {},
+                                                                .sender = delivery.sender,
+                                                                .payload = delivery.payload});
 }
 
 void OrderChecker::gap(const OrderedGap& gap) {
   ++gaps_;
   const Member& member = members_[gap.member];
-  topics_[gap.topic].told[gap.member].push_back({.life = member.life,
-                                                 .memory = member.memory,
-                                                 .id = gap.before,
-                                                 .after = gap.after,
-                                                 .sender = {},
-                                                 .payload = {}});
+  topics_[gap.topic].delivered[gap.member].push_back({.life = member.life,
+                                                      .resets = member.resets,
+                                                      .id = gap.before,
+                                                      .after = gap.after,
+                                                      .sender = {},
+                                                      .payload = {}});
 }
 
 void OrderChecker::lives(const std::string& name, std::uint64_t since_us) {
   Member& member = members_[name];
   if (std::exchange(member.since, since_us)) {
     ++member.life;
-    ++member.memory;
+    ++member.resets;
   }
 }
 
 // Checks one topic.
-class OrderChecker::Judge {
+class OrderChecker::TopicCheck {
  public:
-  Judge(const std::string& name, const Topic& topic, std::vector<std::string>& broken)
+  TopicCheck(const std::string& name, const Topic& topic, std::vector<std::string>& broken)
       : name_(name), topic_(topic), broken_(broken) {}
 
   void calls() {
     for (const OrderedCall& call : topic_.calls) {
       if (!by_content_.try_emplace({call.member, call.payload}, &call).second) {
-        say(name_of(call) + " was published twice, so its deliveries are ambiguous");
+        report(name_of(call) + " was published twice, so its deliveries are ambiguous");
       }
       if (call.outcome != Outcome::acknowledged) continue;
-      if (call.id == 0) say(name_of(call) + " was acknowledged without an id");
-      const auto [place, is_new] = events_.try_emplace(call.id, &call);
+      if (call.id == 0) report(name_of(call) + " was acknowledged without an id");
+      const auto [entry, is_new] = events_.try_emplace(call.id, &call);
       if (!is_new) {
-        say(name_of(call) + " and " + name_of(*place->second) + " have the same id " +
-            std::to_string(call.id));
+        report(name_of(call) + " and " + name_of(*entry->second) + " have the same id " +
+               std::to_string(call.id));
       }
     }
     ids_grow_with_time();
@@ -82,45 +82,47 @@ class OrderChecker::Judge {
   void contents() {
     std::map<const OrderedCall*, std::uint64_t> ids;
     for (const auto& [id, call] : events_) ids.emplace(call, id);
-    for (const auto& [member, all] : topic_.told) {
-      for (const Delivery& told : all) {
-        if (told.after) continue;
-        const std::string what =
-            member + " delivered " + name_of(told.sender, told.payload) + " as " + text(told.id);
-        const auto call = by_content_.find({told.sender, told.payload});
+    for (const auto& [member, all] : topic_.delivered) {
+      for (const Delivery& delivered : all) {
+        if (delivered.after) continue;
+        const std::string what = member + " delivered " +
+                                 name_of(delivered.sender, delivered.payload) + " as " +
+                                 text(delivered.id);
+        const auto call = by_content_.find({delivered.sender, delivered.payload});
         if (call == by_content_.end()) {
-          say(what + ", but it was never published");
+          report(what + ", but it was never published");
           continue;
         }
         if (call->second->outcome == Outcome::refused) {
-          say(what + ", but it was refused");
+          report(what + ", but it was refused");
           continue;
         }
-        const std::uint64_t id = ids.try_emplace(call->second, told.id).first->second;
-        if (id != told.id) {
-          say(what + ", but its id is " + text(id));
+        const std::uint64_t id = ids.try_emplace(call->second, delivered.id).first->second;
+        if (id != delivered.id) {
+          report(what + ", but its id is " + text(id));
           continue;
         }
-        const OrderedCall* const known = events_.try_emplace(told.id, call->second).first->second;
-        if (known != call->second) say(what + ", but that id belongs to " + name_of(*known));
+        const OrderedCall* const known =
+            events_.try_emplace(delivered.id, call->second).first->second;
+        if (known != call->second) report(what + ", but that id belongs to " + name_of(*known));
       }
     }
   }
 
   void member(const std::string& name, const Member& member) {
     static const std::vector<Delivery> nothing;
-    const auto found = topic_.told.find(name);
-    const std::vector<Delivery>& all = found == topic_.told.end() ? nothing : found->second;
+    const auto found = topic_.delivered.find(name);
+    const std::vector<Delivery>& all = found == topic_.delivered.end() ? nothing : found->second;
     order(name, all);
-    for (std::uint32_t memory = 0; memory <= member.memory; ++memory) {
-      completeness(name, all, memory,
-                   memory == member.memory ? member.since : std::optional<std::uint64_t>());
+    for (std::uint32_t resets = 0; resets <= member.resets; ++resets) {
+      completeness(name, all, resets,
+                   resets == member.resets ? member.since : std::optional<std::uint64_t>());
     }
   }
 
  private:
   static std::string text(std::uint64_t id) { return std::to_string(id); }
-  void say(const std::string& what) { broken_.push_back("topic '" + name_ + "': " + what); }
+  void report(const std::string& what) { broken_.push_back("topic '" + name_ + "': " + what); }
 
   // Compares each call with the greatest id that was acknowledged before the call began.
   void ids_grow_with_time() {
@@ -138,8 +140,8 @@ class OrderChecker::Judge {
         if (greatest == nullptr || (*ended)->id > greatest->id) greatest = *ended;
       }
       if (greatest == nullptr || greatest->id <= call->id) continue;
-      say(name_of(*call) + " has id " + text(call->id) + ", but " + name_of(*greatest) +
-          ", acknowledged before it was published, has id " + text(greatest->id));
+      report(name_of(*call) + " has id " + text(call->id) + ", but " + name_of(*greatest) +
+             ", acknowledged before it was published, has id " + text(greatest->id));
     }
   }
 
@@ -147,38 +149,38 @@ class OrderChecker::Judge {
   void order(const std::string& name, const std::vector<Delivery>& all) {
     std::uint32_t life = 0;
     std::uint64_t last = 0;
-    std::set<std::uint64_t> told_in_life;
-    for (const Delivery& told : all) {
-      if (std::exchange(life, told.life) != told.life) {
+    std::set<std::uint64_t> delivered_in_run;
+    for (const Delivery& delivered : all) {
+      if (std::exchange(life, delivered.life) != delivered.life) {
         last = 0;
-        told_in_life.clear();
+        delivered_in_run.clear();
       }
-      if (told.after) {
-        last = std::max(last, told.id - std::min<std::uint64_t>(told.id, 1));
+      if (delivered.after) {
+        last = std::max(last, delivered.id - std::min<std::uint64_t>(delivered.id, 1));
         continue;
       }
-      if (!told_in_life.insert(told.id).second) {
-        say(name + " delivered " + text(told.id) + " twice");
-      } else if (told.id <= last) {
-        say(name + " delivered " + text(told.id) + " after " + text(last));
+      if (!delivered_in_run.insert(delivered.id).second) {
+        report(name + " delivered " + text(delivered.id) + " twice");
+      } else if (delivered.id <= last) {
+        report(name + " delivered " + text(delivered.id) + " after " + text(last));
       }
-      last = std::max(last, told.id);
+      last = std::max(last, delivered.id);
     }
   }
 
   // Checks that there is no hole between the first and the last delivery, and that every required
   // event was delivered.
-  void completeness(const std::string& name, const std::vector<Delivery>& all, std::uint32_t memory,
+  void completeness(const std::string& name, const std::vector<Delivery>& all, std::uint32_t resets,
                     std::optional<std::uint64_t> since) {
     std::set<std::uint64_t> has;
     std::map<std::uint64_t, std::uint64_t> gaps;  // the greatest `before` by `after`
-    for (const Delivery& told : all) {
-      if (told.memory != memory) continue;
-      if (told.after) {
-        std::uint64_t& before = gaps[*told.after];
-        before = std::max(before, told.id);
+    for (const Delivery& delivered : all) {
+      if (delivered.resets != resets) continue;
+      if (delivered.after) {
+        std::uint64_t& before = gaps[*delivered.after];
+        before = std::max(before, delivered.id);
       } else {
-        has.insert(told.id);
+        has.insert(delivered.id);
       }
     }
     std::uint64_t covered = 0;  // lower ids are covered by the gaps seen so far
@@ -188,11 +190,11 @@ class OrderChecker::Judge {
       if (id < covered || has.contains(id)) continue;
       if (!has.empty() && id > *has.begin() && id < *has.rbegin()) {
         const auto next = has.upper_bound(id);
-        say(name + " delivered " + text(*std::prev(next)) + " and " + text(*next) +
-            ", but skipped " + name_of(*call) + " with id " + text(id) + " without a gap");
+        report(name + " delivered " + text(*std::prev(next)) + " and " + text(*next) +
+               ", but skipped " + name_of(*call) + " with id " + text(id) + " without a gap");
       } else if (since && call->outcome == Outcome::acknowledged && call->begin_us >= *since) {
-        say(name + " never delivered " + name_of(*call) + ", which was acknowledged as " +
-            text(id));
+        report(name + " never delivered " + name_of(*call) + ", which was acknowledged as " +
+               text(id));
       }
     }
   }
@@ -207,10 +209,10 @@ class OrderChecker::Judge {
 std::vector<std::string> OrderChecker::broken() const {
   std::vector<std::string> broken;
   for (const auto& [name, topic] : topics_) {
-    Judge judge(name, topic, broken);
-    judge.calls();
-    judge.contents();
-    for (const auto& [member, state] : members_) judge.member(member, state);
+    TopicCheck check(name, topic, broken);
+    check.calls();
+    check.contents();
+    for (const auto& [member, state] : members_) check.member(member, state);
   }
   return broken;
 }

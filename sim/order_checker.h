@@ -72,21 +72,21 @@ class OrderChecker {
  private:
   struct Member {
     std::uint32_t life = 0;                   // number of restarts
-    std::uint32_t memory = 0;                 // number of restarts without saved state
+    std::uint32_t resets = 0;                 // number of restarts without saved state
     std::optional<std::uint64_t> since = {};  // since_us of the latest start without saved state
   };
   // A delivered event, or the gap between `after` and `id`.
   struct Delivery {
-    std::uint32_t life = 0, memory = 0;
+    std::uint32_t life = 0, resets = 0;
     std::uint64_t id = 0;
     std::optional<std::uint64_t> after;
     std::string sender, payload;
   };
   struct Topic {
     std::vector<OrderedCall> calls;
-    std::map<std::string, std::vector<Delivery>> told;  // by member
+    std::map<std::string, std::vector<Delivery>> delivered;  // by member
   };
-  class Judge;
+  class TopicCheck;
 
   std::map<std::string, Topic> topics_;
   std::map<std::string, Member> members_;

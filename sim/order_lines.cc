@@ -27,14 +27,14 @@ class Fields {
     return 0;
   }
   bool has(const char* key) const { return line_.contains(key); }
-  void fail(const char* key, const char* wanted) {
-    if (problem_.empty()) problem_ = std::string("\"") + key + "\" must be " + wanted;
+  void fail(const char* key, const char* expected) {
+    if (error_.empty()) error_ = std::string("\"") + key + "\" must be " + expected;
   }
-  const std::string& problem() const { return problem_; }
+  const std::string& error() const { return error_; }
 
  private:
   const nlohmann::json& line_;
-  std::string problem_;
+  std::string error_;
 };
 
 OrderedCall::Outcome outcome_of(Fields& fields) {
@@ -53,7 +53,7 @@ void read_call(Fields& fields, OrderChecker& checker) {
                    .end_us = fields.number("end"),
                    .outcome = outcome_of(fields)};
   if (call.outcome == OrderedCall::Outcome::acknowledged) call.id = fields.number("id");
-  if (fields.problem().empty()) checker.published(std::move(call));
+  if (fields.error().empty()) checker.published(std::move(call));
 }
 
 void read_delivery(Fields& fields, OrderChecker& checker) {
@@ -62,7 +62,7 @@ void read_delivery(Fields& fields, OrderChecker& checker) {
                                  .id = fields.number("id"),
                                  .sender = fields.text("sender"),
                                  .payload = fields.text("payload")};
-  if (fields.problem().empty()) checker.ordered(delivery);
+  if (fields.error().empty()) checker.ordered(delivery);
 }
 
 void read_gap(Fields& fields, OrderChecker& checker) {
@@ -70,7 +70,7 @@ void read_gap(Fields& fields, OrderChecker& checker) {
                        .topic = fields.text("topic"),
                        .after = fields.number("after"),
                        .before = fields.number("before")};
-  if (fields.problem().empty()) checker.gap(gap);
+  if (fields.error().empty()) checker.gap(gap);
 }
 
 }  // namespace
@@ -91,14 +91,14 @@ std::expected<void, std::string> read_order_line(std::string_view line, OrderChe
   } else if (event == "lives") {
     const std::string member = fields.text("member");
     const std::uint64_t since = fields.number("since");
-    if (fields.problem().empty()) checker.lives(member, since);
+    if (fields.error().empty()) checker.lives(member, since);
   } else if (event == "restarted") {
     const std::string member = fields.text("member");
-    if (fields.problem().empty()) checker.restarted(member);
+    if (fields.error().empty()) checker.restarted(member);
   } else if (event != "tentative" && event != "void") {
     fields.fail("event", "an event listed in sim/order_lines.h");
   }
-  if (!fields.problem().empty()) return std::unexpected(fields.problem());
+  if (!fields.error().empty()) return std::unexpected(fields.error());
   return {};
 }
 

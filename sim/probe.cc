@@ -18,9 +18,9 @@ std::string_view word(Profile profile) {
 
 // Applies `cause` to each subject and records when each other node notices. `noticed` returns the
 // name of the member for which an event reports the change, or an empty string.
-std::vector<ProbeSample> watch(World& world, const std::vector<NodeId>& subjects,
-                               const std::function<void(NodeId)>& cause,
-                               const std::function<std::string_view(const Event&)>& noticed) {
+std::vector<ProbeSample> measure_spread(
+    World& world, const std::vector<NodeId>& subjects, const std::function<void(NodeId)>& cause,
+    const std::function<std::string_view(const Event&)>& noticed) {
   std::vector<ProbeSample> samples;
   std::vector<bool> is_subject(world.options().nodes);
   for (const NodeId subject : subjects) {
@@ -51,7 +51,7 @@ std::vector<ProbeSample> watch(World& world, const std::vector<NodeId>& subjects
   return samples;
 }
 
-std::vector<NodeId> draw_subjects(Random& random, const World& world, std::size_t count) {
+std::vector<NodeId> pick_subjects(Random& random, const World& world, std::size_t count) {
   std::vector<NodeId> nodes = world.all_nodes();
   random.shuffle(std::span(nodes));
   nodes.resize(std::min(count, nodes.size() - 1));
@@ -137,8 +137,8 @@ std::vector<ProbeSample> probe_detection(const ProbeOptions& options) {
     World world(probed_world(options, seed));
     settle(world, random);
     world.network().conditions().loss = options.loss;
-    const auto each = watch(
-        world, draw_subjects(random, world, options.victims),
+    const auto each = measure_spread(
+        world, pick_subjects(random, world, options.victims),
         [&](NodeId node) { world.stop(node, options.dark); },
         [](const Event& event) {
           const auto* const trace = event.as<events::Trace>();
@@ -157,8 +157,8 @@ std::vector<ProbeSample> probe_dissemination(const ProbeOptions& options) {
     Random random = Random(seed).fork("probe");
     World world(probed_world(options, seed));
     settle(world, random);
-    const auto each = watch(
-        world, draw_subjects(random, world, 1), [&](NodeId node) { world.set_meta(node); },
+    const auto each = measure_spread(
+        world, pick_subjects(random, world, 1), [&](NodeId node) { world.set_meta(node); },
         [](const Event& event) {
           const auto* const member = event.as<events::Member>();
           const bool changed = member != nullptr && member->change == MemberEventKind::update;

@@ -17,7 +17,7 @@
 
 namespace starling::sim {
 
-struct Question {
+struct QuerySpec {
   std::string name;
   std::string payload;
   std::vector<NodeId> nodes;     // node filter; empty: all nodes
@@ -32,25 +32,25 @@ struct Question {
 class QueryChecker {
  public:
   QueryChecker(std::size_t nodes, Violations& violations)
-      : violations_(violations), lives_(nodes), hosts_(nodes) {}
+      : violations_(violations), generations_(nodes), hosts_(nodes) {}
 
   // Actions of the world.
-  void on_start(NodeId node) { ++lives_[index_of(node)]; }
+  void on_start(NodeId node) { ++generations_[index_of(node)]; }
   // An engine acks on behalf of all members that it hosts.
   void on_hosted(NodeId hosted_member, NodeId node) {
     hosts_[index_of(hosted_member)].insert(node);
   }
   // The node's application drains events late, so their timing cannot be checked.
   void on_slow_application(NodeId node) { slow_.insert(node); }
-  void on_asked(Instant now, NodeId sender, std::uint64_t request_id, const Question& question);
+  void on_sent(Instant now, NodeId sender, std::uint64_t request_id, const QuerySpec& question);
   // Records that command `request_id` is a late, duplicate or oversized response.
-  void on_bad_answer(std::uint64_t request_id, const std::string& name) {
-    bad_answers_[request_id] = name;
+  void on_invalid_response(std::uint64_t request_id, const std::string& name) {
+    invalid_responses_[request_id] = name;
   }
   // Handles a completed command: a query starts now, and an invalid response must have been
   // rejected.
   void on_command_done(Instant now, NodeId observer, const events::Done& event);
-  void on_answered(Instant now, NodeId node, const std::string& name, const std::string& payload);
+  void on_responded(Instant now, NodeId node, const std::string& name, const std::string& payload);
   void on_acknowledged(Instant now, NodeId node, const std::string& name);
 
   // Events reported by `observer`.
@@ -62,13 +62,13 @@ class QueryChecker {
   void on_done(Instant now, NodeId observer, const events::QueryDone& event);
 
   // Returns nullptr if no query with this name was sent.
-  const Question* question(const std::string& name) const;
+  const QuerySpec* question(const std::string& name) const;
   bool is_over(const std::string& name) const;
-  std::size_t heard_by(const std::string& name) const;
+  std::size_t received_by(const std::string& name) const;
   std::size_t responses(const std::string& name) const;
   // Checks a finished query of the fault-free phase. Every reply sent at least `before_the_end`
   // before the query ended must have arrived.
-  void expect_answers(Instant now, const std::string& name, Duration before_the_end);
+  void expect_replies(Instant now, const std::string& name, Duration before_the_end);
   // Counts the queries of the node's current process that are still open `late` after their
   // timeout.
   std::size_t unfinished(Instant now, NodeId node, Duration late) const;
@@ -77,33 +77,33 @@ class QueryChecker {
   struct Part {                      // one node's part in one query
     std::set<std::uint32_t> lives;   // generations of the processes that received the query
     std::set<std::string> payloads;  // valid response payloads, from any process
-    std::optional<Instant> acked_at, answered_at;  // time of the first ack and the first response
-    bool ack_came = false, response_came = false;
+    std::optional<Instant> acked_at, responded_at;  // time of the first ack and the first response
+    bool ack_received = false, response_received = false;
   };
-  struct Asked {
-    Question question;
+  struct SentQuery {
+    QuerySpec question;
     NodeId sender{};
     std::uint32_t life = 0;
     std::optional<Instant> begun, over;
     Instant at{};
     std::map<NodeId, Part> parts;
   };
-  Asked* find(const std::string& name);
-  const Asked* find(const std::string& name) const;
+  SentQuery* find(const std::string& name);
+  const SentQuery* find(const std::string& name) const;
   // Returns true if `node`, or any node that has ever hosted it, may have acked the query.
-  bool may_have_acked(const Asked& asked, NodeId node) const;
+  bool may_have_acked(const SentQuery& sent, NodeId node) const;
   // Returns the open query with this request id. Otherwise records a violation and returns nullptr.
-  Asked* open_at(Instant now, NodeId observer, std::uint64_t request_id, std::string_view what);
-  Part* part_of(Instant now, NodeId observer, Asked& asked, std::optional<NodeId> from,
+  SentQuery* open_at(Instant now, NodeId observer, std::uint64_t request_id, std::string_view what);
+  Part* part_of(Instant now, NodeId observer, SentQuery& sent, std::optional<NodeId> from,
                 std::string_view what);
 
   Violations& violations_;
-  std::vector<std::uint32_t> lives_;
+  std::vector<std::uint32_t> generations_;
   std::vector<std::set<NodeId>> hosts_;
   std::set<NodeId> slow_;  // nodes whose application was ever slow
-  std::map<std::string, Asked> asked_;
+  std::map<std::string, SentQuery> sent_;
   std::map<std::uint64_t, std::string> names_;  // query names by request id
-  std::map<std::uint64_t, std::string> bad_answers_;
+  std::map<std::uint64_t, std::string> invalid_responses_;
 };
 
 }  // namespace starling::sim

@@ -8,18 +8,18 @@ namespace {
 
 // Response sizes in bytes. Every engine rejects the long ones: some exceed the limit only after
 // encoding, others already as payloads.
-constexpr std::size_t short_answer_max = 300;
-constexpr std::size_t long_answer = 1000;
+constexpr std::size_t short_response_max = 300;
+constexpr std::size_t long_response = 1000;
 // The tag that QuerySpec::tagged filters on. The application compares it with the node's name.
 constexpr std::string_view tag_of_name = "node";
 
-bool lets_through(NodeId node, const events::Query& event) {
-  bool meant = true;
+bool matches_tag_filters(NodeId node, const events::Query& event) {
+  bool matches = true;
   const bool decoded = for_each_tag_filter(
       BytesList(event.filters, event.filter_count), [&](const TagFilter& filter) {
-        meant = meant && filter.tag == tag_of_name && filter.expression == name_of(node);
+        matches = matches && filter.tag == tag_of_name && filter.expression == name_of(node);
       });
-  return decoded && meant;
+  return decoded && matches;
 }
 
 }  // namespace
@@ -30,7 +30,7 @@ QueryWorkload::QueryWorkload(World& world, Random random) : world_(world), rando
   });
 }
 
-bool QueryWorkload::ask(NodeId asker, const Question& question) {
+bool QueryWorkload::ask(NodeId sender, const QuerySpec& question) {
   std::vector<std::string> names;
   for (const NodeId node : question.nodes) names.push_back(name_of(node));
   const std::vector<std::string_view> views(names.begin(), names.end());
@@ -49,19 +49,19 @@ bool QueryWorkload::ask(NodeId asker, const Question& question) {
                               .timeout = question.timeout,
                               .want_acks = question.want_acks,
                               .relay_factor = question.relay_factor};
-  if (!world_.command(asker, query)) return false;
-  world_.trace().note(world_.now(), "query " + name_of(asker) + " " + question.name);
-  world_.checkers().queries().on_asked(world_.now(), asker, world_.last_token(), question);
+  if (!world_.command(sender, query)) return false;
+  world_.trace().note(world_.now(), "query " + name_of(sender) + " " + question.name);
+  world_.checkers().queries().on_sent(world_.now(), sender, world_.last_request_id(), question);
   return true;
 }
 
 void QueryWorkload::on_query(NodeId node, const events::Query& event) {
   // Sample everything first, so that one response does not change the random choices for the next.
   const bool late = random_.chance(0.2), twice = random_.chance(0.2), large = random_.chance(0.1);
-  const Duration patience = event.deadline - world_.now();
+  const Duration time_left = event.deadline - world_.now();
   const double share = random_.unit();
-  const std::size_t too_much = long_answer << random_.below(2);
-  const std::size_t enough = random_.between(100, short_answer_max);
+  const std::size_t large_size = long_response << random_.below(2);
+  const std::size_t small_size = random_.between(100, short_response_max);
 
   const std::string name(event.name);
   if (world_.checkers().queries().question(name) == nullptr) return;
@@ -69,7 +69,7 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
   const std::uint64_t number = event.number;
   const std::string words = name + " by " + name_of(node) + " in life " + std::to_string(life);
   if (event.filter_count > 0) {
-    if (!lets_through(node, event)) return;
+    if (!matches_tag_filters(node, event)) return;
     if ((event.flags & Query::flag_ack) != 0) {
       world_.at_instant(world_.now(), [this, node, life, number, name] {
         if (world_.life(node) != life) return;
@@ -82,32 +82,33 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
   }
   // Late responses are delayed by up to 1.5 times the remaining time.
   const Duration wait = late ? Duration(static_cast<Duration::rep>(
-                                   1.5 * share * static_cast<double>(patience.count())))
+                                   1.5 * share * static_cast<double>(time_left.count())))
                              : Duration::zero();
   for (const bool again : {false, true}) {
     if (again && !twice) break;
-    Answer answer{.node = node,
-                  .life = life,
-                  .query = number,
-                  .deadline = event.deadline,
-                  .name = name,
-                  .payload = words + (again ? " again " : " "),
-                  .again = again};
-    answer.payload.resize(large ? too_much : enough, '.');
-    world_.at_instant(world_.now() + wait, [this, answer] { give(answer); });
+    PendingResponse response{.node = node,
+                             .life = life,
+                             .query = number,
+                             .deadline = event.deadline,
+                             .name = name,
+                             .payload = words + (again ? " again " : " "),
+                             .again = again};
+    response.payload.resize(large ? large_size : small_size, '.');
+    world_.at_instant(world_.now() + wait, [this, response] { send_response(response); });
   }
 }
 
-void QueryWorkload::give(const Answer& answer) {
-  if (world_.life(answer.node) != answer.life) return;
+void QueryWorkload::send_response(const PendingResponse& response) {
+  if (world_.life(response.node) != response.life) return;
   const commands::Respond respond{
-      .query = answer.query, .name = {}, .payload = as_bytes(answer.payload)};
-  if (!world_.command(answer.node, respond)) return;
+      .query = response.query, .name = {}, .payload = as_bytes(response.payload)};
+  if (!world_.command(response.node, respond)) return;
   QueryChecker& queries = world_.checkers().queries();
-  if (answer.again || world_.now() > answer.deadline || answer.payload.size() >= long_answer) {
-    queries.on_bad_answer(world_.last_token(), answer.name);
+  if (response.again || world_.now() > response.deadline ||
+      response.payload.size() >= long_response) {
+    queries.on_invalid_response(world_.last_request_id(), response.name);
   } else {
-    queries.on_answered(world_.now(), answer.node, answer.name, answer.payload);
+    queries.on_responded(world_.now(), response.node, response.name, response.payload);
   }
 }
 

@@ -17,11 +17,11 @@ class QueryWorkload {
 
   // Sends a query, whose name must be unique. Returns false if the node is not running or its
   // command ring is full.
-  bool ask(NodeId asker, const Question& question);
+  bool ask(NodeId sender, const QuerySpec& question);
 
  private:
   void on_query(NodeId node, const events::Query& event);
-  struct Answer {
+  struct PendingResponse {
     NodeId node{};
     std::uint32_t life = 0;
     std::uint64_t query = 0;  // the engine's number for the query
@@ -29,7 +29,7 @@ class QueryWorkload {
     std::string name, payload;
     bool again = false;
   };
-  void give(const Answer& answer);
+  void send_response(const PendingResponse& response);
 
   World& world_;
   Random random_;

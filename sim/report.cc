@@ -83,10 +83,10 @@ void Report::merge(const Report& other) {
   for (std::size_t i = 0; i < count_kinds; ++i) counts_[i] += other.counts_[i];
 }
 
-double Report::heard_share() const {
-  const std::uint64_t meant = (*this)[Count::quiet_hearers_meant];
-  if (meant == 0) return 1;
-  return static_cast<double>((*this)[Count::quiet_hearers]) / static_cast<double>(meant);
+double Report::query_reach() const {
+  const std::uint64_t targets = (*this)[Count::clean_query_targets];
+  if (targets == 0) return 1;
+  return static_cast<double>((*this)[Count::clean_query_receivers]) / static_cast<double>(targets);
 }
 
 std::vector<Count> Report::never_seen() const {

@@ -37,8 +37,8 @@ enum class Count : std::uint8_t {
   moves,                    // restarts at another address
   hosted_members_admitted,  // successful Host commands
   key_rotations,            // completed rotations
-  false_claims,             // forged alive messages with a wrong address
-  odd_messages,             // forged messages that every node must reject
+  name_conflicts,           // forged alive messages with a wrong address
+  invalid_messages,         // forged messages that every node must reject
   slow_applications,
   probes_failed,
   indirect_probes,
@@ -64,21 +64,21 @@ enum class Count : std::uint8_t {
   total_submitted,
   total_acknowledged,
   total_failed,       // submissions that were refused or have an unknown outcome
-  total_told,         // total-order deliveries
+  total_delivered,    // total-order deliveries
   total_fetched,      // fetch responses with events that gossip had missed
   total_resumed,      // members that resumed at their saved position after a restart
   journals_reopened,  // opens of a non-empty journal
-  map_writes,
-  map_entries_learnt,  // entries received from peers
-  maps_compared,       // replicas checked after the faults
+  kv_store_writes,
+  kv_entries_received,   // entries received from peers
+  kv_replicas_compared,  // replicas checked after the faults
   queries_started,
-  queries_heard,
+  queries_delivered,
   query_acks,
   query_responses,
-  answers_relayed,
-  quiet_hearers_meant,  // nodes targeted by queries in the fault-free phase
-  quiet_hearers,        // targeted nodes that received the query
-  answers_refused,      // late, duplicate or oversized responses that the engine rejected
+  replies_relayed,
+  clean_query_targets,    // nodes targeted by queries in the fault-free phase
+  clean_query_receivers,  // targeted nodes that received the query
+  responses_rejected,     // late, duplicate or oversized responses that the engine rejected
   health_changes,
   checks,
 };
@@ -91,7 +91,7 @@ class Report {
   std::uint64_t operator[](Count count) const { return counts_[static_cast<std::size_t>(count)]; }
   void merge(const Report& other);
   // Returns the share of nodes that received the queries of the fault-free phase, or 1 without any.
-  double heard_share() const;
+  double query_reach() const;
   // Returns every kind whose count is zero.
   std::vector<Count> never_seen() const;
   // "name value" lines, in the order of the enumeration.

@@ -38,7 +38,7 @@ SerfChecker::SerfChecker(std::size_t nodes, Violations& violations)
       meta_ever_(nodes),
       endpoint_(nodes),
       endpoints_ever_(nodes),
-      told_in_sums_(nodes),
+      coalesced_(nodes),
       delivered_(nodes) {
   for (std::size_t i = 0; i < nodes; ++i) {
     const NodeId node{static_cast<std::uint16_t>(i)};
@@ -53,7 +53,7 @@ void SerfChecker::fault(Rule rule, Instant now, NodeId observer, NodeId subject,
 void SerfChecker::on_start(NodeId node, std::string_view meta) {
   for (std::size_t i = 0; i < nodes_; ++i) rows_[index_of(node) * nodes_ + i] = {};
   leaving_[index_of(node)] = false;
-  told_in_sums_[index_of(node)] = false;
+  coalesced_[index_of(node)] = false;
   delivered_[index_of(node)].clear();
   on_meta(node, meta);
 }
@@ -75,7 +75,7 @@ void SerfChecker::on_user_event_sent(std::string_view name, std::string_view pay
 void SerfChecker::on_member(Instant now, NodeId observer, NodeId subject,
                             const events::Member& event) {
   MemberRow& row = rows_[index_of(observer) * nodes_ + index_of(subject)];
-  if (!told_in_sums_[index_of(observer)] && !possible(row.status, event.change, event.status)) {
+  if (!coalesced_[index_of(observer)] && !possible(row.status, event.change, event.status)) {
     fault(Rule::impossible_status, now, observer, subject,
           std::string(to_text(row.status)) + " to " + std::string(to_text(event.status)) +
               (event.change ? " by " + std::string(to_text(*event.change)) : ""));
@@ -85,11 +85,11 @@ void SerfChecker::on_member(Instant now, NodeId observer, NodeId subject,
   }
   if (std::ranges::find(endpoints_ever_[index_of(subject)], event.endpoint) ==
       endpoints_ever_[index_of(subject)].end()) {
-    fault(Rule::foreign_endpoint, now, observer, subject, "");
+    fault(Rule::unexpected_endpoint, now, observer, subject, "");
   }
   const std::string meta(as_text(event.meta));
   if (!meta_ever_[index_of(subject)].contains(meta)) {
-    fault(Rule::foreign_meta, now, observer, subject, std::to_string(meta.size()) + " bytes");
+    fault(Rule::unexpected_meta, now, observer, subject, std::to_string(meta.size()) + " bytes");
   }
   if (event.change == MemberEventKind::reap) {
     row = {};
@@ -102,7 +102,7 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
   const std::string name(event.name);
   const std::string payload(as_text(event.payload));
   if (!sent_.contains({name, payload})) {
-    violations_.add(Rule::foreign_event, now, observer, name);
+    violations_.add(Rule::unexpected_event, now, observer, name);
   }
   // An event may be delivered again, flagged as repeated, with the stamp that it lacked. It may
   // also be delivered with another stamp if the key for its token has changed.

@@ -32,7 +32,7 @@ class SerfChecker {
   void on_meta(NodeId node, std::string_view meta);
   void on_address(NodeId node, const Endpoint& endpoint);  // sets the current address
   // Until the node restarts, its application is slow and may receive several changes as one event.
-  void on_slow_application(NodeId node) { told_in_sums_[index_of(node)] = true; }
+  void on_slow_application(NodeId node) { coalesced_[index_of(node)] = true; }
   void on_user_event_sent(std::string_view name, std::string_view payload);
 
   // Events reported by `observer`.
@@ -60,7 +60,7 @@ class SerfChecker {
   std::vector<std::set<std::string>> meta_ever_;  // all metadata so far, by node
   std::vector<Endpoint> endpoint_;
   std::vector<std::vector<Endpoint>> endpoints_ever_;
-  std::vector<bool> told_in_sums_;
+  std::vector<bool> coalesced_;
   std::set<std::pair<std::string, std::string>> sent_;
   // By node, the stamps with which each event was delivered; "" means no stamp.
   std::vector<std::map<std::tuple<std::string, std::string, LamportTime>, std::set<std::string>>>

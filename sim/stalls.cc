@@ -12,16 +12,16 @@ namespace {
 using std::chrono::milliseconds;
 
 // Time allowed for convergence after the last stall.
-constexpr Duration rest_max = std::chrono::minutes(2);
+constexpr Duration stall_recovery_max = std::chrono::minutes(2);
 
-void stall_and_go_on(World& world, const std::vector<NodeId>& nodes, const StallOptions& options,
-                     Instant end) {
+void stall_repeatedly(World& world, const std::vector<NodeId>& nodes, const StallOptions& options,
+                      Instant end) {
   if (world.now() >= end) return;
   for (const NodeId node : nodes) world.stall(node);
   world.at_instant(std::min(world.now() + options.stall, end), [&world, nodes, options, end] {
     for (const NodeId node : nodes) world.go_on(node);
     world.at_instant(world.now() + options.go_on, [&world, nodes, options, end] {
-      stall_and_go_on(world, nodes, options, end);
+      stall_repeatedly(world, nodes, options, end);
     });
   });
 }
@@ -49,13 +49,14 @@ StallReports run_stalls(const StallOptions& options) {
     reports.at_healthy += !stalls(name_of(observer));
   });
   const Instant end = world.now() + options.length;
-  stall_and_go_on(world, nodes, options, end);
+  stall_repeatedly(world, nodes, options, end);
   world.run_until(end + milliseconds(1));
-  reports.settled = world.run_until(end + rest_max, [&, seen = ~std::uint64_t{0}]() mutable {
-    if (world.views_changed() == seen) return false;
-    seen = world.views_changed();
-    return !disagreement(world).has_value();
-  });
+  reports.settled =
+      world.run_until(end + stall_recovery_max, [&, seen = ~std::uint64_t{0}]() mutable {
+        if (world.views_changed() == seen) return false;
+        seen = world.views_changed();
+        return !disagreement(world).has_value();
+      });
   world.set_event_hook({});
   return reports;
 }
@@ -65,11 +66,11 @@ std::vector<StallOptions> stall_grid(const StallOptions& common) {
   for (const std::size_t stalled : {1, 4, 8, 16, 32}) {
     for (const int stall : {500, 2'000, 8'000, 33'000}) {
       for (const int go_on : {1, 16, 256, 4'096}) {
-        StallOptions cell = common;
-        cell.stalled = stalled;
-        cell.stall = milliseconds(stall);
-        cell.go_on = milliseconds(go_on);
-        grid.push_back(cell);
+        StallOptions options = common;
+        options.stalled = stalled;
+        options.stall = milliseconds(stall);
+        options.go_on = milliseconds(go_on);
+        grid.push_back(options);
       }
     }
   }

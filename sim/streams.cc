@@ -25,7 +25,7 @@ Streams::Streams(Links& links, Random random, Report& report)
       paused_(links.nodes()),
       held_(links.nodes()) {}
 
-void Streams::schedule(Instant at, std::uint64_t connection, std::uint8_t side, What what,
+void Streams::schedule(Instant at, std::uint64_t connection, std::uint8_t side, ActionKind what,
                        int error_number, std::uint8_t attempts) {
   actions_.push_back({at, order_++, connection, side, what, attempts, error_number});
   std::push_heap(actions_.begin(), actions_.end(), [](const Action& a, const Action& b) {
@@ -77,14 +77,14 @@ void Streams::connect(Instant now, NodeId node, const StreamOp& op) {
   Connection& connection = connections_[number];
   connection.sides[0] = {.node = node, .id = op.stream, .live = true};
   by_id_[{node, op.stream}] = {number, 0};
-  const std::optional<NodeId> target = links_.who_lives_at(op.to);
+  const std::optional<NodeId> target = links_.current_node_at(op.to);
   const Duration latency = links_.latency(node, target.value_or(node), random_);
   if (!target) {
-    schedule(now + latency, number, 0, What::refused, EHOSTUNREACH);
+    schedule(now + latency, number, 0, ActionKind::refused, EHOSTUNREACH);
     return;
   }
   connection.sides[1] = {.node = *target};
-  schedule(now + latency, number, 1, What::syn);
+  schedule(now + latency, number, 1, ActionKind::syn);
 }
 
 // Splits as much as the window allows into chunks of random size, which arrive in order.
@@ -109,11 +109,11 @@ void Streams::pump(Instant now, std::uint64_t number, std::uint8_t side) {
                              self.rest.begin() + static_cast<std::ptrdiff_t>(size));
     self.flight_bytes += size;
     self.rest = self.rest.subspan(size);
-    schedule(arrival, number, other(side), What::chunk);
+    schedule(arrival, number, other(side), ActionKind::chunk);
   }
   if (self.writing && self.rest.empty()) {
     self.writing = false;
-    schedule(now, number, side, What::written);
+    schedule(now, number, side, ActionKind::written);
   }
 }
 
@@ -124,7 +124,7 @@ void Streams::send_fin(Instant now, std::uint64_t number, std::uint8_t side) {
   self.fin_sent = true;
   const Side& peer = connection.sides[other(side)];
   self.last_arrival = std::max(now + latency(self, peer), self.last_arrival);
-  schedule(self.last_arrival, number, other(side), What::fin);
+  schedule(self.last_arrival, number, other(side), ActionKind::fin);
 }
 
 void Streams::release(Side& side) {
@@ -159,7 +159,7 @@ std::optional<StreamDelivery> Streams::pop_due(Instant now) {
 bool Streams::retry(Instant now, Action action) {
   if (action.attempts >= attempts_max) return false;
   report_.add(Count::streams_stalled);
-  const Duration base = action.what == What::syn ? connect_again_after : resend_after;
+  const Duration base = action.what == ActionKind::syn ? connect_again_after : resend_after;
   schedule(now + base * (1 << action.attempts), action.connection, action.side, action.what,
            action.error_number, static_cast<std::uint8_t>(action.attempts + 1));
   return true;
@@ -171,16 +171,18 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
   Connection& connection = found->second;
   Side& self = connection.sides[action.side];
   Side& peer = connection.sides[other(action.side)];
-  if (paused_[index_of(self.node)] && action.what != What::syn) {
+  if (paused_[index_of(self.node)] && action.what != ActionKind::syn) {
     held_[index_of(self.node)].push_back(action);
     return std::nullopt;
   }
-  const bool from_outside = action.what != What::written && action.what != What::broken &&
-                            action.what != What::accepted && action.error_number != EHOSTUNREACH;
+  const bool from_outside =
+      action.what != ActionKind::written && action.what != ActionKind::broken &&
+      action.what != ActionKind::accepted && action.error_number != EHOSTUNREACH;
   if (from_outside && !links_.open(peer.node, self.node)) {
     if (retry(now, action)) return std::nullopt;
     // Retransmissions are exhausted, so the sender's kernel times out.
-    if (peer.live) schedule(now, action.connection, other(action.side), What::broken, ETIMEDOUT);
+    if (peer.live)
+      schedule(now, action.connection, other(action.side), ActionKind::broken, ETIMEDOUT);
     return std::nullopt;
   }
   const auto failed = [&](int error_number) -> std::optional<StreamDelivery> {
@@ -199,26 +201,26 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
     return StreamDelivery{self.node, {kind, self.id, links_.endpoint(peer.node), {}, 0}};
   };
   switch (action.what) {
-    case What::syn:
+    case ActionKind::syn:
       on_syn(now, action, connection);
       return std::nullopt;
-    case What::accepted:
+    case ActionKind::accepted:
       if (!self.live) return std::nullopt;
       return plain(StreamEvent::Kind::accepted);
-    case What::connected:
+    case ActionKind::connected:
       if (!self.live) return std::nullopt;
       report_.add(Count::streams_opened);
       return plain(StreamEvent::Kind::connected);
-    case What::refused:
+    case ActionKind::refused:
       report_.add(Count::streams_refused);
       return failed(action.error_number);
-    case What::reset:
-    case What::broken:
+    case ActionKind::reset:
+    case ActionKind::broken:
       report_.add(Count::streams_reset);
       return failed(action.error_number);
-    case What::chunk:
+    case ActionKind::chunk:
       return on_chunk(now, action, connection);
-    case What::written: {
+    case ActionKind::written: {
       if (!self.live) return std::nullopt;
       const StreamDelivery delivery = plain(StreamEvent::Kind::written);
       if (self.finishing) {
@@ -228,7 +230,7 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
       }
       return delivery;
     }
-    case What::fin: {
+    case ActionKind::fin: {
       if (!self.live) return std::nullopt;
       const StreamDelivery delivery = plain(StreamEvent::Kind::closed);
       send_fin(now, action.connection, action.side);
@@ -242,20 +244,20 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
 
 // The kernel accepts connections even for a paused process.
 void Streams::on_syn(Instant now, const Action& action, Connection& connection) {
-  Side& dialler = connection.sides[0];
+  Side& dialer = connection.sides[0];
   Side& acceptor = connection.sides[1];
-  const Instant back = now + latency(acceptor, dialler);
-  if (!dialler.live) return;
+  const Instant back = now + latency(acceptor, dialer);
+  if (!dialer.live) return;
   if (!running_[index_of(acceptor.node)]) {
-    schedule(back, action.connection, 0, What::refused, ECONNREFUSED);
+    schedule(back, action.connection, 0, ActionKind::refused, ECONNREFUSED);
     return;
   }
   acceptor.id = StreamId{stream_accepted_bit | (accepted_made_++ & 0x7fff'ffffU)};
   acceptor.live = true;
   acceptor.last_arrival = back;
   by_id_[{acceptor.node, acceptor.id}] = {action.connection, 1};
-  schedule(now, action.connection, 1, What::accepted);
-  schedule(back, action.connection, 0, What::connected);
+  schedule(now, action.connection, 1, ActionKind::accepted);
+  schedule(back, action.connection, 0, ActionKind::connected);
 }
 
 std::optional<StreamDelivery> Streams::on_chunk(Instant now, const Action& action,
@@ -269,8 +271,8 @@ std::optional<StreamDelivery> Streams::on_chunk(Instant now, const Action& actio
   if (!self.live) {
     // The receiver has closed the stream, so its kernel sends a reset.
     if (sender.live) {
-      schedule(now + latency(self, sender), action.connection, other(action.side), What::reset,
-               ECONNRESET);
+      schedule(now + latency(self, sender), action.connection, other(action.side),
+               ActionKind::reset, ECONNRESET);
     }
     return std::nullopt;
   }
@@ -294,7 +296,7 @@ void Streams::set_running(Instant now, NodeId node, bool running) {
       const Duration travel = latency(self, peer);
       // A powered-off machine sends no reset. Its peers rely on their own deadlines.
       if (peer.live && !links_.dark(node)) {
-        schedule(now + travel, number, other(side), What::reset, ECONNRESET);
+        schedule(now + travel, number, other(side), ActionKind::reset, ECONNRESET);
       }
       release(self);
       numbers.push_back(number);
@@ -318,9 +320,9 @@ void Streams::on_partition(Instant now) {
     const bool reset = random_.chance(0.5);
     const auto& sides = connection.sides;
     if (!reset || !sides[0].live || !sides[1].live) continue;
-    if (!links_.parted(sides[0].node, sides[1].node)) continue;
-    schedule(now, number, 0, What::broken, ECONNRESET);
-    schedule(now, number, 1, What::broken, ECONNRESET);
+    if (!links_.partitioned(sides[0].node, sides[1].node)) continue;
+    schedule(now, number, 0, ActionKind::broken, ECONNRESET);
+    schedule(now, number, 1, ActionKind::broken, ECONNRESET);
   }
 }
 

@@ -61,7 +61,7 @@ class Streams {
 
  private:
   // accepted, written and broken come from the local kernel. The others need an open link.
-  enum class What : std::uint8_t {
+  enum class ActionKind : std::uint8_t {
     syn,
     accepted,
     connected,
@@ -77,7 +77,7 @@ class Streams {
     std::uint64_t order;
     std::uint64_t connection;
     std::uint8_t side;  // the side of `connection` that receives the event
-    What what;
+    ActionKind what;
     std::uint8_t attempts;
     int error_number;
   };
@@ -102,7 +102,7 @@ class Streams {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
-  void schedule(Instant at, std::uint64_t connection, std::uint8_t side, What what,
+  void schedule(Instant at, std::uint64_t connection, std::uint8_t side, ActionKind what,
                 int error_number = 0, std::uint8_t attempts = 0);
   bool retry(Instant now, Action action);
   std::optional<StreamDelivery> apply(Instant now, const Action& action);

@@ -27,10 +27,10 @@ class Subscriber final : private order::HoldbackQueue::Reader {
   // Starts or restarts the subscriber.
   void start(Hlc clock) {
     if (holdback_) checker_->restarted(name_);
-    order::HoldbackQueue::Reader& users = *this;
-    holdback_.emplace(order::HoldbackLimits{}, users);
+    order::HoldbackQueue::Reader& reader = *this;
+    holdback_.emplace(order::HoldbackLimits{}, reader);
     holdback_->joined(clock);
-    questions_ = {};
+    fetches_ = {};
     for (const auto& [topic, mark] : saved_) holdback_->resume(topic, mark);
   }
   // Call when the member finds its first peer, some time after start().
@@ -48,27 +48,27 @@ class Subscriber final : private order::HoldbackQueue::Reader {
         now, clock,
         {.raw_stamp = event.stamp, .stamp = *stamp, .name = event.name, .payload = event.payload});
   }
-  void take(Instant now, Hlc clock, const order::Events& answer) {
-    if (!questions_.is_open(answer.topic)) return;
-    if (answer.events.empty())
-      holdback_->begins(now, clock, answer.topic, answer.after, answer.last);
-    const Hlc lost_until = order::FetchScheduler::lost_until(answer, holdback_->missing());
-    for (const order::StampedEvent& event : answer.events) take(now, clock, event);
+  void take(Instant now, Hlc clock, const order::Events& response) {
+    if (!fetches_.is_open(response.topic)) return;
+    if (response.events.empty())
+      holdback_->begins(now, clock, response.topic, response.after, response.last);
+    const Hlc lost_until = order::FetchScheduler::lost_until(response, holdback_->missing());
+    for (const order::StampedEvent& event : response.events) take(now, clock, event);
     const auto has = [&](std::string_view topic, Hlc mark) { return holdback_->has(topic, mark); };
-    if (!questions_.counts(now, answer, lost_until, has)) return;
-    holdback_->lost(answer.topic, hasty_ ? answer.until : lost_until);
-    holdback_->ends(answer.topic, answer.last);
-    questions_.answered(now, answer);
+    if (!fetches_.counts(now, response, lost_until, has)) return;
+    holdback_->lost(response.topic, hasty_ ? response.until : lost_until);
+    holdback_->ends(response.topic, response.last);
+    fetches_.answered(now, response);
   }
   void heard_of(std::string_view topic, Hlc mark) { holdback_->heard_of(topic, mark); }
   // Runs the timers and calls `send(attempt, request)` for each fetch that is due.
   template <class Send>
   void turn(Instant now, Hlc clock, Send&& send) {
     holdback_->turn(now, clock);
-    const auto ask = [&](const order::HoldbackQueue::Missing& lack, std::uint32_t attempt) {
-      send(attempt, order::FetchRequest{.topic = lack.topic, .mark = lack.after});
+    const auto ask = [&](const order::HoldbackQueue::Missing& missing, std::uint32_t attempt) {
+      send(attempt, order::FetchRequest{.topic = missing.topic, .mark = missing.after});
     };
-    questions_.turn(now, holdback_->missing(), ask);
+    fetches_.turn(now, holdback_->missing(), ask);
   }
   // Rechecks all topics. Call when a sequencer returns, since the newest events may have been
   // missed.
@@ -80,7 +80,7 @@ class Subscriber final : private order::HoldbackQueue::Reader {
   // member reports old events that arrive late as a gap.
   std::size_t holes() const { return holes_; }
   const order::HoldbackQueue& holdback() const { return *holdback_; }
-  Instant next_due() const { return std::min(holdback_->next_due(), questions_.next_due()); }
+  Instant next_due() const { return std::min(holdback_->next_due(), fetches_.next_due()); }
   bool waits() const { return !holdback_->missing().empty(); }
 
  private:
@@ -107,7 +107,7 @@ class Subscriber final : private order::HoldbackQueue::Reader {
   Hlc first_{};
   std::size_t holes_ = 0;
   std::optional<order::HoldbackQueue> holdback_;
-  order::FetchScheduler questions_;
+  order::FetchScheduler fetches_;
   std::vector<std::pair<std::string, Hlc>> saved_;
 };
 

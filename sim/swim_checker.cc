@@ -24,8 +24,8 @@ SwimChecker::SwimChecker(const SwimLimits& limits, std::size_t nodes, Violations
       violations_(violations),
       views_(nodes * nodes),
       late_until_(nodes),
-      answered_(nodes * nodes),
-      told_to_leave_(nodes),
+      refutations_(nodes * nodes),
+      ever_left_(nodes),
       leaving_now_(nodes),
       traces_lost_(nodes) {}
 
@@ -33,7 +33,7 @@ void SwimChecker::on_start(NodeId node) {
   for (std::size_t i = 0; i < nodes_; ++i) {
     const NodeId subject{static_cast<std::uint16_t>(i)};
     view(node, subject) = {};
-    answered(node, subject) = {};
+    last_refutation(node, subject) = {};
   }
   leaving_now_[index_of(node)] = false;
   traces_lost_[index_of(node)] = false;
@@ -41,13 +41,13 @@ void SwimChecker::on_start(NodeId node) {
 }
 
 void SwimChecker::on_leave(NodeId node) {
-  told_to_leave_[index_of(node)] = true;
+  ever_left_[index_of(node)] = true;
   leaving_now_[index_of(node)] = true;
 }
 
 void SwimChecker::on_slow_application(NodeId node) {
   traces_lost_[index_of(node)] = true;
-  unheard_.insert(name_of(node));
+  untraced_.insert(name_of(node));
 }
 
 void SwimChecker::on_late(Instant now, NodeId node) {
@@ -78,7 +78,7 @@ void SwimChecker::on_trace(Instant now, NodeId observer, NodeId subject,
       // The suspicion restarts.
       if (event.text == to_text(QuorumResult::alive)) view(observer, subject).changed = now;
       return;
-    case TraceKind::silence_failed:
+    case TraceKind::heartbeat_failed:
     case TraceKind::host_failed:
     case TraceKind::process_ended:
       // A quorum probe or the member's machine confirmed the failure, so no suspicion is needed.
@@ -100,7 +100,7 @@ void SwimChecker::on_trace(Instant now, NodeId observer, NodeId subject,
 bool SwimChecker::rises(Instant now, NodeId observer, NodeId subject, Incarnation incarnation) {
   View& known = view(observer, subject);
   if (known.listed && incarnation < known.incarnation) {
-    fault(Rule::incarnation_fell, now, observer, subject,
+    fault(Rule::incarnation_decreased, now, observer, subject,
           number(known.incarnation) + " to " + number(incarnation));
     return false;
   }
@@ -114,16 +114,16 @@ void SwimChecker::on_alive(Instant now, NodeId observer, NodeId subject,
   View& known = view(observer, subject);
   // A dead or left member may restart with any incarnation at another address, or once it could
   // have been reaped.
-  const bool anew = gone(known.state) &&
-                    (now - known.changed >= limits_.reap_after || known.endpoint != event.endpoint);
-  if (known.listed && gone(known.state) && !anew && incarnation <= known.incarnation) {
+  const bool may_restart = gone(known.state) && (now - known.changed >= limits_.reap_after ||
+                                                 known.endpoint != event.endpoint);
+  if (known.listed && gone(known.state) && !may_restart && incarnation <= known.incarnation) {
     fault(Rule::resurrection, now, observer, subject,
           "gone at " + number(known.incarnation) + ", alive at " + number(incarnation));
   }
   if (known.listed && known.state == MemberState::alive) {
     fault(Rule::impossible_state, now, observer, subject, "alive became alive");
   }
-  if (anew) known.incarnation = incarnation;
+  if (may_restart) known.incarnation = incarnation;
   rises(now, observer, subject, incarnation);
   known.listed = true;
   known.endpoint = event.endpoint;
@@ -180,7 +180,7 @@ void SwimChecker::on_gone(Instant now, NodeId observer, NodeId subject,
   if (observer == subject && !(left && leaving_now_[index_of(observer)])) {
     fault(Rule::self_not_alive, now, observer, subject, "considers itself dead or left");
   }
-  if (left && !told_to_leave_[index_of(subject)]) {
+  if (left && !ever_left_[index_of(subject)]) {
     fault(Rule::left_without_leaving, now, observer, subject, "left without a leave command");
   }
   rises(now, observer, subject, incarnation);
@@ -190,11 +190,11 @@ void SwimChecker::on_gone(Instant now, NodeId observer, NodeId subject,
     if (event.from == name_of(observer) && !declared_.contains(death)) {
       const bool ran_out = known.timed_out && known.timed_out_at == now;
       // An earlier process of the node may have declared the death while its traces were lost.
-      if (!ran_out && !held_dead_.contains(death) && !unheard_.contains(std::get<0>(death))) {
+      if (!ran_out && !held_dead_.contains(death) && !untraced_.contains(std::get<0>(death))) {
         fault(Rule::dead_without_suspicion, now, observer, subject, "no local suspicion expired");
       }
       declared_.insert(death);
-    } else if (!declared_.contains(death) && !unheard_.contains(std::get<0>(death)) &&
+    } else if (!declared_.contains(death) && !untraced_.contains(std::get<0>(death)) &&
                !held_dead_.contains(death)) {
       fault(Rule::dead_without_accuser, now, observer, subject,
             std::string(event.from) + " never declared it dead at " + number(incarnation));
@@ -218,9 +218,9 @@ void SwimChecker::on_reaped(Instant now, NodeId observer, NodeId subject) {
 
 void SwimChecker::on_refuted(Instant now, NodeId observer, NodeId subject,
                              Incarnation incarnation) {
-  Incarnation& last = answered(observer, subject);
+  Incarnation& last = last_refutation(observer, subject);
   if (incarnation <= last) {
-    fault(Rule::refutation_fell, now, observer, subject,
+    fault(Rule::refutation_stale, now, observer, subject,
           number(last) + " then " + number(incarnation));
   }
   last = incarnation;

@@ -31,7 +31,7 @@ class SwimChecker {
   void on_late(Instant now, NodeId node);  // a pause ended, so its timers fire late
   // `node` starts to host the member and may not know its previous incarnation.
   void on_hosted(NodeId hosted_member, NodeId node) {
-    answered(node, hosted_member) = Incarnation{};
+    last_refutation(node, hosted_member) = Incarnation{};
   }
   // A slow application loses traces, so the node is not checked until it restarts.
   void on_slow_application(NodeId node);
@@ -59,8 +59,8 @@ class SwimChecker {
   const View& view(NodeId observer, NodeId subject) const {
     return views_[index_of(observer) * nodes_ + index_of(subject)];
   }
-  Incarnation& answered(NodeId observer, NodeId subject) {
-    return answered_[index_of(observer) * nodes_ + index_of(subject)];
+  Incarnation& last_refutation(NodeId observer, NodeId subject) {
+    return refutations_[index_of(observer) * nodes_ + index_of(subject)];
   }
   void on_alive(Instant now, NodeId observer, NodeId subject, const events::Trace& event);
   void on_suspect(Instant now, NodeId observer, NodeId subject, Incarnation incarnation);
@@ -78,11 +78,11 @@ class SwimChecker {
   std::vector<Instant> late_until_;
   // The incarnation of the last refutation, by process and member. It is per process because the
   // previous node of a hosted member may refute once more before it learns of the migration.
-  std::vector<Incarnation> answered_;
-  std::vector<bool> told_to_leave_;
+  std::vector<Incarnation> refutations_;
+  std::vector<bool> ever_left_;
   std::vector<bool> leaving_now_;
   std::vector<bool> traces_lost_;
-  std::set<std::string> unheard_;  // nodes whose death declarations may have gone untraced
+  std::set<std::string> untraced_;  // nodes whose death declarations may have gone untraced
   // Deaths that a node declared from its own suspicion, as (accuser, member, incarnation).
   std::set<std::tuple<std::string, NodeId, Incarnation>> declared_;
   // Deaths that a node has accepted, as (node, member, incarnation). The node sends them under its

@@ -15,7 +15,7 @@ namespace starling::sim {
 
 namespace {
 
-constexpr int total_events_a_run = 16;
+constexpr int total_events_per_run = 16;
 constexpr std::string_view total_topic = "ledger";
 constexpr Duration total_timeout = std::chrono::seconds(5);
 // An agent's delays before it opens its journal: without peers, and after it finds the first peer.
@@ -23,7 +23,7 @@ constexpr Duration sequencer_isolated_start_delay = std::chrono::seconds(2);
 constexpr Duration sequencer_peers_settle_time = std::chrono::milliseconds(500);
 // A slow disk, so that a process sometimes exits during an append.
 constexpr Duration append_time_max = std::chrono::milliseconds(300);
-constexpr Duration total_looked_at_interval = std::chrono::seconds(1);
+constexpr Duration total_check_interval = std::chrono::seconds(1);
 
 std::uint64_t call_time(Instant at) {
   return to_number(clock_of(at));
@@ -32,87 +32,89 @@ std::uint64_t call_time(Instant at) {
 }  // namespace
 
 // The state that a node with a snapshot keeps across restarts.
-struct TotalOrderWorkload::Memory {
-  Memory(NodeId node, OrderChecker& checker) : follower(name_of(node), keys, checker) {}
+struct TotalOrderWorkload::SavedState {
+  SavedState(NodeId node, OrderChecker& checker) : subscriber(name_of(node), keys, checker) {}
   order::TokenKeys keys;
-  Subscriber follower;
+  Subscriber subscriber;
 };
 
 class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequencer::Delegate {
  public:
-  Member(TotalOrderWorkload& talk, NodeId node, bool resumes)
-      : talk_(talk),
-        world_(talk.world_),
+  Member(TotalOrderWorkload& workload, NodeId node, bool resumes)
+      : workload_(workload),
+        world_(workload.world_),
         node_(node),
         resumes_(resumes),
-        keys_(talk.memories_[index_of(node)]->keys),
-        follower_(talk.memories_[index_of(node)]->follower),
-        sequencer_name_(name_of(talk.starlings_[0])),
-        post_(world_, node, [this] { poll(); }),
+        keys_(workload.saved_states_[index_of(node)]->keys),
+        subscriber_(workload.saved_states_[index_of(node)]->subscriber),
+        sequencer_name_(name_of(workload.starlings_[0])),
+        sender_(world_, node, [this] { poll(); }),
         stamper_(name_of(node), static_cast<std::uint16_t>(world_.life(node))),
-        publisher_({.self = name_of(node)}, post_, *this),
-        anti_entropy_(post_, talk.random_.next()) {
-    if (!resumes) talk_.checker_.lives(name_of(node), UINT64_MAX);  // no events are required yet
-    follower_.start(clock());
-    if (node == talk.starlings_[0]) opens_ = world_.now() + sequencer_isolated_start_delay;
+        publisher_({.self = name_of(node)}, sender_, *this),
+        anti_entropy_(sender_, workload.random_.next()) {
+    if (!resumes)
+      workload_.checker_.lives(name_of(node), UINT64_MAX);  // no events are required yet
+    subscriber_.start(clock());
+    if (node == workload.starlings_[0]) opens_ = world_.now() + sequencer_isolated_start_delay;
     on_members();
   }
   // Call after the process has exited. A pending append becomes durable in half of the cases.
   void end() {
-    if (handle_ && handle_->appending() && talk_.random_.chance(0.5)) {
+    if (handle_ && handle_->appending() && workload_.random_.chance(0.5)) {
       handle_->finish(order::Journal::Result::durable);
     }
   }
-  bool running() const { return post_.running(); }
+  bool running() const { return sender_.running(); }
 
   void on_members() {
     if (!has_peers_ && sees_peers()) {
       has_peers_ = true;
-      follower_.joined(clock());
+      subscriber_.joined(clock());
       if (!resumes_)
-        talk_.checker_.lives(name_of(node_), call_time(world_.now() + holdback_settling));
+        workload_.checker_.lives(name_of(node_), call_time(world_.now() + holdback_startup_grace));
       if (opens_ != Instant::max()) opens_ = world_.now() + sequencer_peers_settle_time;
     }
-    const bool sees = sees_alive(talk_.starlings_[0]);
-    if (!std::exchange(sees_sequencer_, sees) && sees) follower_.doubt();
-    post_.wake_at(world_.now());
+    const bool sees = sees_alive(workload_.starlings_[0]);
+    if (!std::exchange(sees_sequencer_, sees) && sees) subscriber_.doubt();
+    sender_.wake_at(world_.now());
   }
 
   void take(const events::User& event) {
     const auto stamp = decode_stamp(event.stamp);
     if (!stamp || stamp->order != Order::total) return;
     rekey();
-    follower_.take(
+    subscriber_.take(
         world_.now(), clock(),
         order::StampedEvent{.name = event.name, .payload = event.payload, .stamp = event.stamp});
     poll();
   }
 
-  void take(const events::DirectMessage& note) {
-    const auto decoded = order::decode_order_message(note.content);
+  void take(const events::DirectMessage& message) {
+    const auto decoded = order::decode_order_message(message.content);
     if (!decoded) return;
-    const auto* const wanted = std::get_if<order::HeadsRequest>(&*decoded);
-    const bool question = wanted != nullptr ||
-                          std::holds_alternative<order::FetchRequest>(*decoded) ||
-                          std::holds_alternative<order::Submission>(*decoded);
-    if (!question && !note.proven) return;
+    const auto* const heads_request = std::get_if<order::HeadsRequest>(&*decoded);
+    const bool is_request = heads_request != nullptr ||
+                            std::holds_alternative<order::FetchRequest>(*decoded) ||
+                            std::holds_alternative<order::Submission>(*decoded);
+    if (!is_request && !message.proven) return;
     rekey();
     if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
       anti_entropy_.take(world_.now(), *heads, spread_time(), world_.options().nodes,
                          std::bind_front(&Member::has, this));
     }
     if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
-      const std::size_t before = talk_.checker_.deliveries();
-      follower_.take(world_.now(), clock(), *events);
-      if (talk_.checker_.deliveries() > before) world_.report().add(Count::total_fetched);
-    } else if (wanted != nullptr) {
+      const std::size_t before = workload_.checker_.deliveries();
+      subscriber_.take(world_.now(), clock(), *events);
+      if (workload_.checker_.deliveries() > before) world_.report().add(Count::total_fetched);
+    } else if (heads_request != nullptr) {
       std::array<std::byte, direct_message_bytes_max> buffer;
-      Writer out(MutableBytes(buffer).first(note.proven ? buffer.size() : note.content.size()));
-      const auto heads = follower_.holdback().heads();
-      order::put_heads(*wanted, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
-      post_.answer(asker_of(note), out.written());
-    } else if (!publisher_.on_direct_message(world_.now(), note.content) && sequencer_) {
-      sequencer_->on_direct_message(world_.now(), asker_of(note), note.content);
+      Writer out(
+          MutableBytes(buffer).first(message.proven ? buffer.size() : message.content.size()));
+      const auto heads = subscriber_.holdback().heads();
+      order::put_heads(*heads_request, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
+      sender_.answer(reply_to_of(message), out.written());
+    } else if (!publisher_.on_direct_message(world_.now(), message.content) && sequencer_) {
+      sequencer_->on_direct_message(world_.now(), reply_to_of(message), message.content);
     }
     poll();
   }
@@ -123,8 +125,8 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
         world_.now(), {.token = number,
                        .topic = total_topic,
                        .name = name,
-                       .payload = as_bytes(talk_.calls_[number].payload),
-                       .mark = stamper_.mark(total_topic, clock(), follower_.holdback()),
+                       .payload = as_bytes(workload_.calls_[number].payload),
+                       .mark = stamper_.mark(total_topic, clock(), subscriber_.holdback()),
                        .timeout = timeout});
     CHECK(taken.has_value());
     poll();
@@ -149,38 +151,39 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
     rekey();
     publisher_.turn(now);
     if (now >= opens_) open_journal();
-    if (sequencer_) turn_sequencer();
-    const auto heads = [&] { return follower_.holdback().heads(); };
+    if (sequencer_) poll_sequencer();
+    const auto heads = [&] { return subscriber_.holdback().heads(); };
     for (const auto& [topic, last] : anti_entropy_.turn(now, heads))
-      follower_.heard_of(topic, last);
-    follower_.turn(now, clock(), [&](std::uint32_t attempt, const order::FetchRequest& after) {
+      subscriber_.heard_of(topic, last);
+    subscriber_.turn(now, clock(), [&](std::uint32_t attempt, const order::FetchRequest& after) {
       std::array<std::byte, direct_message_bytes_max> buffer;
       Writer out(buffer);
       order::put_after(after, out);
       order::pad_to(direct_message_bytes_max, out);
-      post_.send(sequencer_of(after.topic, attempt), out.written());
+      sender_.send(sequencer_of(after.topic, attempt), out.written());
     });
-    post_.wake_at(
-        std::min({publisher_.next_due(), follower_.next_due(), anti_entropy_.next_due(), opens_,
+    sender_.wake_at(
+        std::min({publisher_.next_due(), subscriber_.next_due(), anti_entropy_.next_due(), opens_,
                   appended_, sequencer_ ? sequencer_->next_due() : Instant::max()}));
   }
 
   void open_journal() {
     opens_ = Instant::max();
-    if (!talk_.journal_.batches().empty()) world_.report().add(Count::journals_reopened);
-    handle_.emplace(talk_.journal_, sequencer_name_);
-    order::Sequencer::Delegate& owner = *this;
-    sequencer_.emplace(order::Sequencer::Options{}, *handle_, post_, owner, keys_, world_.now());
+    if (!workload_.journal_.batches().empty()) world_.report().add(Count::journals_reopened);
+    handle_.emplace(workload_.journal_, sequencer_name_);
+    order::Sequencer::Delegate& delegate = *this;
+    sequencer_.emplace(order::Sequencer::Options{}, *handle_, sender_, delegate, keys_,
+                       world_.now());
   }
 
-  void turn_sequencer() {
+  void poll_sequencer() {
     if (world_.now() >= appended_) {
       appended_ = Instant::max();
       handle_->finish(order::Journal::Result::durable);
     }
     sequencer_->turn(world_.now(), clock());
     if (handle_->appending() && appended_ == Instant::max()) {
-      appended_ = world_.now() + talk_.random_.between(Duration::zero(), append_time_max);
+      appended_ = world_.now() + workload_.random_.between(Duration::zero(), append_time_max);
     }
   }
 
@@ -190,7 +193,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
   void on_sequenced(std::uint64_t token, const order::StampedEvent& event) override {
     const auto stamp = decode_stamp(event.stamp);
     CHECK(stamp.has_value());
-    OrderedCall& call = talk_.calls_[token];
+    OrderedCall& call = workload_.calls_[token];
     call.outcome = OrderedCall::Outcome::acknowledged;
     call.end_us = call_time(world_.now());
     call.id = to_number(stamp->mark);
@@ -200,13 +203,13 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
   void on_failure(std::uint64_t token, order::Publisher::Failure failure,
                   std::string_view) override {
     if (failure == order::Publisher::Failure::refused) {
-      talk_.calls_[token].outcome = OrderedCall::Outcome::refused;
+      workload_.calls_[token].outcome = OrderedCall::Outcome::refused;
     }
     world_.report().add(Count::total_failed);
   }
   Duration spread_time() override { return 2 * world_.options().swim.probe_interval; }
   bool has(std::string_view topic, Hlc mark) override {
-    return follower_.holdback().has(topic, mark);
+    return subscriber_.holdback().has(topic, mark);
   }
   void gossip(const order::StampedEvent& event) override {
     world_.send_user_event(node_, event.name, as_text(event.payload), {}, event.stamp);
@@ -216,14 +219,14 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
                         "sequencer " + sequencer_name_ + " " + std::string(order::to_text(state)));
   }
 
-  TotalOrderWorkload& talk_;
+  TotalOrderWorkload& workload_;
   World& world_;
   const NodeId node_;
   const bool resumes_;
   order::TokenKeys& keys_;
-  Subscriber& follower_;
+  Subscriber& subscriber_;
   const std::string sequencer_name_;
-  ApplicationSender post_;
+  ApplicationSender sender_;
   order::Stamper stamper_;
   order::Publisher publisher_;
   order::AntiEntropy anti_entropy_;
@@ -240,18 +243,18 @@ TotalOrderWorkload::TotalOrderWorkload(World& world, Random random)
     : world_(world),
       random_(random),
       starlings_(world.all_nodes()),
-      memories_(world.options().nodes),
+      saved_states_(world.options().nodes),
       members_(world.options().nodes) {
   std::erase_if(starlings_, [&](NodeId node) { return is_serf_peer(world_.options(), node); });
   random_.shuffle(std::span(starlings_));
   world_.add_listener([this](Instant, NodeId node, const Event& event) {
     const auto* const user = event.as<events::User>();
-    const auto* const note = event.as<events::DirectMessage>();
-    if (user == nullptr && note == nullptr && !event.as<events::Member>()) return;
+    const auto* const message = event.as<events::DirectMessage>();
+    if (user == nullptr && message == nullptr && !event.as<events::Member>()) return;
     Member* const member = member_of(node);
     if (member == nullptr) return;
     if (user != nullptr) return member->take(*user);
-    if (note != nullptr) return member->take(*note);
+    if (message != nullptr) return member->take(*message);
     member->on_members();
   });
   for (const NodeId node : starlings_) member_of(node);
@@ -266,22 +269,22 @@ TotalOrderWorkload::Member* TotalOrderWorkload::member_of(NodeId node) {
   if (is_serf_peer(world_.options(), node)) return nullptr;
   if (member) member->end();
   member.reset();
-  std::unique_ptr<Memory>& memory = memories_[index_of(node)];
-  const bool resumes = memory && world_.options().remember_incarnations &&
-                       !memory->follower.holdback().positions().empty();
+  std::unique_ptr<SavedState>& saved = saved_states_[index_of(node)];
+  const bool resumes = saved && world_.options().remember_incarnations &&
+                       !saved->subscriber.holdback().positions().empty();
   if (resumes) {
-    memory->follower.save();
+    saved->subscriber.save();
     world_.report().add(Count::total_resumed);
   } else {
-    if (memory) holes_of_the_gone_ += memory->follower.holes();
-    memory = std::make_unique<Memory>(node, checker_);
+    if (saved) discarded_holes_ += saved->subscriber.holes();
+    saved = std::make_unique<SavedState>(node, checker_);
   }
   member = std::make_unique<Member>(*this, node, resumes);
   return member.get();
 }
 
-void TotalOrderWorkload::talk_for(Duration length) {
-  for (int i = 0; i < total_events_a_run && !starlings_.empty(); ++i) {
+void TotalOrderWorkload::schedule_for(Duration length) {
+  for (int i = 0; i < total_events_per_run && !starlings_.empty(); ++i) {
     const NodeId node = starlings_[random_.below(starlings_.size())];
     world_.at_instant(world_.now() + random_.between(Duration::zero(), length),
                       [this, node] { publish(node, total_timeout); });
@@ -306,8 +309,8 @@ std::vector<std::string> TotalOrderWorkload::broken() const {
   OrderChecker checker = checker_;
   for (const OrderedCall& call : calls_) checker.published(call);
   std::vector<std::string> all = checker.broken();
-  std::size_t holes = holes_of_the_gone_;
-  for (const auto& memory : memories_) holes += memory ? memory->follower.holes() : 0;
+  std::size_t holes = discarded_holes_;
+  for (const auto& saved : saved_states_) holes += saved ? saved->subscriber.holes() : 0;
   if (holes > 0) all.emplace_back("a gap was reported although the journal has every event");
   return all;
 }
@@ -316,7 +319,7 @@ bool TotalOrderWorkload::wait_for_all() {
   const WorldOptions& options = world_.options();
   const Instant end = world_.now() + delivery(options.swim, options.nodes + options.hosted_members);
   while (!broken().empty() && world_.now() < end) {
-    world_.run_until(world_.now() + total_looked_at_interval);
+    world_.run_until(world_.now() + total_check_interval);
   }
   const std::vector<std::string> all = broken();
   for (const std::string& text : all) {
@@ -333,14 +336,14 @@ void TotalOrderWorkload::expect_all() {
     const std::size_t number = calls_.size();
     const Duration timeout = 4 * total_timeout;  // the sequencer may have just started
     publish(node, timeout);
-    const auto marked = [&] { return number < calls_.size() && calls_[number].id != 0; };
-    if (!world_.run_until(world_.now() + timeout, marked)) {
+    const auto sequenced = [&] { return number < calls_.size() && calls_[number].id != 0; };
+    if (!world_.run_until(world_.now() + timeout, sequenced)) {
       world_.checkers().violations().add(Rule::never_sequenced, world_.now(), node,
                                          "after the faults");
     }
     wait_for_all();
   }
-  world_.report().add(Count::total_told, checker_.deliveries());
+  world_.report().add(Count::total_delivered, checker_.deliveries());
   members_.clear();
 }
 

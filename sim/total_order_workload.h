@@ -29,13 +29,13 @@ class TotalOrderWorkload {
   // Requires at least one node that is not a Serf peer.
   NodeId sequencer() const { return starlings_.at(0); }
   // Schedules about a dozen events at random times within the next `length`.
-  void talk_for(Duration length);
+  void schedule_for(Duration length);
   // Runs the world until all required events are delivered, publishes one more, and checks the
   // result. Call only once.
   void expect_all();
 
  private:
-  struct Memory;
+  struct SavedState;
   class Member;
   // Returns the member of the node's current process, or nullptr for a Serf peer or a stopped node.
   Member* member_of(NodeId node);
@@ -50,9 +50,9 @@ class TotalOrderWorkload {
   MemoryJournal journal_;
   OrderChecker checker_;
   std::vector<OrderedCall> calls_;
-  std::size_t holes_of_the_gone_ = 0;  // gaps of subscribers that were discarded at a restart
-  std::vector<std::unique_ptr<Memory>> memories_;  // by node
-  std::vector<std::unique_ptr<Member>> members_;   // by node; empty after expect_all()
+  std::size_t discarded_holes_ = 0;  // gaps of subscribers that were discarded at a restart
+  std::vector<std::unique_ptr<SavedState>> saved_states_;  // by node
+  std::vector<std::unique_ptr<Member>> members_;           // by node; empty after expect_all()
 };
 
 }  // namespace starling::sim

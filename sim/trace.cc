@@ -8,17 +8,17 @@ namespace starling::sim {
 
 namespace {
 
-std::string_view word(Fate fate) {
+std::string_view word(SendResult fate) {
   switch (fate) {
-    case Fate::sent:
+    case SendResult::sent:
       return "";
-    case Fate::lost:
+    case SendResult::lost:
       return "lost: ";
-    case Fate::blocked:
+    case SendResult::blocked:
       return "blocked: ";
-    case Fate::misaddressed:
+    case SendResult::misaddressed:
       return "no such address: ";
-    case Fate::overflow:
+    case SendResult::overflow:
       return "network full: ";
   }
   return "";
@@ -43,7 +43,7 @@ std::string_view word(StreamEvent::Kind kind) {
 }
 
 // Formats an event for the trace.
-struct Words {
+struct EventText {
   std::string operator()(const events::Member& event) const {
     return (event.change ? std::string(to_text(*event.change)) : "member-status") + " " +
            std::string(event.name) + " is " + std::string(to_text(event.status));
@@ -145,12 +145,12 @@ void Trace::line(Instant now, std::string_view text) const {
   if (sink_) sink_(stamp(now) + std::string(text));
 }
 
-void Trace::sent(Instant now, NodeId from, const Endpoint& to, Bytes bytes, Fate fate) {
+void Trace::sent(Instant now, NodeId from, const Endpoint& to, Bytes bytes, SendResult fate) {
   mix(now, from, 1 + static_cast<std::uint64_t>(fate));
   mix(bytes);
   if (!sink_) return;
   const std::optional<NodeId> target = node_at(to, nodes_max);
-  line(now, name_of(from) + (fate == Fate::sent ? " > " : " x ") +
+  line(now, name_of(from) + (fate == SendResult::sent ? " > " : " x ") +
                 (target ? name_of(*target) : "?") + "  " + std::string(word(fate)) +
                 summary_->of(bytes));
 }
@@ -183,7 +183,7 @@ void Trace::event(Instant now, NodeId node, const Event& event) {
         for_each_view(kind, [&](const auto& view) { mix(std::as_bytes(std::span(view))); });
       },
       event.what);
-  if (sink_) line(now, name_of(node) + " * " + std::visit(Words{}, event.what));
+  if (sink_) line(now, name_of(node) + " * " + std::visit(EventText{}, event.what));
 }
 
 void Trace::note(Instant now, std::string_view text) {

@@ -29,7 +29,7 @@ class Trace {
   // Times are printed relative to `start`. With an empty sink, only the hash is computed.
   Trace(Instant start, TraceSink sink, const EngineOptions& options);
 
-  void sent(Instant now, NodeId from, const Endpoint& to, Bytes bytes, Fate fate);
+  void sent(Instant now, NodeId from, const Endpoint& to, Bytes bytes, SendResult fate);
   void delivered(const Datagram& datagram);
   void stream(Instant now, NodeId node, const StreamEvent& event);
   void event(Instant now, NodeId node, const Event& event);

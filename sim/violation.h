@@ -13,7 +13,7 @@
 namespace starling::sim {
 
 enum class Rule : std::uint8_t {
-  incarnation_fell,        // a node went back to an older incarnation of a member
+  incarnation_decreased,   // a node went back to an older incarnation of a member
   resurrection,            // dead or left became alive without a higher incarnation
   self_not_alive,          // a node reported itself as suspect, dead, failed or leaving
   impossible_state,        // a SWIM state transition that the protocol does not allow
@@ -22,37 +22,38 @@ enum class Rule : std::uint8_t {
   left_without_leaving,    // reported as left without a leave command
   suspicion_too_short,
   suspicion_too_long,
-  dead_unheard,  // a suspicion expired right after a pause, while datagrams were still unread
+  dead_with_unread_input,  // a suspicion expired right after a pause, while datagrams were still
+                           // unread
   reaped_too_early,
-  refutation_fell,     // a refutation did not raise the incarnation
-  unknown_name,        // a name that no node has
-  foreign_endpoint,    // a member at an address that it never had
-  foreign_conflict,    // a name conflict for a name that was neither forged nor moved
-  foreign_meta,        // metadata that the member never had
-  impossible_status,   // a status transition that protocol/serf section 6 does not allow
-  event_twice,         // a user event delivered a second time to one process
-  foreign_event,       // a user event that was never sent
-  event_lost,          // a user event that a running node never received
-  out_of_order,        // an ordered event delivered before a predecessor
-  total_order_broken,  // a violation found by order_checker.h
-  never_sequenced,     // the sequencer did not acknowledge an event after the faults
-  maps_differ,         // KV replicas differ after the faults
-  write_lost,          // a replica lacks a write known to a running process, and any later one
-  foreign_entry,       // a KV entry that was never written
-  foreign_query,       // a query that was never sent, or does not target the reporting node
-  query_twice,         // a query delivered a second time to one process
-  query_lost,          // a query in the fault-free phase reached only its sender
-  query_end,           // a query ended early or never, or accepted a late reply
-  foreign_answer,      // an ack or response that was never sent, or not to this process
-  bad_answer_taken,    // an engine accepted a late, duplicate or oversized response
-  answer_twice,        // a second ack or response from one member to one query
-  answer_lost,         // an ack or response in the fault-free phase never arrived
-  answer_unasked,      // a command completed twice, or was never submitted
-  answer_missing,      // a command never completed
-  clock_fell,          // a Lamport clock went backward
-  over_bound,          // a queue or table beyond its limit
-  numbers_disagree,    // the engine's counts differ from those that its events imply
-  reports_lost,        // traces lost or member events deferred although the application drains
+  refutation_stale,     // a refutation did not raise the incarnation
+  unknown_name,         // a name that no node has
+  unexpected_endpoint,  // a member at an address that it never had
+  unexpected_conflict,  // a name conflict for a name that was neither forged nor moved
+  unexpected_meta,      // metadata that the member never had
+  impossible_status,    // a status transition that protocol/serf section 6 does not allow
+  event_twice,          // a user event delivered a second time to one process
+  unexpected_event,     // a user event that was never sent
+  event_lost,           // a user event that a running node never received
+  out_of_order,         // an ordered event delivered before a predecessor
+  total_order_broken,   // a violation found by order_checker.h
+  never_sequenced,      // the sequencer did not acknowledge an event after the faults
+  replicas_differ,      // KV replicas differ after the faults
+  write_lost,           // a replica lacks a write known to a running process, and any later one
+  unexpected_entry,     // a KV entry that was never written
+  unexpected_query,     // a query that was never sent, or does not target the reporting node
+  query_twice,          // a query delivered a second time to one process
+  query_lost,           // a query in the fault-free phase reached only its sender
+  query_end,            // a query ended early or never, or accepted a late reply
+  unexpected_reply,     // an ack or response that was never sent, or not to this process
+  invalid_response_accepted,  // an engine accepted a late, duplicate or oversized response
+  reply_twice,                // a second ack or response from one member to one query
+  reply_lost,                 // an ack or response in the fault-free phase never arrived
+  unexpected_completion,      // a command completed twice, or was never submitted
+  completion_missing,         // a command never completed
+  clock_decreased,            // a Lamport clock went backward
+  over_bound,                 // a queue or table beyond its limit
+  counts_disagree,            // the engine's counts differ from those that its events imply
+  reports_lost,  // traces lost or member events deferred although the application drains
   packet_too_large,
   never_idle,  // a shard keeps requesting polls at the same instant
   not_converged,

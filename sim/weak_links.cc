@@ -63,7 +63,8 @@ WeakLinkReports run_weak_links(const WeakLinkOptions& options) {
   const double views = static_cast<double>((options.nodes - weak.size()) * weak.size());
   const auto seconds = [](Duration time) { return std::chrono::duration<double>(time).count(); };
   reports.weak_shown_failed = seconds(failed_for) / seconds(options.length) / views;
-  reports.changes_a_minute = static_cast<double>(changes) / views / (seconds(options.length) / 60);
+  reports.changes_per_minute =
+      static_cast<double>(changes) / views / (seconds(options.length) / 60);
   return reports;
 }
 

@@ -24,7 +24,7 @@ struct WeakLinkOptions {
 
 struct WeakLinkReports {
   double weak_shown_failed = 0;  // share of the time that healthy members show a weak one as failed
-  double changes_a_minute = 0;   // status changes of a weak member, as seen by a healthy one
+  double changes_per_minute = 0;     // status changes of a weak member, as seen by a healthy one
   std::uint64_t healthy_failed = 0;  // failures of healthy members reported by healthy members
 };
 

@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint32_t polls_max = 1000;  // per instant; more means that a shard never idles
 
 // Starts the clock well above zero, so that no code can mistake the start for "never".
-Instant draw_start(std::uint64_t seed) {
+Instant start_time_of(std::uint64_t seed) {
   return Instant{std::chrono::hours(1) + std::chrono::milliseconds(seed % 1000)};
 }
 
@@ -35,7 +35,7 @@ CapacityOptions small_capacity(std::size_t nodes, std::size_t hosted_members) {
 
 World::World(const WorldOptions& options, TraceSink sink)
     : options_(options),
-      start_(draw_start(options.seed)),
+      start_(start_time_of(options.seed)),
       now_(start_),
       polling_(Random(options.seed).fork("polling")),
       joining_(Random(options.seed).fork("joining")),
@@ -44,14 +44,14 @@ World::World(const WorldOptions& options, TraceSink sink)
       streams_(links_, Random(options.seed).fork("streams"), report_),
       keys_(*this, options.nodes, Random(options.seed).fork("key"), options.encrypted),
       hosted_members_(*this, options.nodes, options.hosted_members),
-      lives_(options.nodes),
+      records_(options.nodes),
       checkers_(engine_options(NodeId{0}), options.nodes + options.hosted_members, report_),
       trace_(start_, std::move(sink), engine_options(NodeId{0})) {
   CHECK(options.nodes >= 1 && options.nodes + options.hosted_members <= nodes_max);
   const std::size_t space = engine_options(NodeId{0}).tx_buffer_bytes();
   for (const NodeId node : all_nodes()) {
-    hosts_.push_back(std::make_unique<Machine>(node, space, static_cast<HostOutlet&>(*this),
-                                               options.short_polls));
+    machines_.push_back(std::make_unique<Machine>(node, space, static_cast<MachineOutput&>(*this),
+                                                  options.short_polls));
   }
 }
 
@@ -79,7 +79,7 @@ EngineOptions World::engine_options(NodeId node) const {
   Rng(options.seed).fill(options.entropy);
   options.keyring = keys_.keyring();
   if (options_.remember_incarnations) {
-    options.earlier_incarnation = Incarnation{lives_[index_of(node)].incarnation};
+    options.earlier_incarnation = Incarnation{records_[index_of(node)].incarnation};
   }
   options.label = options_.label;
   options.compress = options_.compress;
@@ -105,7 +105,7 @@ bool is_streamless(const WorldOptions& options, NodeId node) {
 
 // Encodes the tags {"role": "sim", "v": version}, so that every change yields distinct metadata.
 std::string World::meta_of(NodeId node) const {
-  const Life& of = lives_[index_of(node)];
+  const NodeRecord& of = records_[index_of(node)];
   const std::string version = std::to_string(of.number) + "." + std::to_string(of.meta_version);
   std::array<std::byte, meta_bytes_max> buffer;
   Writer out(buffer);
@@ -119,13 +119,13 @@ std::string World::meta_of(NodeId node) const {
 
 void World::start(NodeId node) {
   if (running(node)) return;
-  links_.set_dark(node, false);
-  Life& of = lives_[index_of(node)];
+  links_.set_powered_off(node, false);
+  NodeRecord& of = records_[index_of(node)];
   of = {.number = of.number + 1, .incarnation = of.incarnation};
   if (of.number > 1) report_.add(Count::restarts);
   checkers_.on_start(node, meta_of(node));
   trace_.note(now_, "start " + name_of(node) + " life " + std::to_string(of.number));
-  hosts_[index_of(node)]->start(engine_options(node), now_);
+  machines_[index_of(node)]->start(engine_options(node), now_);
   streams_.set_running(now_, node, true);
   keys_.on_start(node);
   hosted_members_.on_start(node);
@@ -133,19 +133,20 @@ void World::start(NodeId node) {
   const std::uint32_t number = of.number;
   const Duration first = joining_.between(Duration::zero(), std::chrono::milliseconds(200));
   at_instant(now_ + first, [this, node, number] { try_join(node, number); });
-  at_instant(now_ + options_.look_round_interval,
-             [this, node, number] { look_round(node, number); });
+  at_instant(now_ + options_.partition_check_interval,
+             [this, node, number] { check_partition(node, number); });
   if (options_.stats_interval > Duration::zero()) {
-    at_instant(now_ + options_.stats_interval, [this, node, number] { ask_stats(node, number); });
+    at_instant(now_ + options_.stats_interval,
+               [this, node, number] { request_stats(node, number); });
   }
 }
 
 void World::stop(NodeId node, bool dark) {
   if (!running(node)) return;
   trace_.note(now_, (dark ? "power loss " : "crash ") + name_of(node));
-  links_.set_dark(node, dark);
+  links_.set_powered_off(node, dark);
   streams_.set_running(now_, node, false);
-  hosts_[index_of(node)]->stop();
+  machines_[index_of(node)]->stop();
   hosted_members_.on_stop(node);
 }
 
@@ -159,9 +160,9 @@ void World::move(NodeId node) {
 }
 
 void World::set_application_slow(NodeId node, bool slow) {
-  if (!running(node) || hosts_[index_of(node)]->application_slow() == slow) return;
+  if (!running(node) || machines_[index_of(node)]->application_slow() == slow) return;
   trace_.note(now_, "application of " + name_of(node) + (slow ? " is slow" : " has recovered"));
-  hosts_[index_of(node)]->set_application_slow(slow);
+  machines_[index_of(node)]->set_application_slow(slow);
   if (!slow) return;
   checkers_.on_slow_application(node);
   report_.add(Count::slow_applications);
@@ -181,7 +182,7 @@ void World::claim(NodeId node, NodeId to, NodeId subject) {
   // By the protocol, a node that does not know the member would accept the forged address. The
   // receiver must therefore know the member as alive when it reads the message: its reported rows
   // must be current, and the message must not wait.
-  const Machine& reader = *hosts_[index_of(to)];
+  const Machine& reader = *machines_[index_of(to)];
   if (!reader.running() || reader.paused() || reader.stalled() || reader.application_slow()) return;
   if (checkers_.serf().row(to, subject).status != MemberStatus::alive) return;
   trace_.note(now_, name_of(node) + " claims to " + name_of(to) + " that " + name_of(subject) +
@@ -191,45 +192,45 @@ void World::claim(NodeId node, NodeId to, NodeId subject) {
   const Bytes claim = forger.claim(name_of(subject), {IpAddress::v4(10, 250, 0, 1), 7946});
   trace_.sent(now_, node, links_.endpoint(to), claim,
               network_.send_immediately(now_, node, to, claim));
-  report_.add(Count::false_claims);
+  report_.add(Count::name_conflicts);
 }
 
-void World::send_odd_message(NodeId node, NodeId to, std::uint64_t draw) {
+void World::send_invalid_message(NodeId node, NodeId to, std::uint64_t choice) {
   trace_.note(now_, name_of(node) + " sends " + name_of(to) + " invalid message " +
-                        std::to_string(draw % Forger::odd_kinds));
-  forge(node, to, Forger(engine_options(node)).odd_message(draw));
-  report_.add(Count::odd_messages);
+                        std::to_string(choice % Forger::invalid_kinds));
+  forge(node, to, Forger(engine_options(node)).invalid_message(choice));
+  report_.add(Count::invalid_messages);
 }
 
 void World::pause(NodeId node) {
-  if (!hosts_[index_of(node)]->pause()) return;
+  if (!machines_[index_of(node)]->pause()) return;
   trace_.note(now_, "pause " + name_of(node));
   streams_.set_paused(now_, node, true);
 }
 
 void World::resume(NodeId node) {
-  if (!hosts_[index_of(node)]->resume()) return;
+  if (!machines_[index_of(node)]->resume()) return;
   trace_.note(now_, "resume " + name_of(node));
   checkers_.swim().on_late(now_, node);
-  lives_[index_of(node)].resumed = now_;
+  records_[index_of(node)].resumed = now_;
   streams_.set_paused(now_, node, stalled(node));
 }
 
 void World::stall(NodeId node) {
   if (!running(node)) return;
-  hosts_[index_of(node)]->stall();
+  machines_[index_of(node)]->stall();
   streams_.set_paused(now_, node, true);
 }
 
 void World::go_on(NodeId node) {
   if (!stalled(node)) return;
-  hosts_[index_of(node)]->go_on();
+  machines_[index_of(node)]->go_on();
   streams_.set_paused(now_, node, stalled(node) || paused(node));
 }
 
 bool World::command(NodeId node, const commands::Any& what) {
   const Command command{++request_ids_, what};
-  if (!hosts_[index_of(node)]->send(command)) return false;
+  if (!machines_[index_of(node)]->send(command)) return false;
   checkers_.owner().on_command(node, command.request_id);
   return true;
 }
@@ -242,7 +243,7 @@ bool World::leave(NodeId node) {
     if (hosted_members_.home_of(hosted_members_.member(i)) == node)
       checkers_.on_leave(hosted_members_.member(i));
   }
-  lives_[index_of(node)].leaving = true;
+  records_[index_of(node)].leaving = true;
   report_.add(Count::leaves);
   return true;
 }
@@ -257,7 +258,7 @@ bool World::force_leave(NodeId node, NodeId other) {
 
 bool World::set_meta(NodeId node) {
   if (!running(node)) return false;
-  ++lives_[index_of(node)].meta_version;
+  ++records_[index_of(node)].meta_version;
   const std::string meta = meta_of(node);
   if (!command(node, commands::SetMeta{.name = {}, .meta = as_bytes(meta)})) return false;
   trace_.note(now_, "set meta " + name_of(node));
@@ -279,7 +280,7 @@ bool World::send_user_event(NodeId node, std::string_view name, std::string_view
 }
 
 void World::try_join(NodeId node, std::uint32_t life) {
-  Life& of = lives_[index_of(node)];
+  NodeRecord& of = records_[index_of(node)];
   if (!running(node) || of.number != life || of.joined || of.leaving) return;
   // The first contact is random. Later attempts go round-robin.
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
@@ -288,7 +289,7 @@ void World::try_join(NodeId node, std::uint32_t life) {
   if (contact == node) contact = NodeId{static_cast<std::uint16_t>(of.join_attempts++ % contacts)};
   if (contact == node) return;  // there is no other contact
   if (command(node, commands::Join{.at = links_.endpoint(contact), .announce = true})) {
-    of.join_token = request_ids_;
+    of.join_request_id = request_ids_;
     of.join_contact = contact;
   } else {
     on_join_done(node, CommandResult::no_capacity);
@@ -296,13 +297,14 @@ void World::try_join(NodeId node, std::uint32_t life) {
 }
 
 void World::on_join_done(NodeId node, CommandResult result) {
-  Life& of = lives_[index_of(node)];
+  NodeRecord& of = records_[index_of(node)];
   // A leaving contact still accepts the join, but its peers never learn of the new node. An
   // operator would then join through another contact.
-  const bool contact_stays = running(of.join_contact) && !lives_[index_of(of.join_contact)].leaving;
+  const bool contact_stays =
+      running(of.join_contact) && !records_[index_of(of.join_contact)].leaving;
   of.joined = result == CommandResult::ok && contact_stays;
   if (of.joined) return;
-  at_instant(now_ + options_.join_again_after,
+  at_instant(now_ + options_.join_retry_delay,
              [this, node, life = of.number] { try_join(node, life); });
 }
 
@@ -310,12 +312,12 @@ void World::on_join_done(NodeId node, CommandResult result) {
 // return, so the node rejoins at once. Failed peers may now have addresses that the engine does not
 // know, so the node rejoins after isolated_timeout.
 void World::on_members_changed(NodeId node) {
-  const Life& of = lives_[index_of(node)];
+  const NodeRecord& of = records_[index_of(node)];
   if (!of.joined || of.leaving || !isolated(node)) return;
   const bool some_failed = checkers_.serf().rows(node, MemberStatus::failed) > 0;
-  at_instant(now_ + (some_failed ? options_.isolated_timeout : options_.join_again_after),
+  at_instant(now_ + (some_failed ? options_.isolated_timeout : options_.join_retry_delay),
              [this, node, life = of.number] {
-               Life& later = lives_[index_of(node)];
+               NodeRecord& later = records_[index_of(node)];
                if (!running(node) || later.number != life || !isolated(node)) return;
                later.joined = false;
                try_join(node, life);
@@ -331,34 +333,35 @@ bool World::isolated(NodeId node) const {
 // Nodes that moved may form their own cluster while the others try their old addresses. So each
 // node periodically joins a contact at whose address it knows no live member, as agents do
 // (agent/cluster/auto_rejoin.h).
-void World::look_round(NodeId node, std::uint32_t life) {
-  Life& of = lives_[index_of(node)];
+void World::check_partition(NodeId node, std::uint32_t life) {
+  NodeRecord& of = records_[index_of(node)];
   if (!running(node) || of.number != life) return;
-  at_instant(now_ + options_.look_round_interval, [this, node, life] { look_round(node, life); });
+  at_instant(now_ + options_.partition_check_interval,
+             [this, node, life] { check_partition(node, life); });
   if (!of.joined || of.leaving) return;
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
   for (std::size_t i = 0; i < contacts; ++i) {
-    const NodeId contact{static_cast<std::uint16_t>(of.looks_round++ % contacts)};
-    const Endpoint place = links_.endpoint(contact);
-    if (contact == node || shows_living_at(node, place)) continue;
-    command(node, commands::Join{.at = place});
+    const NodeId contact{static_cast<std::uint16_t>(of.partition_checks++ % contacts)};
+    const Endpoint address = links_.endpoint(contact);
+    if (contact == node || has_live_member_at(node, address)) continue;
+    command(node, commands::Join{.at = address});
     return;
   }
 }
 
-bool World::shows_living_at(NodeId node, const Endpoint& place) const {
+bool World::has_live_member_at(NodeId node, const Endpoint& address) const {
   return std::ranges::any_of(all_members(), [&](NodeId member) {
     const MemberRow& row = checkers_.serf().row(node, member);
     const bool lives = row.status == MemberStatus::alive || row.status == MemberStatus::leaving;
-    return lives && row.endpoint == place;
+    return lives && row.endpoint == address;
   });
 }
 
-void World::ask_stats(NodeId node, std::uint32_t life) {
-  if (!running(node) || lives_[index_of(node)].number != life) return;
+void World::request_stats(NodeId node, std::uint32_t life) {
+  if (!running(node) || records_[index_of(node)].number != life) return;
   // Requests would pile up during a pause, and their results would crowd traces out of the ring.
   if (!paused(node)) command(node, commands::Stats{});
-  at_instant(now_ + options_.stats_interval, [this, node, life] { ask_stats(node, life); });
+  at_instant(now_ + options_.stats_interval, [this, node, life] { request_stats(node, life); });
 }
 
 void World::on_packet(NodeId from, const Endpoint& to, Bytes bytes) {
@@ -375,9 +378,9 @@ void World::on_event(NodeId from, const Event& event) {
   const std::size_t before = checkers_.violations().count();
   trace_.event(now_, from, event);
   checkers_.on_event(now_, from, event);
-  Life& life = lives_[index_of(from)];
+  NodeRecord& life = records_[index_of(from)];
   if (const auto* done = event.as<events::Done>()) {
-    if (done->request_id == life.join_token) on_join_done(from, done->result);
+    if (done->request_id == life.join_request_id) on_join_done(from, done->result);
     keys_.on_done(from, done->request_id, done->result);
     hosted_members_.on_done(from, done->request_id, done->result);
   }
@@ -386,8 +389,9 @@ void World::on_event(NodeId from, const Event& event) {
     // Compare with the event's time: a slow application may only now drain events from before the
     // pause.
     if (trace->kind == TraceKind::suspect_timed_out && life.resumed == event.at &&
-        hosts_[index_of(from)]->unread() > 0) {
-      checkers_.violations().add(Rule::dead_unheard, now_, from, std::string(trace->name));
+        machines_[index_of(from)]->unread() > 0) {
+      checkers_.violations().add(Rule::dead_with_unread_input, now_, from,
+                                 std::string(trace->name));
     }
   }
   if (event.as<events::Member>()) {
@@ -407,14 +411,14 @@ void World::on_event(NodeId from, const Event& event) {
 }
 
 void World::at_instant(Instant when, std::function<void()> action) {
-  agenda_.push_back({when, order_++, std::move(action)});
-  std::push_heap(agenda_.begin(), agenda_.end(), later);
+  scheduled_.push_back({when, order_++, std::move(action)});
+  std::push_heap(scheduled_.begin(), scheduled_.end(), later);
 }
 
 Instant World::next_due() const {
   Instant due = std::min(network_.next_due(), streams_.next_due());
-  if (!agenda_.empty()) due = std::min(due, agenda_.front().at);
-  for (const auto& host : hosts_) due = std::min(due, host->next_due());
+  if (!scheduled_.empty()) due = std::min(due, scheduled_.front().at);
+  for (const auto& host : machines_) due = std::min(due, host->next_due());
   return due;
 }
 
@@ -431,16 +435,16 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
 }
 
 void World::step() {
-  keep_appointments();
+  run_due_actions();
   deliver();
   poll_ready();
 }
 
-void World::keep_appointments() {
-  while (!agenda_.empty() && agenda_.front().at <= now_) {
-    std::pop_heap(agenda_.begin(), agenda_.end(), later);
-    const std::function<void()> action = std::move(agenda_.back().action);
-    agenda_.pop_back();
+void World::run_due_actions() {
+  while (!scheduled_.empty() && scheduled_.front().at <= now_) {
+    std::pop_heap(scheduled_.begin(), scheduled_.end(), later);
+    const std::function<void()> action = std::move(scheduled_.back().action);
+    scheduled_.pop_back();
     action();
   }
 }
@@ -448,22 +452,23 @@ void World::keep_appointments() {
 void World::deliver() {
   while (std::optional<Datagram> datagram = network_.pop_due(now_)) {
     trace_.delivered(*datagram);
-    hosts_[index_of(datagram->to)]->put(std::move(*datagram), network_);
+    machines_[index_of(datagram->to)]->put(std::move(*datagram), network_);
   }
   while (const std::optional<StreamDelivery> delivery = streams_.pop_due(now_)) {
     trace_.stream(now_, delivery->node, delivery->event);
-    hosts_[index_of(delivery->node)]->on_stream(now_, delivery->event);
+    machines_[index_of(delivery->node)]->on_stream(now_, delivery->event);
   }
 }
 
 void World::poll_ready() {
   ready_.clear();
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (hosts_[i]->ready(now_)) ready_.push_back(NodeId{static_cast<std::uint16_t>(i)});
+  for (std::size_t i = 0; i < machines_.size(); ++i) {
+    if (machines_[i]->ready(now_)) ready_.push_back(NodeId{static_cast<std::uint16_t>(i)});
   }
   polling_.shuffle(std::span(ready_));
   for (const NodeId node : ready_) {
-    const std::uint32_t polls = hosts_[index_of(node)]->poll(now_, polling_, network_, polls_max);
+    const std::uint32_t polls =
+        machines_[index_of(node)]->poll(now_, polling_, network_, polls_max);
     checkers_.owner().on_polls(now_, node, polls);
     // A shard that never idles would stop the clock forever.
     if (polls > polls_max) stop(node, false);

@@ -45,9 +45,9 @@ struct WorldOptions {
   bool remember_incarnations = false;
   // A node joins through one of the first `contacts` nodes, trying each until one responds.
   std::size_t contacts = 3;
-  Duration join_again_after = std::chrono::seconds(1);
+  Duration join_retry_delay = std::chrono::seconds(1);
   Duration isolated_timeout = std::chrono::seconds(30);
-  Duration look_round_interval = std::chrono::minutes(5);
+  Duration partition_check_interval = std::chrono::minutes(5);
   Duration stats_interval = std::chrono::seconds(2);  // zero: no stats requests
 };
 
@@ -56,7 +56,7 @@ bool is_serf_peer(const WorldOptions& options, NodeId node);
 // Returns true if the node has no streams. Serf peers always have streams.
 bool is_streamless(const WorldOptions& options, NodeId node);
 
-class World : private HostOutlet {
+class World : private MachineOutput {
  public:
   using EventHook = std::function<void(Instant now, NodeId node, const Event& event)>;
   using PacketHook = std::function<void(NodeId from, const Endpoint& to, Bytes bytes)>;
@@ -82,11 +82,11 @@ class World : private HostOutlet {
   void stall(NodeId node);  // holds back messages while timers run; nests
   void go_on(NodeId node);
 
-  bool running(NodeId node) const { return hosts_[index_of(node)]->running(); }
-  bool paused(NodeId node) const { return hosts_[index_of(node)]->paused(); }
-  bool stalled(NodeId node) const { return hosts_[index_of(node)]->stalled(); }
-  bool leaving(NodeId node) const { return lives_[index_of(node)].leaving; }
-  bool joined(NodeId node) const { return lives_[index_of(node)].joined; }
+  bool running(NodeId node) const { return machines_[index_of(node)]->running(); }
+  bool paused(NodeId node) const { return machines_[index_of(node)]->paused(); }
+  bool stalled(NodeId node) const { return machines_[index_of(node)]->stalled(); }
+  bool leaving(NodeId node) const { return records_[index_of(node)].leaving; }
+  bool joined(NodeId node) const { return records_[index_of(node)].joined; }
   bool is_hosted_member(NodeId member) const { return hosted_members_.is_hosted_member(member); }
   std::optional<NodeId> host_of(NodeId hosted_member) const {
     return hosted_members_.host_of(hosted_member);
@@ -94,7 +94,7 @@ class World : private HostOutlet {
   bool waits_for_host(NodeId member) const {
     return is_hosted_member(member) && hosted_members_.waits(member);
   }
-  std::uint32_t life(NodeId node) const { return lives_[index_of(node)].number; }
+  std::uint32_t life(NodeId node) const { return records_[index_of(node)].number; }
 
   // User operations. They return false if the node is not running or its command ring is full.
   bool leave(NodeId node);
@@ -103,12 +103,12 @@ class World : private HostOutlet {
   bool send_user_event(NodeId node, std::string_view name, std::string_view payload,
                        StopRule gossip = {}, Bytes stamp = {});
   bool command(NodeId node, const commands::Any& what);  // see last_request_id()
-  std::uint64_t last_token() const { return request_ids_; }
+  std::uint64_t last_request_id() const { return request_ids_; }
 
   // Forged messages from `node` to `to`: an alive message with a wrong address for the given
   // member, or an invalid message that must be rejected. See Forger.
   void claim(NodeId node, NodeId to, NodeId subject);
-  void send_odd_message(NodeId node, NodeId to, std::uint64_t draw);
+  void send_invalid_message(NodeId node, NodeId to, std::uint64_t choice);
 
   // Schedules `action` for `when`. Actions for the same instant run in the order scheduled.
   void at_instant(Instant when, std::function<void()> action);
@@ -136,24 +136,24 @@ class World : private HostOutlet {
 
  private:
   // The world's record of a node. Only the generation and the incarnation survive a restart.
-  struct Life {
+  struct NodeRecord {
     std::uint32_t number = 0;
     std::uint32_t meta_version = 0;
     std::uint32_t incarnation = 0;  // highest incarnation reported
     bool leaving = false;
     bool joined = false;
     Instant resumed{};  // end of the last pause
-    std::uint64_t join_token = 0;
+    std::uint64_t join_request_id = 0;
     NodeId join_contact{};  // target of the last join attempt
     std::size_t join_attempts = 0;
-    std::size_t looks_round = 0;
+    std::size_t partition_checks = 0;
   };
-  struct Appointment {
+  struct ScheduledAction {
     Instant at;
     std::uint64_t order;
     std::function<void()> action;
   };
-  static bool later(const Appointment& a, const Appointment& b) {
+  static bool later(const ScheduledAction& a, const ScheduledAction& b) {
     return a.at != b.at ? a.at > b.at : a.order > b.order;
   }
 
@@ -166,16 +166,16 @@ class World : private HostOutlet {
   void forge(NodeId from, NodeId to, Bytes bytes);
   Instant next_due() const;
   void step();
-  void keep_appointments();
+  void run_due_actions();
   void deliver();
   void poll_ready();
   void try_join(NodeId node, std::uint32_t life);
   void on_join_done(NodeId node, CommandResult result);
   void on_members_changed(NodeId node);
   bool isolated(NodeId node) const;
-  void look_round(NodeId node, std::uint32_t life);
-  bool shows_living_at(NodeId node, const Endpoint& place) const;
-  void ask_stats(NodeId node, std::uint32_t life);
+  void check_partition(NodeId node, std::uint32_t life);
+  bool has_live_member_at(NodeId node, const Endpoint& address) const;
+  void request_stats(NodeId node, std::uint32_t life);
 
   WorldOptions options_;
   Instant start_;
@@ -188,17 +188,17 @@ class World : private HostOutlet {
   Streams streams_;
   KeyRotation keys_;
   SimHostedMembers hosted_members_;
-  std::vector<Life> lives_;
+  std::vector<NodeRecord> records_;
   Checkers checkers_;
   Trace trace_;
-  std::vector<std::unique_ptr<Machine>> hosts_;
+  std::vector<std::unique_ptr<Machine>> machines_;
   EventHook hook_;
   std::vector<EventHook> listeners_;
   PacketHook packet_hook_;
   std::uint64_t order_ = 0;
   std::uint64_t request_ids_ = 0;
   std::uint64_t views_changed_ = 0;
-  std::vector<Appointment> agenda_;  // a heap, earliest first
+  std::vector<ScheduledAction> scheduled_;  // a heap, earliest first
   std::vector<NodeId> ready_;
 };
 

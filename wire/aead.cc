@@ -22,9 +22,9 @@ using AnyEngine = std::variant<OpensslGcm, IpsecMbGcm>;
 using AnyEngine = std::variant<OpensslGcm>;
 #endif
 
-AnyEngine make_engine([[maybe_unused]] Cipher::Engine wanted) {
+AnyEngine make_engine([[maybe_unused]] Cipher::Engine requested) {
 #ifdef STARLING_HAVE_IPSEC_MB
-  if (wanted != Cipher::Engine::openssl && IpsecMbGcm::available()) return IpsecMbGcm();
+  if (requested != Cipher::Engine::openssl && IpsecMbGcm::available()) return IpsecMbGcm();
 #endif
   return OpensslGcm();
 }
@@ -146,8 +146,8 @@ Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output)
   if (sealed.empty()) return failure(WireFault::truncated);
   const unsigned version = std::to_integer<unsigned>(sealed[0]);
   if (version > 1) return failure(WireFault::unsupported, "version");
-  const std::size_t least = version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
-  if (sealed.size() < least) return failure(WireFault::truncated);
+  const std::size_t min_bytes = version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
+  if (sealed.size() < min_bytes) return failure(WireFault::truncated);
 
   const std::size_t body_bytes = sealed.size() - encrypt_overhead_v1;
   if (output.size() < body_bytes) return failure(WireFault::no_space);

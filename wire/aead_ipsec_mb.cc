@@ -45,19 +45,19 @@ struct IpsecMbGcm::State {
   std::vector<Schedule> schedules;
   gcm_context_data context{};
   // Needed only for key expansion and about 256 KB large, so it is retained only after reserve().
-  Manager kept;
+  Manager retained_manager;
 
-  ~State() { forget(); }
-  void forget() {
+  ~State() { wipe_keys(); }
+  void wipe_keys() {
     OPENSSL_cleanse(schedules.data(), schedules.size() * sizeof(Schedule));
     OPENSSL_cleanse(&context, sizeof context);
     schedules.clear();
   }
   // Wipes the schedules before growing, because reallocation would leave key copies in freed
   // memory.
-  void make_space(std::size_t keys) {
+  void ensure_capacity(std::size_t keys) {
     if (keys <= schedules.capacity()) return;
-    forget();
+    wipe_keys();
     schedules = std::vector<Schedule>();
     schedules.reserve(keys);
   }
@@ -77,21 +77,22 @@ IpsecMbGcm::IpsecMbGcm(IpsecMbGcm&&) noexcept = default;
 IpsecMbGcm& IpsecMbGcm::operator=(IpsecMbGcm&&) noexcept = default;
 
 void IpsecMbGcm::reserve(std::size_t keys) {
-  if (!state_->kept) state_->kept = make_manager();
+  if (!state_->retained_manager) state_->retained_manager = make_manager();
   std::vector<Schedule> before(state_->schedules);
-  state_->make_space(keys);
+  state_->ensure_capacity(keys);
   state_->schedules.assign(before.begin(), before.end());
   OPENSSL_cleanse(before.data(), before.size() * sizeof(Schedule));
 }
 
 void IpsecMbGcm::rekey(std::span<const AesKey> keys) {
-  state_->forget();
+  state_->wipe_keys();
   if (keys.empty()) return;
-  state_->make_space(keys.size());
+  state_->ensure_capacity(keys.size());
   state_->schedules.resize(keys.size());
-  Manager lent;
-  if (!state_->kept) lent = make_manager();
-  IMB_MGR* const manager = state_->kept ? state_->kept.get() : lent.get();
+  Manager temporary_manager;
+  if (!state_->retained_manager) temporary_manager = make_manager();
+  IMB_MGR* const manager =
+      state_->retained_manager ? state_->retained_manager.get() : temporary_manager.get();
   CHECK(manager != nullptr);
   for (std::size_t i = 0; i < keys.size(); ++i) {
     Schedule& schedule = state_->schedules[i];

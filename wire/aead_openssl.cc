@@ -49,12 +49,12 @@ void OpensslGcm::FreeContext::operator()(evp_cipher_ctx_st* context) const {
 }
 
 void OpensslGcm::reserve(std::size_t keys) {
-  while (places_.size() < keys) {
-    Place& place = places_.emplace_back();
+  while (slots_.size() < keys) {
+    KeySlot& slot = slots_.emplace_back();
     for (std::size_t i = 0; i < key_sizes.size(); ++i) {
-      place.contexts[i].reset(EVP_CIPHER_CTX_new());
-      CHECK(place.contexts[i] != nullptr);
-      CHECK(EVP_EncryptInit_ex(place.contexts[i].get(), cipher_for(key_sizes[i]), nullptr, nullptr,
+      slot.contexts[i].reset(EVP_CIPHER_CTX_new());
+      CHECK(slot.contexts[i] != nullptr);
+      CHECK(EVP_EncryptInit_ex(slot.contexts[i].get(), cipher_for(key_sizes[i]), nullptr, nullptr,
                                nullptr) == 1);
     }
   }
@@ -67,7 +67,7 @@ void OpensslGcm::rekey(std::span<const AesKey> keys) {
   };
   for (std::size_t i = 0; i < keys.size(); ++i) {
     const auto size = std::ranges::find(key_sizes, keys[i].bytes().size());
-    places_[i].used = static_cast<std::size_t>(size - key_sizes.begin());
+    slots_[i].used = static_cast<std::size_t>(size - key_sizes.begin());
     set_key(context_of(i), octets(keys[i].bytes().data()));
   }
   // Overwrite the schedules of removed keys.
@@ -96,9 +96,10 @@ bool OpensslGcm::decrypt(std::size_t key, const Nonce& nonce, Bytes associated, 
   std::array<std::byte, gcm_tag_bytes> expected;
   std::copy(tag.begin(), tag.end(), expected.begin());
   CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, gcm_tag_bytes, expected.data()) == 1);
-  std::array<unsigned char, gcm_tag_bytes> nothing;
+  std::array<unsigned char, gcm_tag_bytes> unused_output;
   int written = 0;
-  return EVP_DecryptFinal_ex(context, nothing.data(), &written) == 1;  // compares in constant time
+  return EVP_DecryptFinal_ex(context, unused_output.data(), &written) ==
+         1;  // compares in constant time
 }
 
 }  // namespace starling

@@ -40,14 +40,14 @@ class OpensslGcm {
   };
   using Context = std::unique_ptr<evp_cipher_ctx_st, FreeContext>;
   // One context per key size, because changing the key size of a context allocates.
-  struct Place {
+  struct KeySlot {
     std::array<Context, 3> contexts;
     std::size_t used = 0;  // index of the context that holds the key
   };
   evp_cipher_ctx_st* context_of(std::size_t key) {
-    return places_[key].contexts[places_[key].used].get();
+    return slots_[key].contexts[slots_[key].used].get();
   }
-  std::vector<Place> places_;
+  std::vector<KeySlot> slots_;
   std::size_t key_count_ = 0;
 };
 

@@ -69,8 +69,8 @@ class CanonicalReader {
     return std::to_integer<std::uint8_t>(at_[offset]);
   }
   std::uint8_t lead() const { return octet(0); }
-  bool byte(std::uint8_t wanted) {
-    if (left() == 0 || lead() != wanted) [[unlikely]]
+  bool byte(std::uint8_t expected) {
+    if (left() == 0 || lead() != expected) [[unlikely]]
       return false;
     ++at_;
     return true;

@@ -44,8 +44,8 @@ std::size_t finished_size(std::size_t parts, std::size_t body_bytes) {
 bool CompoundBuilder::add(Bytes part) {
   CHECK(!finished_);
   if (part.empty() || part.size() > UINT16_MAX || count_ == compound_parts_max) return false;
-  if (finished_size(count_ + 1, body_bytes_ + part.size()) > room_.size()) return false;
-  std::memcpy(room_.data() + body_bytes_, part.data(), part.size());
+  if (finished_size(count_ + 1, body_bytes_ + part.size()) > buffer_.size()) return false;
+  std::memcpy(buffer_.data() + body_bytes_, part.data(), part.size());
   lengths_[count_++] = static_cast<std::uint16_t>(part.size());
   body_bytes_ += part.size();
   return true;
@@ -60,13 +60,13 @@ Bytes CompoundBuilder::finish() {
   finished_ = true;
   if (count_ > 1) {
     const std::size_t header_bytes = compound_header_bytes + count_ * compound_part_overhead_bytes;
-    std::memmove(room_.data() + header_bytes, room_.data(), body_bytes_);
-    Writer header(room_.first(header_bytes));
+    std::memmove(buffer_.data() + header_bytes, buffer_.data(), body_bytes_);
+    Writer header(buffer_.first(header_bytes));
     header.u8(static_cast<std::uint8_t>(MessageType::compound));
     header.u8(static_cast<std::uint8_t>(count_));
     for (std::size_t i = 0; i < count_; ++i) header.u16(lengths_[i]);
   }
-  return room_.first(size());
+  return buffer_.first(size());
 }
 
 }  // namespace starling

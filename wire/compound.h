@@ -42,7 +42,7 @@ class CompoundReader {
 class CompoundBuilder {
  public:
   // The size of `buffer` limits the finished datagram, including the header.
-  explicit CompoundBuilder(MutableBytes buffer) : room_(buffer) {}
+  explicit CompoundBuilder(MutableBytes buffer) : buffer_(buffer) {}
 
   // Returns false and changes nothing if the part is empty, does not fit, or would be the 128th.
   bool add(Bytes part);
@@ -53,7 +53,7 @@ class CompoundBuilder {
   Bytes finish();
 
  private:
-  MutableBytes room_;
+  MutableBytes buffer_;
   std::array<std::uint16_t, compound_parts_max> lengths_;
   std::size_t count_ = 0;
   std::size_t body_bytes_ = 0;

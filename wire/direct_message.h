@@ -18,17 +18,17 @@ enum class DirectMessageKind : std::uint8_t {
   refused = 3,        // the sequencer has rejected them, with a reason
   fetch_request = 4,  // requests the events after a given id
   events = 5,         // sequenced events
-  heads_wanted = 6,   // requests the peer's topic heads
+  heads_request = 6,  // requests the peer's topic heads
   heads = 7,
-  optimistic = 8,      // a tentative event, not yet sequenced
-  withdrawn = 9,       // a tentative event that will not be sequenced
-  failed_wanted = 10,  // a sequencer candidate asks which sequencers have failed
+  optimistic = 8,       // a tentative event, not yet sequenced
+  withdrawn = 9,        // a tentative event that will not be sequenced
+  failed_request = 10,  // a sequencer candidate asks which sequencers have failed
   failed = 11,
   // The KV store.
   map_sums = 16,      // checksums of the store
   key_versions = 17,  // the key versions in a part of the store
   map_entries = 18,   // key-value entries
-  map_wanted = 19,    // requests entries
+  key_request = 19,   // requests entries
 };
 
 // Maximum size of a direct message. Leaves space in a packet for a label and encryption.

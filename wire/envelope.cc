@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t datagram_bytes_max = 65536;
 // unpack() recurses up to the nesting limit, using about 1 KB of stack per level.
-constexpr std::size_t nesting_allowed = 64;
+constexpr std::size_t nesting_hard_limit = 64;
 constexpr std::size_t sealed_prefix_bytes = 1 + nonce_bytes;
 // Type byte, map header, "Algo", 0, "Buf". A raw header of at most 5 bytes follows.
 constexpr std::size_t compress_header_bytes = 12;
@@ -24,7 +24,7 @@ WireError error_of(const char* layer, WireFault fault, const char* field = "") {
   return {layer, field, fault, 0};
 }
 
-bool may_stand_in_a_datagram(MessageType type) {
+bool is_datagram_type(MessageType type) {
   const auto number = static_cast<std::uint8_t>(type);
   if (number == sync_message_type || number == extension_message_type) return true;
   switch (type) {
@@ -64,7 +64,7 @@ std::size_t EnvelopeDecoder::workspace_bytes(const EnvelopeLimits& limits) {
 
 EnvelopeDecoder::EnvelopeDecoder(const EnvelopeLimits& limits, MutableBytes workspace)
     : limits_(limits), workspace_(workspace) {
-  CHECK(limits.nesting_max <= nesting_allowed);
+  CHECK(limits.nesting_max <= nesting_hard_limit);
 }
 
 auto EnvelopeDecoder::decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
@@ -113,7 +113,7 @@ void EnvelopeDecoder::unpack(Pass& pass, Bytes message, std::size_t depth) {
     if (type == MessageType::compound) return unpack_compound(pass, body, depth + 1);
     return unpack_compressed(pass, body, depth + 1);
   }
-  if (!may_stand_in_a_datagram(type)) {
+  if (!is_datagram_type(type)) {
     return pass.fail(error_of("message", WireFault::unsupported, "type"));
   }
   if (pass.full()) return pass.fail(error_of("envelope", WireFault::too_large, "parts"));

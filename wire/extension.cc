@@ -11,7 +11,8 @@ namespace starling {
 namespace {
 
 // Consumes the rest of the message, which must be at most `pieces_max` items of `piece_bytes` each.
-Bytes take_whole(Reader& in, const char* field, std::size_t piece_bytes, std::size_t pieces_max) {
+Bytes take_fixed_size_items(Reader& in, const char* field, std::size_t piece_bytes,
+                            std::size_t pieces_max) {
   in.set_field(field);
   if (in.ok() && in.left() % piece_bytes != 0) in.fail(WireFault::truncated);
   if (in.ok() && in.left() > pieces_max * piece_bytes) in.fail(WireFault::too_large);
@@ -23,7 +24,7 @@ constexpr std::uint8_t short_ids_bit = 128;  // flag in the kind byte
 EventIds read_event_ids(Reader& in, std::uint8_t kind) {
   const bool all_short = (kind & short_ids_bit) != 0;
   const std::size_t bytes = all_short ? short_id_bytes : event_id_bytes;
-  return EventIds(take_whole(in, "ids", bytes, announced_ids_max), all_short);
+  return EventIds(take_fixed_size_items(in, "ids", bytes, announced_ids_max), all_short);
 }
 
 EventIdList read_list(Reader& in) {
@@ -34,7 +35,7 @@ EventIdList read_list(Reader& in) {
   list.oldest = LamportTime{in.u64()};
   list.older = in.u32();
   if (in.ok() && list.to < list.from) in.fail(WireFault::out_of_range);
-  list.marks = EventRefs(take_whole(in, "refs", event_ref_bytes, event_refs_max));
+  list.refs = EventRefs(take_fixed_size_items(in, "refs", event_ref_bytes, event_refs_max));
   return list;
 }
 
@@ -66,13 +67,13 @@ TraceResponse read_trace_response(Reader& in) {
   message.echo = in.u64();
   message.age = in.u64();
   message.has = read_flag(in, "has");
-  DeliveryStats& account = message.account;
-  account.source = EventSource{in.u8()};
-  account.hops = in.u8();
-  account.copies = in.u8();
-  account.ids = in.u8();
-  account.answers = in.u8();
-  account.sent = in.u8();
+  DeliveryStats& delivery_stats = message.delivery_stats;
+  delivery_stats.source = EventSource{in.u8()};
+  delivery_stats.hops = in.u8();
+  delivery_stats.copies = in.u8();
+  delivery_stats.ids = in.u8();
+  delivery_stats.answers = in.u8();
+  delivery_stats.sent = in.u8();
   return message;
 }
 
@@ -117,10 +118,10 @@ EventId EventIds::operator[](std::size_t index) const {
 
 EventRef EventRefs::operator[](std::size_t index) const {
   Reader in(raw_.subspan(index * event_ref_bytes, event_ref_bytes));
-  EventRef mark;
-  mark.after = in.u16();
-  mark.id = EventId{in.u64()};
-  return mark;
+  EventRef ref;
+  ref.after = in.u16();
+  ref.id = EventId{in.u64()};
+  return ref;
 }
 
 MemberId MemberIds::read(Reader& in) {
@@ -212,7 +213,7 @@ void encode(SyncCookie cookie, const EventIdList& message, Writer& out) {
   out.u64(to_number(message.to));
   out.u64(to_number(message.oldest));
   out.u32(message.older);
-  out.put(message.marks.raw());
+  out.put(message.refs.raw());
 }
 void encode(SyncCookie cookie, const EventChecksum& message, Writer& out) {
   put_head<EventChecksum>(cookie, out);
@@ -234,9 +235,10 @@ void encode(SyncCookie cookie, const TraceResponse& message, Writer& out) {
   out.u64(message.echo);
   out.u64(message.age);
   out.u8(message.has ? 1 : 0);
-  const DeliveryStats& account = message.account;
-  for (const std::uint8_t number : {static_cast<std::uint8_t>(account.source), account.hops,
-                                    account.copies, account.ids, account.answers, account.sent}) {
+  const DeliveryStats& delivery_stats = message.delivery_stats;
+  for (const std::uint8_t number :
+       {static_cast<std::uint8_t>(delivery_stats.source), delivery_stats.hops,
+        delivery_stats.copies, delivery_stats.ids, delivery_stats.answers, delivery_stats.sent}) {
     out.u8(number);
   }
 }
@@ -263,9 +265,9 @@ void encode(SyncCookie cookie, const ClockSync& message, Writer& out) {
   out.u64(to_number(message.queries));
 }
 
-void put_mark(const EventRef& mark, Writer& out) {
-  out.u16(mark.after);
-  out.u64(to_number(mark.id));
+void put_event_ref(const EventRef& ref, Writer& out) {
+  out.u16(ref.after);
+  out.u64(to_number(ref.id));
 }
 
 void put_member_id(const MemberId& id, Writer& out) {

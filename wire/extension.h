@@ -153,7 +153,7 @@ struct EventIdList {
   LamportTime from{}, to{};
   LamportTime oldest{};
   std::uint32_t older = 0;
-  EventRefs marks;
+  EventRefs refs;
 };
 struct EventChecksum {
   std::uint32_t sum = 0;
@@ -189,7 +189,7 @@ struct TraceResponse {
   std::uint64_t echo = 0;
   std::uint64_t age = 0;  // microseconds
   bool has = false;       // false if the event was never received or was evicted
-  DeliveryStats account;
+  DeliveryStats delivery_stats;
 };
 // A message between two applications. The engines do not interpret the content.
 struct DirectMessageFrame {
@@ -233,7 +233,7 @@ void encode(SyncCookie cookie, const DirectMessageFrame& message, Writer& out);
 void encode(SyncCookie cookie, const MemberIHave& message, Writer& out);
 void encode(SyncCookie cookie, const MemberIWant& message, Writer& out);
 void encode(SyncCookie cookie, const ClockSync& message, Writer& out);
-void put_mark(const EventRef& mark, Writer& out);
+void put_event_ref(const EventRef& ref, Writer& out);
 void put_member_id(const MemberId& id, Writer& out);
 
 // ---- event parts: starling's additions to a Serf user event ------------------------------------

@@ -53,21 +53,21 @@ std::expected<void, KeyringError> Keyring::add(const AesKey& key) {
 }
 
 std::expected<void, KeyringError> Keyring::use(const AesKey& key) {
-  const std::size_t place = find(key);
-  if (place == count_) return std::unexpected(KeyringError::not_found);
+  const std::size_t index = find(key);
+  if (index == count_) return std::unexpected(KeyringError::not_found);
   const auto first = keys_.begin();
-  const auto found = first + static_cast<std::ptrdiff_t>(place);
+  const auto found = first + static_cast<std::ptrdiff_t>(index);
   std::rotate(first, found, found + 1);
   return {};
 }
 
 std::expected<void, KeyringError> Keyring::remove(const AesKey& key) {
-  const std::size_t place = find(key);
-  if (place == count_) return {};
-  if (place == 0) return std::unexpected(KeyringError::is_primary);
-  std::copy(keys_.begin() + static_cast<std::ptrdiff_t>(place) + 1,
+  const std::size_t index = find(key);
+  if (index == count_) return {};
+  if (index == 0) return std::unexpected(KeyringError::is_primary);
+  std::copy(keys_.begin() + static_cast<std::ptrdiff_t>(index) + 1,
             keys_.begin() + static_cast<std::ptrdiff_t>(count_),
-            keys_.begin() + static_cast<std::ptrdiff_t>(place));
+            keys_.begin() + static_cast<std::ptrdiff_t>(index));
   keys_[--count_] = AesKey();  // wipe the vacated slot
   return {};
 }

@@ -45,10 +45,10 @@ void LzwDecoder::reset() {
   done_ = false;
   failed_ = false;
   state_ = {};
-  state_.start_over();
+  state_.reset_dictionary();
 }
 
-void LzwDecoder::State::start_over() {
+void LzwDecoder::State::reset_dictionary() {
   width = width_min;
   high = end_code;
   last = no_code;
@@ -148,7 +148,7 @@ Decoded<LzwDecoder::Step> LzwDecoder::decode(Bytes input, MutableBytes output) {
     unsigned code = 0;
     if (!state.read_code(input, step.consumed, code)) break;
     if (code == clear_code) {
-      state.start_over();
+      state.reset_dictionary();
     } else if (code == end_code) {
       done_ = true;
     } else if (!update_dictionary(state, code)) {
@@ -194,11 +194,11 @@ LzwEncoder::LzwEncoder() {
 void LzwEncoder::reset() {
   state_ = {};
   state_.code = no_code;
-  state_.start_over();
+  state_.reset_dictionary();
   stage_ = Stage::begin;
 }
 
-void LzwEncoder::State::start_over() {
+void LzwEncoder::State::reset_dictionary() {
   width = width_min;
   high = end_code;
 }
@@ -214,7 +214,7 @@ inline bool LzwEncoder::State::count_code() {
   if (high == 1U << width) ++width;
   if (high != codes_max - 1) return true;
   emit(clear_code);
-  start_over();
+  reset_dictionary();
   return false;
 }
 

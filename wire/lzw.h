@@ -52,7 +52,7 @@ class LzwDecoder {
     unsigned width = 0;
     unsigned high = 0;
     unsigned last = 0;
-    void start_over();
+    void reset_dictionary();
     bool read_code(Bytes input, std::size_t& at, unsigned& code);
   };
 
@@ -112,7 +112,7 @@ class LzwEncoder {
     unsigned width = 0;
     unsigned high = 0;
     unsigned code = 0;
-    void start_over();
+    void reset_dictionary();
     void emit(unsigned number);
     bool count_code();
     bool drain(MutableBytes output, std::size_t& at);

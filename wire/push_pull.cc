@@ -170,9 +170,9 @@ bool PushPullReader::next_header(Bytes& chunk) {
 std::span<const NodeState> PushPullReader::next_nodes(Bytes& chunk, std::span<NodeState> buffer) {
   if (carry_.held() != 0) return {};
   const auto missing = static_cast<std::uint64_t>(header_.nodes - nodes_read_);
-  const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(missing, buffer.size()));
+  const auto count_max = static_cast<std::size_t>(std::min<std::uint64_t>(missing, buffer.size()));
   std::size_t count = 0;
-  for (std::size_t used = 0; count < wanted; ++count) {
+  for (std::size_t used = 0; count < count_max; ++count) {
     if (!read_canonical(chunk, buffer[count], used) || used > carry_.space()) break;
     chunk = chunk.subspan(used);
     offset_ += used;

@@ -14,7 +14,7 @@ constexpr std::array<std::string_view, 2> listed_event_keys{"Name", "Payload"};
 }  // namespace
 
 SerfStateReader::SerfStateReader(MutableBytes carry) : carry_(carry) {
-  CHECK(carry.size() > small_bytes);
+  CHECK(carry.size() > time_buffer_bytes);
 }
 
 auto SerfStateReader::feed_to(Bytes chunk, const Calls& calls, void* sink) -> Decoded<Progress> {
@@ -56,7 +56,7 @@ bool SerfStateReader::step(Bytes& chunk, const Calls& calls, void* sink) {
     case Stage::event_slot:
       return read_slot(chunk, calls, sink);
     case Stage::skip_value:
-      return pass_over_value(chunk);
+      return skip_unknown_value(chunk);
     case Stage::done:
       break;
   }
@@ -237,7 +237,7 @@ bool SerfStateReader::deliver_slot(Bytes slot, const Calls& calls, void* sink) {
   return events.ok() || fail(events.error().fault);
 }
 
-bool SerfStateReader::pass_over_value(Bytes& chunk) {
+bool SerfStateReader::skip_unknown_value(Bytes& chunk) {
   Bytes ignored;
   if (collect(chunk, {}, ignored) == Item::incomplete) return false;
   end_pair();

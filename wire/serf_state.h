@@ -33,12 +33,13 @@ concept SerfStateSink = requires(Sink sink, LamportTime time, std::string_view n
 class SerfStateReader {
  public:
   // Bytes of the carry buffer that are reserved for a Lamport time.
-  static constexpr std::size_t small_bytes = 16;
+  static constexpr std::size_t time_buffer_bytes = 16;
 
-  // `carry` buffers an item that spans chunks. It must be larger than small_bytes and outlive the
-  // reader. Its size minus small_bytes limits every item, split or not, so the result never depends
-  // on chunk boundaries. An oversized name is an error. An oversized event slot (all events of one
-  // Lamport time) is skipped and counted, because losing old events must not fail a join.
+  // `carry` buffers an item that spans chunks. It must be larger than time_buffer_bytes and outlive
+  // the reader. Its size minus time_buffer_bytes limits every item, split or not, so the result
+  // never depends on chunk boundaries. An oversized name is an error. An oversized event slot (all
+  // events of one Lamport time) is skipped and counted, because losing old events must not fail a
+  // join.
   explicit SerfStateReader(MutableBytes carry);
 
   enum class Progress : std::uint8_t { more, done };
@@ -96,8 +97,8 @@ class SerfStateReader {
   // Consumes the next value from `chunk`. `buffer` limits the value's size and holds it if it spans
   // chunks.
   Item collect(Bytes& chunk, MutableBytes buffer, Bytes& item);
-  MutableBytes item_buffer() const { return carry_.first(carry_.size() - small_bytes); }
-  MutableBytes time_buffer() const { return carry_.last(small_bytes); }
+  MutableBytes item_buffer() const { return carry_.first(carry_.size() - time_buffer_bytes); }
+  MutableBytes time_buffer() const { return carry_.last(time_buffer_bytes); }
   // Reads the count of an array or map header (nil is 0). Returns false if more bytes are needed.
   bool collect_header(Bytes& chunk, bool map, std::uint64_t& count);
   bool collect_time(Bytes& chunk, LamportTime& time);
@@ -109,7 +110,7 @@ class SerfStateReader {
   bool read_status(Bytes& chunk, const Calls& calls, void* sink);
   bool read_slot(Bytes& chunk, const Calls& calls, void* sink);
   bool deliver_slot(Bytes slot, const Calls& calls, void* sink);
-  bool pass_over_value(Bytes& chunk);
+  bool skip_unknown_value(Bytes& chunk);
   void end_item(Stage next);
   void end_pair();
   void take(Bytes& chunk, std::size_t count);

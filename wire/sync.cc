@@ -47,7 +47,8 @@ SyncDigest read_digest(Reader& in) {
   const std::uint16_t groups = take_groups(in, message);
   in.set_field("sums");
   message.sums = in.take(groups);
-  message.cells = SyncCells(take_pieces(in, "coded_symbols", sync_cell_bytes));
+  message.coded_symbols =
+      SyncCodedSymbols(take_pieces(in, "coded_symbols", sync_coded_symbol_bytes));
   return message;
 }
 
@@ -56,28 +57,30 @@ SyncDiffering read_differing(Reader& in) {
   in.set_field("root");
   message.root = in.u64();
   message.count = in.u32();
-  message.cells_held = in.u32();
+  message.coded_symbols_held = in.u32();
   message.buckets = take_groups(in, message);
   in.set_field("bitmap");
   message.bitmap = in.take((message.buckets + std::size_t{7}) / 8);
-  message.cells = SyncCells(take_pieces(in, "coded_symbols", sync_cell_bytes));
+  message.coded_symbols =
+      SyncCodedSymbols(take_pieces(in, "coded_symbols", sync_coded_symbol_bytes));
   return message;
 }
 
-SyncCellsWanted read_cells_wanted(Reader& in) {
+SyncCodedSymbolsRequest read_coded_symbols_request(Reader& in) {
   in.set_field("first");
-  SyncCellsWanted message;
+  SyncCodedSymbolsRequest message;
   message.first = in.u32();
   message.count = in.u32();
   return message;
 }
 
-SyncCellsPart read_cells(Reader& in) {
+SyncCodedSymbolsPart read_coded_symbols(Reader& in) {
   in.set_field("root");
-  SyncCellsPart message;
+  SyncCodedSymbolsPart message;
   message.root = in.u64();
   message.first = in.u32();
-  message.cells = SyncCells(take_pieces(in, "coded_symbols", sync_cell_bytes));
+  message.coded_symbols =
+      SyncCodedSymbols(take_pieces(in, "coded_symbols", sync_coded_symbol_bytes));
   return message;
 }
 
@@ -92,9 +95,9 @@ SyncWant read_want(Reader& in) {
   return message;
 }
 
-SyncRangeWanted read_range_wanted(Reader& in) {
+SyncRangeRequest read_range_request(Reader& in) {
   in.set_field("range");
-  SyncRangeWanted message;
+  SyncRangeRequest message;
   message.first_bucket = in.u16();
   message.buckets = in.u16();
   check_range(in, message.first_bucket, message.buckets);
@@ -150,13 +153,13 @@ std::string_view to_text(SyncKind kind) {
       return "digest";
     case SyncKind::differing:
       return "differing";
-    case SyncKind::cells_wanted:
+    case SyncKind::coded_symbols_request:
       return "coded symbols request";
-    case SyncKind::cells:
+    case SyncKind::coded_symbols:
       return "coded symbols";
     case SyncKind::want:
       return "want";
-    case SyncKind::range_wanted:
+    case SyncKind::range_request:
       return "range request";
     case SyncKind::records:
       return "records";
@@ -166,13 +169,13 @@ std::string_view to_text(SyncKind kind) {
   return "unknown";
 }
 
-SyncCell SyncCells::operator[](std::size_t index) const {
-  Reader in(raw_.subspan(index * sync_cell_bytes, sync_cell_bytes));
-  SyncCell cell;
-  cell.sum = in.u64();
-  cell.check = in.u32();
-  cell.count = in.u8();
-  return cell;
+SyncCodedSymbol SyncCodedSymbols::operator[](std::size_t index) const {
+  Reader in(raw_.subspan(index * sync_coded_symbol_bytes, sync_coded_symbol_bytes));
+  SyncCodedSymbol coded;
+  coded.sum = in.u64();
+  coded.check = in.u32();
+  coded.count = in.u8();
+  return coded;
 }
 
 std::uint64_t SyncSymbols::operator[](std::size_t index) const {
@@ -209,17 +212,17 @@ Decoded<SyncMessage> decode_sync(Bytes body) {
     case SyncKind::differing:
       message.body = read_differing(in);
       break;
-    case SyncKind::cells_wanted:
-      message.body = read_cells_wanted(in);
+    case SyncKind::coded_symbols_request:
+      message.body = read_coded_symbols_request(in);
       break;
-    case SyncKind::cells:
-      message.body = read_cells(in);
+    case SyncKind::coded_symbols:
+      message.body = read_coded_symbols(in);
       break;
     case SyncKind::want:
       message.body = read_want(in);
       break;
-    case SyncKind::range_wanted:
-      message.body = read_range_wanted(in);
+    case SyncKind::range_request:
+      message.body = read_range_request(in);
       break;
     case SyncKind::records:
       message.body = read_records(in);
@@ -244,32 +247,32 @@ void encode(const SyncHeader& header, const SyncDigest& message, Writer& out) {
   out.u16(message.first_bucket);
   out.u16(static_cast<std::uint16_t>(message.sums.size()));
   out.put(message.sums);
-  out.put(message.cells.raw());
+  out.put(message.coded_symbols.raw());
 }
 
 void encode(const SyncHeader& header, const SyncDiffering& message, Writer& out) {
   put_header(SyncKind::differing, header, out);
   out.u64(message.root);
   out.u32(message.count);
-  out.u32(message.cells_held);
+  out.u32(message.coded_symbols_held);
   out.u8(message.fold_log2);
   out.u16(message.first_bucket);
   out.u16(message.buckets);
   out.put(message.bitmap);
-  out.put(message.cells.raw());
+  out.put(message.coded_symbols.raw());
 }
 
-void encode(const SyncHeader& header, const SyncCellsWanted& message, Writer& out) {
-  put_header(SyncKind::cells_wanted, header, out);
+void encode(const SyncHeader& header, const SyncCodedSymbolsRequest& message, Writer& out) {
+  put_header(SyncKind::coded_symbols_request, header, out);
   out.u32(message.first);
   out.u32(message.count);
 }
 
-void encode(const SyncHeader& header, const SyncCellsPart& message, Writer& out) {
-  put_header(SyncKind::cells, header, out);
+void encode(const SyncHeader& header, const SyncCodedSymbolsPart& message, Writer& out) {
+  put_header(SyncKind::coded_symbols, header, out);
   out.u64(message.root);
   out.u32(message.first);
-  out.put(message.cells.raw());
+  out.put(message.coded_symbols.raw());
 }
 
 void encode(const SyncHeader& header, const SyncWant& message, Writer& out) {
@@ -278,8 +281,8 @@ void encode(const SyncHeader& header, const SyncWant& message, Writer& out) {
   out.put(message.symbols.raw());
 }
 
-void encode(const SyncHeader& header, const SyncRangeWanted& message, Writer& out) {
-  put_header(SyncKind::range_wanted, header, out);
+void encode(const SyncHeader& header, const SyncRangeRequest& message, Writer& out) {
+  put_header(SyncKind::range_request, header, out);
   out.u16(message.first_bucket);
   out.u16(message.buckets);
   out.u16(message.page);
@@ -306,10 +309,10 @@ void encode(const SyncHeader& header, const SyncFinished& message, Writer& out) 
   out.u32(message.count);
 }
 
-void put_cell(const SyncCell& cell, Writer& out) {
-  out.u64(cell.sum);
-  out.u32(cell.check);
-  out.u8(cell.count);
+void put_coded_symbol(const SyncCodedSymbol& coded, Writer& out) {
+  out.u64(coded.sum);
+  out.u32(coded.check);
+  out.u8(coded.count);
 }
 
 }  // namespace starling

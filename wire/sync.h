@@ -41,7 +41,7 @@ namespace starling {
 inline constexpr std::uint8_t sync_message_type = 83;
 // Maximum size of a sent message, including the type byte. Fits any common path MTU.
 inline constexpr std::size_t sync_message_bytes_max = 1400;
-inline constexpr std::size_t sync_cell_bytes = 13;
+inline constexpr std::size_t sync_coded_symbol_bytes = 13;
 inline constexpr std::size_t sync_symbol_bytes = 8;
 inline constexpr std::uint32_t sync_fold_max = 12;  // 4096 buckets
 // Maximum rows requested by one message. Limits the response to this many datagrams.
@@ -51,10 +51,10 @@ inline constexpr std::size_t sync_want_symbols_max = 64;
 enum class SyncKind : std::uint8_t {
   digest = 0,
   differing = 1,
-  cells_wanted = 2,
-  cells = 3,
+  coded_symbols_request = 2,
+  coded_symbols = 3,
   want = 4,
-  range_wanted = 5,
+  range_request = 5,
   records = 6,
   finished = 7,
 };
@@ -72,20 +72,20 @@ struct SyncHeader {
   SyncCookie cookie{};
 };
 
-struct SyncCell {
+struct SyncCodedSymbol {
   std::uint64_t sum = 0;
   std::uint32_t check = 0;
   std::uint8_t count = 0;  // modulo 256
-  friend bool operator==(const SyncCell&, const SyncCell&) = default;
+  friend bool operator==(const SyncCodedSymbol&, const SyncCodedSymbol&) = default;
 };
 
-class SyncCells {
+class SyncCodedSymbols {
  public:
-  SyncCells() = default;
+  SyncCodedSymbols() = default;
   // `raw` must contain only complete coded symbols.
-  explicit SyncCells(Bytes raw) : raw_(raw) {}
-  std::size_t size() const { return raw_.size() / sync_cell_bytes; }
-  SyncCell operator[](std::size_t index) const;
+  explicit SyncCodedSymbols(Bytes raw) : raw_(raw) {}
+  std::size_t size() const { return raw_.size() / sync_coded_symbol_bytes; }
+  SyncCodedSymbol operator[](std::size_t index) const;
   Bytes raw() const { return raw_; }
 
  private:
@@ -114,34 +114,34 @@ struct SyncDigest {
   std::uint8_t fold_log2 = 0;
   std::uint16_t first_bucket = 0;  // index of the first group
   Bytes sums;                      // the selected byte of each group's sum
-  SyncCells cells;                 // starting at index 0
+  SyncCodedSymbols coded_symbols;  // starting at index 0
 };
 
 struct SyncDiffering {
   std::uint64_t root = 0;
   std::uint32_t count = 0;
-  std::uint32_t cells_held = 0;  // coded symbols that the responder can send
+  std::uint32_t coded_symbols_held = 0;  // coded symbols that the responder can send
   std::uint8_t fold_log2 = 0;
   std::uint16_t first_bucket = 0;
   std::uint16_t buckets = 0;
   Bytes bitmap;  // the top bit of the first byte is first_bucket
-  SyncCells cells;
+  SyncCodedSymbols coded_symbols;
 
   bool differs(std::size_t index) const {
     return (std::to_integer<unsigned>(bitmap[index / 8]) >> (7 - index % 8) & 1U) != 0;
   }
 };
 
-struct SyncCellsWanted {
+struct SyncCodedSymbolsRequest {
   std::uint32_t first = 0;
   std::uint32_t count = 0;
 };
 
 // Coded symbols of the table with this root. Symbols of different tables must not be combined.
-struct SyncCellsPart {
+struct SyncCodedSymbolsPart {
   std::uint64_t root = 0;
   std::uint32_t first = 0;
-  SyncCells cells;
+  SyncCodedSymbols coded_symbols;
 };
 
 struct SyncWant {
@@ -150,7 +150,7 @@ struct SyncWant {
 };
 
 // Requests one page (one datagram) of the rows in a range of the 4096 buckets.
-struct SyncRangeWanted {
+struct SyncRangeRequest {
   std::uint16_t first_bucket = 0;
   std::uint16_t buckets = 0;
   std::uint16_t page = 0;
@@ -189,8 +189,9 @@ struct SyncFinished {
   std::uint32_t count = 0;
 };
 
-using SyncBody = std::variant<SyncDigest, SyncDiffering, SyncCellsWanted, SyncCellsPart, SyncWant,
-                              SyncRangeWanted, SyncRecords, SyncFinished>;
+using SyncBody =
+    std::variant<SyncDigest, SyncDiffering, SyncCodedSymbolsRequest, SyncCodedSymbolsPart, SyncWant,
+                 SyncRangeRequest, SyncRecords, SyncFinished>;
 struct SyncMessage {
   SyncHeader header;
   SyncBody body;
@@ -208,13 +209,13 @@ bool is_from_responder(Bytes message);
 // symbols and records afterwards instead of passing them in, and must check out.ok().
 void encode(const SyncHeader& header, const SyncDigest& message, Writer& out);
 void encode(const SyncHeader& header, const SyncDiffering& message, Writer& out);
-void encode(const SyncHeader& header, const SyncCellsWanted& message, Writer& out);
-void encode(const SyncHeader& header, const SyncCellsPart& message, Writer& out);
+void encode(const SyncHeader& header, const SyncCodedSymbolsRequest& message, Writer& out);
+void encode(const SyncHeader& header, const SyncCodedSymbolsPart& message, Writer& out);
 void encode(const SyncHeader& header, const SyncWant& message, Writer& out);
-void encode(const SyncHeader& header, const SyncRangeWanted& message, Writer& out);
+void encode(const SyncHeader& header, const SyncRangeRequest& message, Writer& out);
 void encode(const SyncHeader& header, const SyncRecords& message, Writer& out);
 void encode(const SyncHeader& header, const SyncFinished& message, Writer& out);
-void put_cell(const SyncCell& cell, Writer& out);
+void put_coded_symbol(const SyncCodedSymbol& coded, Writer& out);
 
 // Size of an encoded SyncFinished.
 inline constexpr std::size_t sync_finished_bytes = 1 + 1 + 4 + 4 + 1 + 8 + 4;

@@ -56,11 +56,11 @@ bool SyncRecordWriter::add(const SyncRecord& record) {
   CHECK(record.meta.size() <= meta_bytes_max);
   const std::size_t start = out_.size();
   const IpAddress& address = record.endpoint.address;
-  const auto known_address = index_of(memory_.addresses, memory_.addresses_seen,
+  const auto known_address = index_of(context_.addresses, context_.addresses_seen,
                                       [&](const IpAddress& other) { return other == address; });
-  const auto known_meta = index_of(memory_.metas, memory_.metas_seen,
+  const auto known_meta = index_of(context_.metas, context_.metas_seen,
                                    [&](Bytes other) { return equal(other, record.meta); });
-  const bool meta_as_before = equal(record.meta, memory_.meta);
+  const bool meta_as_before = equal(record.meta, context_.meta);
   const AddressForm address_form = address.empty()               ? AddressForm::none
                                    : known_address               ? AddressForm::index
                                    : address.bytes().size() == 4 ? AddressForm::four
@@ -69,8 +69,8 @@ bool SyncRecordWriter::add(const SyncRecord& record) {
                              : record.meta.empty() ? MetaForm::none
                              : known_meta          ? MetaForm::index
                                                    : MetaForm::bytes;
-  const bool same_versions = record.versions == memory_.versions;
-  const bool same_port = record.endpoint.port == memory_.port;
+  const bool same_versions = record.versions == context_.versions;
+  const bool same_port = record.endpoint.port == context_.port;
   out_.u8(static_cast<std::uint8_t>(
       static_cast<unsigned>(record.state) | (same_versions ? versions_as_before : 0U) |
       (same_port ? port_as_before : 0U) | (static_cast<unsigned>(address_form) << address_shift) |
@@ -94,17 +94,17 @@ bool SyncRecordWriter::add(const SyncRecord& record) {
     return false;
   }
   if (address_form == AddressForm::four || address_form == AddressForm::sixteen) {
-    memory_.remember_address(address);
+    context_.remember_address(address);
   }
   // Refer to the copy in the datagram, because the record's own meta may not outlive this call.
-  if (meta_form == MetaForm::bytes) memory_.remember_meta(out_.written().last(record.meta.size()));
+  if (meta_form == MetaForm::bytes) context_.remember_meta(out_.written().last(record.meta.size()));
   if (meta_form == MetaForm::bytes || meta_form == MetaForm::none) {
-    memory_.meta = out_.written().last(record.meta.size());
+    context_.meta = out_.written().last(record.meta.size());
   } else if (meta_form == MetaForm::index) {
-    memory_.meta = memory_.metas[*known_meta];
+    context_.meta = context_.metas[*known_meta];
   }
-  memory_.port = record.endpoint.port;
-  memory_.versions = record.versions;
+  context_.port = record.endpoint.port;
+  context_.versions = record.versions;
   std::copy(record.name.begin(), record.name.end(), name_.begin());
   name_bytes_ = record.name.size();
   ++count_;
@@ -142,11 +142,11 @@ bool SyncRecordReader::next(SyncRecord& record) {
   record.status_time = LamportTime{read_varint(in_)};
   record.endpoint.address = read_address((head >> address_shift) & 3);
   in_.set_field("port");
-  if ((head & port_as_before) == 0) memory_.port = in_.u16();
-  record.endpoint.port = memory_.port;
+  if ((head & port_as_before) == 0) context_.port = in_.u16();
+  record.endpoint.port = context_.port;
   in_.set_field("versions");
-  if ((head & versions_as_before) == 0) memory_.versions = read_versions(in_);
-  record.versions = memory_.versions;
+  if ((head & versions_as_before) == 0) context_.versions = read_versions(in_);
+  record.versions = context_.versions;
   record.meta = read_meta(static_cast<std::uint8_t>(head >> meta_shift));
   return in_.ok();
 }
@@ -168,9 +168,9 @@ std::string_view SyncRecordReader::read_name() {
     in_.fail_at(WireFault::too_large, at);
     return {};
   }
-  const char* const before = names_[turn_].data();
-  turn_ ^= 1;
-  char* const name = names_[turn_].data();
+  const char* const before = names_[current_name_].data();
+  current_name_ ^= 1;
+  char* const name = names_[current_name_].data();
   std::copy_n(before, front, name);
   const std::string_view text = as_text(middle);
   std::copy(text.begin(), text.end(), name + front);
@@ -188,8 +188,8 @@ IpAddress SyncRecordReader::read_address(std::uint8_t form) {
       const std::size_t at = in_.offset();
       const std::uint8_t index = in_.u8();
       if (!in_.ok()) return {};
-      if (index < SyncRecordMemory::addresses_max && index < memory_.addresses_seen) {
-        return memory_.addresses[index];
+      if (index < SyncRecordContext::addresses_max && index < context_.addresses_seen) {
+        return context_.addresses[index];
       }
       in_.fail_at(WireFault::out_of_range, at);
       return {};
@@ -199,7 +199,7 @@ IpAddress SyncRecordReader::read_address(std::uint8_t form) {
       break;
   }
   const IpAddress address(in_.take(AddressForm{form} == AddressForm::four ? 4 : 16));
-  if (in_.ok()) memory_.remember_address(address);
+  if (in_.ok()) context_.remember_address(address);
   return address;
 }
 
@@ -208,19 +208,19 @@ Bytes SyncRecordReader::read_meta(std::uint8_t form) {
   const std::size_t at = in_.offset();
   switch (MetaForm{form}) {
     case MetaForm::as_before:
-      return memory_.meta;
+      return context_.meta;
     case MetaForm::none:
-      memory_.meta = {};
+      context_.meta = {};
       return {};
     case MetaForm::index: {
       const std::uint8_t index = in_.u8();
       if (!in_.ok()) return {};
-      if (index >= SyncRecordMemory::metas_max || index >= memory_.metas_seen) {
+      if (index >= SyncRecordContext::metas_max || index >= context_.metas_seen) {
         in_.fail_at(WireFault::out_of_range, at);
         return {};
       }
-      memory_.meta = memory_.metas[index];
-      return memory_.meta;
+      context_.meta = context_.metas[index];
+      return context_.meta;
     }
     case MetaForm::bytes:
       break;
@@ -228,8 +228,8 @@ Bytes SyncRecordReader::read_meta(std::uint8_t form) {
   const std::uint16_t size = in_.u16();
   if (in_.ok() && size > meta_bytes_max) in_.fail_at(WireFault::too_large, at);
   const Bytes meta = in_.take(size);
-  if (in_.ok()) memory_.remember_meta(meta);
-  if (in_.ok()) memory_.meta = meta;
+  if (in_.ok()) context_.remember_meta(meta);
+  if (in_.ok()) context_.meta = meta;
   return in_.ok() ? meta : Bytes{};
 }
 

@@ -45,7 +45,7 @@ inline constexpr std::size_t sync_record_bytes_max =
     3 + sync_name_bytes_max + 5 + 10 + 16 + 2 + 7 + 2 + meta_bytes_max;
 
 // The compression context of one datagram, which the writer and the reader maintain identically.
-struct SyncRecordMemory {
+struct SyncRecordContext {
   static constexpr std::uint8_t addresses_max = 32;
   static constexpr std::uint8_t metas_max = 16;
 
@@ -77,7 +77,7 @@ class SyncRecordWriter {
   void put_name(std::string_view name);
 
   Writer& out_;
-  SyncRecordMemory memory_;
+  SyncRecordContext context_;
   std::array<char, sync_name_bytes_max> name_;  // the previous record's name
   std::size_t name_bytes_ = 0;
   std::uint32_t count_ = 0;
@@ -101,10 +101,10 @@ class SyncRecordReader {
   Bytes read_meta(std::uint8_t form);
 
   Reader in_;
-  SyncRecordMemory memory_;
+  SyncRecordContext context_;
   std::array<std::array<char, sync_name_bytes_max>, 2> names_;  // current and previous, alternating
   std::size_t name_bytes_ = 0;
-  std::size_t turn_ = 0;
+  std::size_t current_name_ = 0;
 };
 
 }  // namespace starling

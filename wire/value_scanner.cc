@@ -174,7 +174,7 @@ Decoded<std::size_t> ValueScanner::scan(Bytes input) {
 
 Decoded<Bytes> ValueCarry::next(Bytes& chunk) {
   // Do not scan beyond the limit, so that an error there cannot mask too_large.
-  const std::size_t space = room_.size() - held_;
+  const std::size_t space = buffer_.size() - held_;
   const auto taken = scanner_.scan(chunk.first(std::min(chunk.size(), space)));
   if (!taken) return std::unexpected(taken.error());
   if (!scanner_.complete() && chunk.size() > space) {
@@ -187,10 +187,10 @@ Decoded<Bytes> ValueCarry::next(Bytes& chunk) {
     scanner_.reset();
     return piece;
   }
-  if (!piece.empty()) std::memcpy(room_.data() + held_, piece.data(), piece.size());
+  if (!piece.empty()) std::memcpy(buffer_.data() + held_, piece.data(), piece.size());
   held_ += piece.size();
   if (!scanner_.complete()) return Bytes();
-  const Bytes whole = room_.first(held_);
+  const Bytes whole = buffer_.first(held_);
   scanner_.reset();
   held_ = 0;
   return whole;

@@ -49,7 +49,7 @@ class ValueCarry {
  public:
   // `buffer` holds a value that spans chunks and must outlive this object. Its size limits every
   // value, split or not, so the result never depends on chunk boundaries.
-  explicit ValueCarry(MutableBytes buffer) : room_(buffer) {}
+  explicit ValueCarry(MutableBytes buffer) : buffer_(buffer) {}
 
   // Consumes the next value from `chunk`. Returns a view into `chunk` if the value is not split,
   // and into the buffer otherwise; the view is valid until the next call. Returns an empty view if
@@ -59,10 +59,10 @@ class ValueCarry {
   // Returns the number of buffered bytes of a split value.
   std::size_t held() const { return held_; }
   // Returns the maximum size of a value.
-  std::size_t space() const { return room_.size(); }
+  std::size_t space() const { return buffer_.size(); }
 
  private:
-  MutableBytes room_;
+  MutableBytes buffer_;
   std::size_t held_ = 0;
   ValueScanner scanner_;
 };

@@ -23,23 +23,23 @@ bool may_fold(std::string_view text) {
 }
 
 struct Repeats {
-  std::size_t least = 0, most = 0;
+  std::size_t min_count = 0, max_count = 0;
 };
 
 // Parses the "{2,5}" or "{2}" at the start of `text`. Returns zeros if it is not a repetition.
 Repeats repeats_at(std::string_view text) {
   constexpr std::size_t repeats_max = 1'000;  // RE2's limit
   const char* const end = text.data() + text.size();
-  std::size_t least = 0, most = 0;
-  const char* const behind = std::from_chars(text.data() + 1, end, least).ptr;
-  if (behind != end && *behind == ',') std::from_chars(behind + 1, end, most);
-  return {.least = std::min(least, repeats_max),
-          .most = std::min(std::max(least, most), repeats_max)};
+  std::size_t min_count = 0, max_count = 0;
+  const char* const behind = std::from_chars(text.data() + 1, end, min_count).ptr;
+  if (behind != end && *behind == ',') std::from_chars(behind + 1, end, max_count);
+  return {.min_count = std::min(min_count, repeats_max),
+          .max_count = std::min(std::max(min_count, max_count), repeats_max)};
 }
 
 // Returns an upper estimate, roughly in microseconds, of RE2's work before it knows the program
 // size. Text that merely resembles an expensive construct is also counted.
-std::size_t work_of(std::string_view text) {
+std::size_t estimate_parse_cost(std::string_view text) {
   constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
   // The cost of optional repetitions is quadratic, and RE2 merges adjacent ones.
   constexpr std::size_t optional_pairs_per_work = 150;
@@ -57,8 +57,8 @@ std::size_t work_of(std::string_view text) {
     }
     if (rest.front() == '{') {
       const Repeats repeats = repeats_at(rest);
-      work += repeats.most;
-      optional += repeats.most - repeats.least;
+      work += repeats.max_count;
+      optional += repeats.max_count - repeats.min_count;
     }
   }
   return work + optional * optional / optional_pairs_per_work;
@@ -71,7 +71,7 @@ BoundedRegex::~BoundedRegex() = default;
 BoundedRegex::BoundedRegex(BoundedRegex&&) noexcept = default;
 BoundedRegex& BoundedRegex::operator=(BoundedRegex&&) noexcept = default;
 
-bool BoundedRegex::is_in(std::string_view text) const {
+bool BoundedRegex::partial_match(std::string_view text) const {
   return re2::RE2::PartialMatch(re2::StringPiece(text.data(), text.size()), *compiled_);
 }
 
@@ -79,14 +79,13 @@ std::size_t BoundedRegex::size() const {
   return static_cast<std::size_t>(compiled_->ProgramSize());
 }
 
-ExpressionBudget::ExpressionBudget(std::size_t instructions_max)
-    : instructions_max_(instructions_max) {}
+RegexBudget::RegexBudget(std::size_t instructions_max) : instructions_max_(instructions_max) {}
 
-std::expected<BoundedRegex, std::string> ExpressionBudget::compile(std::string_view text) {
-  const std::unexpected<std::string> spent("the expressions are too large");
-  if (text.size() > instructions_max_) return spent;
-  work_ += work_of(text);
-  if (work_ > instructions_max_) return spent;
+std::expected<BoundedRegex, std::string> RegexBudget::compile(std::string_view text) {
+  const std::unexpected<std::string> too_large("the expressions are too large");
+  if (text.size() > instructions_max_) return too_large;
+  work_ += estimate_parse_cost(text);
+  if (work_ > instructions_max_) return too_large;
   re2::RE2::Options options;
   options.set_log_errors(false);
   options.set_max_mem(static_cast<std::int64_t>(instructions_max_ * instruction_bytes));
@@ -94,7 +93,7 @@ std::expected<BoundedRegex, std::string> ExpressionBudget::compile(std::string_v
   if (!compiled->ok()) return std::unexpected(compiled->error());
   BoundedRegex expression(std::move(compiled));
   instructions_ += expression.size();
-  if (instructions_ > instructions_max_) return spent;
+  if (instructions_ > instructions_max_) return too_large;
   return expression;
 }
 

@@ -26,23 +26,23 @@ class BoundedRegex {
   BoundedRegex& operator=(BoundedRegex&&) noexcept;
 
   // Returns true if the expression matches anywhere in `text`.
-  bool is_in(std::string_view text) const;
+  bool partial_match(std::string_view text) const;
   // Returns the number of program instructions. A match takes at most this many steps of about 60
   // ns per input byte, and usually one.
   std::size_t size() const;
 
  private:
-  friend class ExpressionBudget;
+  friend class RegexBudget;
   explicit BoundedRegex(std::unique_ptr<re2::RE2> compiled);
   std::unique_ptr<re2::RE2> compiled_;
 };
 
 // The compilation budget shared by the expressions of one request.
-class ExpressionBudget {
+class RegexBudget {
  public:
   // `instructions_max` limits the total size of all programs. It also limits the total parse time,
   // to about that many microseconds.
-  explicit ExpressionBudget(std::size_t instructions_max);
+  explicit RegexBudget(std::size_t instructions_max);
 
   // The error is RE2's, e.g. "missing ): (web", or reports that the budget is exhausted.
   std::expected<BoundedRegex, std::string> compile(std::string_view text);

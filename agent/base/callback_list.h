@@ -15,43 +15,44 @@ namespace starling::agent {
 class CallbackHandle {
  public:
   CallbackHandle() = default;
-  explicit CallbackHandle(std::function<void()> leave) : leave_(std::move(leave)) {}
-  CallbackHandle(CallbackHandle&& other) noexcept : leave_(std::exchange(other.leave_, nullptr)) {}
+  explicit CallbackHandle(std::function<void()> unregister) : unregister_(std::move(unregister)) {}
+  CallbackHandle(CallbackHandle&& other) noexcept
+      : unregister_(std::exchange(other.unregister_, nullptr)) {}
   CallbackHandle& operator=(CallbackHandle&& other) noexcept {
-    std::swap(leave_, other.leave_);
+    std::swap(unregister_, other.unregister_);
     return *this;
   }
   ~CallbackHandle() {
-    if (leave_) leave_();
+    if (unregister_) unregister_();
   }
 
  private:
-  std::function<void()> leave_;
+  std::function<void()> unregister_;
 };
 
-template <class... What>
+template <class... Args>
 class CallbackList {
  public:
-  using Listener = std::function<void(What...)>;
+  using Callback = std::function<void(Args...)>;
 
-  [[nodiscard]] CallbackHandle add(Listener listener) {
+  [[nodiscard]] CallbackHandle add(Callback callback) {
     const std::uint64_t number = ++last_;
-    listeners_->emplace(number, std::move(listener));
-    return CallbackHandle([number, weak = std::weak_ptr(listeners_)] {
-      if (const auto there = weak.lock()) there->erase(number);
+    callbacks_->emplace(number, std::move(callback));
+    return CallbackHandle([number, weak = std::weak_ptr(callbacks_)] {
+      if (const auto alive = weak.lock()) alive->erase(number);
     });
   }
-  bool empty() const { return listeners_->empty(); }
-  void notify(What... what) const {
-    for (auto at = listeners_->begin(); at != listeners_->end();
-         at = listeners_->upper_bound(at->first)) {
-      at->second(what...);
+  bool empty() const { return callbacks_->empty(); }
+  void notify(Args... args) const {
+    for (auto at = callbacks_->begin(); at != callbacks_->end();
+         at = callbacks_->upper_bound(at->first)) {
+      at->second(args...);
     }
   }
 
  private:
-  std::shared_ptr<std::map<std::uint64_t, Listener>> listeners_ =
-      std::make_shared<std::map<std::uint64_t, Listener>>();
+  std::shared_ptr<std::map<std::uint64_t, Callback>> callbacks_ =
+      std::make_shared<std::map<std::uint64_t, Callback>>();
   std::uint64_t last_ = 0;
 };
 

@@ -30,8 +30,8 @@ double value_in(const std::string& path, std::string_view key) {
 }
 
 template <class T>
-void lower(std::optional<T>& least, T value) {
-  least = std::min(least.value_or(value), value);
+void lower(std::optional<T>& minimum, T value) {
+  minimum = std::min(minimum.value_or(value), value);
 }
 
 void read_cpu(const std::string& group, ContainerLimits& limits) {
@@ -111,8 +111,8 @@ ContainerLimits container_limits(const ContainerPaths& paths) {
 }
 
 unsigned worth_of(unsigned cores, const ContainerLimits& limits) {
-  const unsigned most = std::max(1u, cores);
-  if (!limits.cpus || *limits.cpus >= most) return most;
+  const unsigned available = std::max(1u, cores);
+  if (!limits.cpus || *limits.cpus >= available) return available;
   return std::max(1u, static_cast<unsigned>(std::ceil(*limits.cpus)));
 }
 

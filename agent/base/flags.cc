@@ -105,9 +105,9 @@ void FlagSet::integer(FlagText flag, std::optional<int>& target) {
 void FlagSet::integer(FlagText flag, int& target) {
   custom(flag, [&target](std::string_view value) {
     std::optional<int> parsed;
-    auto problem = go_int(value, parsed);
+    auto error = go_int(value, parsed);
     target = parsed.value_or(target);
-    return problem;
+    return error;
   });
 }
 
@@ -193,11 +193,11 @@ std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
     }
     flag->given = true;
     flag->value = flag->boolean ? go_bool(*value).value_or(false) ? "true" : "false" : *value;
-    if (const std::optional<std::string> problem = flag->set(*value)) {
+    if (const std::optional<std::string> error = flag->set(*value)) {
       const std::string quoted = go_quote(*value);
       return std::unexpected(FlagError{
-          flag->boolean ? "invalid boolean value " + quoted + " for " + dashed + ": " + *problem
-                        : "invalid value " + quoted + " for flag " + dashed + ": " + *problem});
+          flag->boolean ? "invalid boolean value " + quoted + " for " + dashed + ": " + *error
+                        : "invalid value " + quoted + " for flag " + dashed + ": " + *error});
     }
   }
   return std::vector<std::string>(arguments.begin() + static_cast<std::ptrdiff_t>(at),

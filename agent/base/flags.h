@@ -36,7 +36,7 @@ std::string help_lines(std::string_view left, std::string_view hint, std::string
 
 struct FlagError {
   std::string text;
-  bool help_wanted = false;  // -h or -help was given and is not a defined flag
+  bool help_requested = false;  // -h or -help was given and is not a defined flag
 };
 
 class FlagSet {

@@ -55,7 +55,7 @@ void append_escape(std::string& out, const Character& character) {
   }
 }
 
-std::string printable_but(std::string_view text, std::string_view kept) {
+std::string printable_except(std::string_view text, std::string_view kept) {
   const auto is_plain = [](char c) { return c >= 0x20 && c < 0x7f; };
   if (std::ranges::all_of(text, is_plain)) return std::string(text);
   std::string out;
@@ -95,7 +95,7 @@ Character first_character(std::string_view text) {
   return {text.substr(0, size), code, true};
 }
 
-bool commands_terminal(char32_t code) {
+bool is_terminal_control(char32_t code) {
   return (code >= 0x7f && code < 0xa0) || (code >= 0x202a && code <= 0x202e) ||
          (code >= 0x2066 && code <= 0x2069);
 }
@@ -117,7 +117,7 @@ std::string json_quote(std::string_view text) {
       out += "\\r";
     } else if (code == '\t') {
       out += "\\t";
-    } else if (code < 0x20 || commands_terminal(code) || code == '<' || code == '>' ||
+    } else if (code < 0x20 || is_terminal_control(code) || code == '<' || code == '>' ||
                code == '&' || code == 0x2028 || code == 0x2029) {
       fmt::format_to(std::back_inserter(out), "\\u{:04x}", static_cast<std::uint32_t>(code));
     } else {
@@ -143,11 +143,11 @@ std::string go_quote(std::string_view text) {
 }
 
 std::string printable(std::string_view text) {
-  return printable_but(text, "");
+  return printable_except(text, "");
 }
 
 std::string printable_text(std::string_view text) {
-  return printable_but(text, "\n\t");
+  return printable_except(text, "\n\t");
 }
 
 std::string printable_lines(std::string_view text) {

@@ -11,11 +11,11 @@ namespace starling::agent {
 
 // Returns a quoted JSON string, escaped like Go's encoding/json, including < > & U+2028 and U+2029.
 // Invalid UTF-8 becomes U+FFFD. Unlike Go, it also escapes the characters for which
-// commands_terminal() is true; the decoded string is the same.
+// is_terminal_control() is true; the decoded string is the same.
 std::string json_quote(std::string_view text);
 
 // Returns true for DEL, the C1 controls (up to U+009F) and the bidirectional text controls.
-bool commands_terminal(char32_t code);
+bool is_terminal_control(char32_t code);
 
 // Go's %q: double quotes, backslash escapes, \x for bytes that are not UTF-8.
 std::string go_quote(std::string_view text);

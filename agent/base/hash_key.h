@@ -7,7 +7,7 @@
 namespace starling::agent {
 
 // Returns a new random key on each call.
-inline HashKey random_place_key() {
+inline HashKey random_hash_key() {
   return HashKey(random_seed());
 }
 

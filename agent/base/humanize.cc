@@ -70,10 +70,10 @@ std::string bar(double share, std::size_t width) {
 
 std::string sparkline(std::span<const double> values, std::size_t width) {
   values = values.last(std::min(width, values.size()));
-  const double most = values.empty() ? 0 : std::max(0.0, *std::ranges::max_element(values));
+  const double largest = values.empty() ? 0 : std::max(0.0, *std::ranges::max_element(values));
   std::string text;
   for (const double value : values) {
-    const double step = most > 0 ? std::max(0.0, value) / most * 8 : 0;
+    const double step = largest > 0 ? std::max(0.0, value) / largest * 8 : 0;
     text += rising[static_cast<std::size_t>(step + 0.5)];
   }
   return text;
@@ -89,7 +89,7 @@ std::size_t columns_of(std::string_view text) {
   return columns;
 }
 
-std::string fitted(std::string_view text, std::size_t width) {
+std::string fit_to_width(std::string_view text, std::size_t width) {
   std::string out;
   std::size_t columns = 0;
   while (!text.empty()) {
@@ -103,7 +103,7 @@ std::string fitted(std::string_view text, std::size_t width) {
   return out;
 }
 
-std::string at_right(std::string_view text, std::size_t width) {
+std::string align_right(std::string_view text, std::size_t width) {
   return std::string(width - std::min(width, columns_of(text)), ' ') + std::string(text);
 }
 

@@ -25,8 +25,8 @@ std::string sparkline(std::span<const double> values, std::size_t width);
 // Returns the display width of `text`. Escape sequences have zero width.
 std::size_t columns_of(std::string_view text);
 // Truncates or pads with spaces to `width` columns. Escape sequences are preserved.
-std::string fitted(std::string_view text, std::size_t width);
+std::string fit_to_width(std::string_view text, std::size_t width);
 // Right-aligns `text` in `width` columns. Never truncates.
-std::string at_right(std::string_view text, std::size_t width);
+std::string align_right(std::string_view text, std::size_t width);
 
 }  // namespace starling::agent

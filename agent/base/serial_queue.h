@@ -25,7 +25,7 @@ class SerialQueue {
   // Starts the job within this call if the queue is idle.
   void add(Job job) {
     waiting_.push_back(std::move(job));
-    go_on();
+    start_next();
   }
 
   bool busy() const { return current_.has_value(); }
@@ -38,19 +38,19 @@ class SerialQueue {
   std::size_t size() const { return waiting_.size() + (busy() ? 1 : 0); }
 
   // Completes the running job: calls `on_done(Job&)`, then starts the next job.
-  template <class Tell>
-  void end(Tell&& tell) {
+  template <class OnDone>
+  void end(OnDone&& on_done) {
     Job job = std::move(current());
     current_.reset();
     const bool outermost = !std::exchange(changing_, true);
-    tell(job);
+    on_done(job);
     if (!outermost) return;
     changing_ = false;
-    go_on();
+    start_next();
   }
 
  private:
-  void go_on() {
+  void start_next() {
     if (std::exchange(changing_, true)) return;  // an outer call will start the next job
     while (!current_ && !waiting_.empty()) {
       current_.emplace(std::move(waiting_.front()));

@@ -35,46 +35,49 @@ std::string members_text(const starling::Stats& stats) {
 
 }  // namespace
 
-ServiceManager::Place ServiceManager::named_by_environment() {
-  Place place{.socket = std::string(service_variable("NOTIFY_SOCKET"))};
-  const std::string_view whose = service_variable("WATCHDOG_PID");
-  if (whose.empty() || service_number(whose) == static_cast<std::uint64_t>(::getpid())) {
+ServiceManager::Settings ServiceManager::settings_from_environment() {
+  Settings settings{.socket = std::string(service_variable("NOTIFY_SOCKET"))};
+  const std::string_view watchdog_pid = service_variable("WATCHDOG_PID");
+  if (watchdog_pid.empty() ||
+      service_number(watchdog_pid) == static_cast<std::uint64_t>(::getpid())) {
     constexpr std::uint64_t day_us = 86'400'000'000;
     const std::uint64_t watchdog_us =
         std::min(service_number(service_variable("WATCHDOG_USEC")), day_us);
-    place.watchdog = std::chrono::microseconds(watchdog_us);
+    settings.watchdog = std::chrono::microseconds(watchdog_us);
   }
-  return place;
+  return settings;
 }
 
-ServiceManager::ServiceManager(const Place& place) : watchdog_(place.watchdog) {
+ServiceManager::ServiceManager(const Settings& settings) : watchdog_(settings.watchdog) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  if (place.socket.empty() || place.socket.size() >= sizeof address.sun_path) return;
-  std::ranges::copy(place.socket, address.sun_path);
-  if (place.socket.front() == '@') address.sun_path[0] = '\0';
-  const auto bytes = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + place.socket.size());
+  if (settings.socket.empty() || settings.socket.size() >= sizeof address.sun_path) return;
+  std::ranges::copy(settings.socket, address.sun_path);
+  if (settings.socket.front() == '@') address.sun_path[0] = '\0';
+  const auto bytes =
+      static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + settings.socket.size());
   io::File socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (::connect(socket.descriptor(), reinterpret_cast<const sockaddr*>(&address), bytes) == 0) {
     socket_ = std::move(socket);
   }
 }
 
-void ServiceManager::alive(Instant now, std::string_view unreadiness,
+void ServiceManager::alive(Instant now, std::string_view not_ready_reason,
                            const starling::Stats& stats) {
   if (!socket_.open()) return;
-  const bool ready = ready_ || unreadiness.empty();
-  const std::string told = unreadiness.empty() ? members_text(stats) : std::string(unreadiness);
+  const bool ready = ready_ || not_ready_reason.empty();
+  const std::string status =
+      not_ready_reason.empty() ? members_text(stats) : std::string(not_ready_reason);
   // Ping four times per watchdog period, so that a lost ping is harmless.
-  const bool word = watchdog_ > Duration::zero() && now - last_word_ >= watchdog_ / 4;
+  const bool ping_due = watchdog_ > Duration::zero() && now - last_ping_ >= watchdog_ / 4;
   std::string lines;
   if (ready && !ready_) lines += "READY=1\n";
-  if (told != status_) lines += fmt::format("STATUS={}\n", told);
-  if (word) lines += "WATCHDOG=1\n";
+  if (status != status_) lines += fmt::format("STATUS={}\n", status);
+  if (ping_due) lines += "WATCHDOG=1\n";
   if (lines.empty() || !send(lines)) return;
   ready_ = ready;
-  status_ = told;
-  if (word) last_word_ = now;
+  status_ = status;
+  if (ping_due) last_ping_ = now;
 }
 
 void ServiceManager::reload(Instant now, const std::function<void()>& read) {

@@ -19,18 +19,18 @@ namespace starling::agent {
 
 class ServiceManager {
  public:
-  struct Place {
+  struct Settings {
     std::string socket;   // a path, or @ and an abstract name; empty disables notifications
     Duration watchdog{};  // systemd kills the agent after this long without a ping; zero: never
   };
   // Reads NOTIFY_SOCKET, and WATCHDOG_USEC if it applies to this process.
-  static Place named_by_environment();
+  static Settings settings_from_environment();
 
-  explicit ServiceManager(const Place& place);
+  explicit ServiceManager(const Settings& settings);
 
   // Call about once per second, and only while all shards respond. `not_ready_reason` is empty if
   // the agent is ready.
-  void alive(Instant now, std::string_view unreadiness, const starling::Stats& stats);
+  void alive(Instant now, std::string_view not_ready_reason, const starling::Stats& stats);
   // Calls `read`, which reloads the configuration, between RELOADING=1 and READY=1.
   void reload(Instant now, const std::function<void()>& read);
   void stopping();
@@ -40,7 +40,7 @@ class ServiceManager {
 
   io::File socket_;
   Duration watchdog_{};
-  Instant last_word_{};
+  Instant last_ping_{};
   std::string status_;  // the last STATUS sent
   bool ready_ = false;  // READY=1 has been sent
 };

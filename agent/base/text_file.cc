@@ -52,9 +52,9 @@ std::expected<std::string, std::string> read_text_file(const std::string& path) 
 }
 
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {
-  const std::string target = behind_links(path);
+  const std::string target = resolve_symlinks(path);
   if (is_special_file(target)) return std::unexpected(path + " is not a regular file");
-  const std::string beside = target + ".new";
+  const std::string temporary = target + ".new";
   const auto written = [&](const io::File& file) {
     return write_whole(file.descriptor(), text) &&
            ftruncate(file.descriptor(), static_cast<off_t>(text.size())) == 0 &&
@@ -62,24 +62,24 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
   };
   int error = 0;
   {
-    const io::File file(open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+    const io::File file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
     // A crash may have left the temporary file behind, with any mode.
     if (file.open() && fchmod(file.descriptor(), 0600) == 0 && written(file) &&
-        rename(beside.c_str(), target.c_str()) == 0) {
+        rename(temporary.c_str(), target.c_str()) == 0) {
       return {};
     }
     error = errno;
-    if (file.open()) unlink(beside.c_str());
-    if (!file.open() && !only_in_place(error)) return file_failure("open", path, error);
+    if (file.open()) unlink(temporary.c_str());
+    if (!file.open() && !requires_in_place_write(error)) return file_failure("open", path, error);
   }
-  if (!only_in_place(error)) return file_failure("write", path, error);
+  if (!requires_in_place_write(error)) return file_failure("write", path, error);
   const io::File file(open(target.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (!file.open()) return file_failure("open", path, errno);
   if (!written(file)) return file_failure("write", path, errno);
   return {};
 }
 
-std::string behind_links(const std::string& path) {
+std::string resolve_symlinks(const std::string& path) {
   constexpr int links_max = 40;  // the kernel's limit
   std::filesystem::path at = path;
   for (int links = 0; links < links_max; ++links) {
@@ -98,7 +98,7 @@ bool is_special_file(const std::string& path) {
   return std::filesystem::is_other(path, error);
 }
 
-bool only_in_place(int error) {
+bool requires_in_place_write(int error) {
   return error == EACCES || error == EPERM || error == EROFS || error == EBUSY || error == EXDEV;
 }
 

@@ -43,13 +43,13 @@ bool file_exists(const std::string& path);
 
 // Follows symbolic links in `path`, so that a write replaces the target and not the link. The
 // target need not exist.
-std::string behind_links(const std::string& path);
+std::string resolve_symlinks(const std::string& path);
 // Returns true for a device, pipe or socket, which must never be replaced by a regular file.
 bool is_special_file(const std::string& path);
 
 // Returns true if `error`, the errno from creating or renaming a temporary file, means that the
 // target cannot be replaced but may still be writable in place.
-bool only_in_place(int error);
+bool requires_in_place_write(int error);
 
 // Copies the content of `source` into the file at `path`, which may be open elsewhere. Returns 0 or
 // an errno. A crash may leave a mix of old and new content.

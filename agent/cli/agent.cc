@@ -66,11 +66,11 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
   }
   if (loaded->config.node_name.empty()) {
     loaded->config.node_name = machine_name();
-    const auto problem = loaded->config.validate_node_names
-                             ? node_name_problem(loaded->config.node_name)
-                             : std::nullopt;
-    if (problem) {
-      console.out << "==> " << *problem << "\n";
+    const auto error_text = loaded->config.validate_node_names
+                                ? validate_node_name(loaded->config.node_name)
+                                : std::nullopt;
+    if (error_text) {
+      console.out << "==> " << *error_text << "\n";
       return 1;
     }
   }

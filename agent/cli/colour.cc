@@ -6,24 +6,24 @@
 
 namespace starling::agent::cli {
 
-std::string paint(std::string_view text, Colour colour) {
+std::string paint(std::string_view text, Color color) {
   std::string_view code;
-  switch (colour) {
-    case Colour::none:
+  switch (color) {
+    case Color::none:
       return std::string(text);
-    case Colour::red:
+    case Color::red:
       code = "31";
       break;
-    case Colour::green:
+    case Color::green:
       code = "32";
       break;
-    case Colour::yellow:
+    case Color::yellow:
       code = "33";
       break;
-    case Colour::grey:
+    case Color::gray:
       code = "90";
       break;
-    case Colour::bold:
+    case Color::bold:
       code = "1";
       break;
   }
@@ -32,28 +32,28 @@ std::string paint(std::string_view text, Colour colour) {
   return out;
 }
 
-bool wants_colour(int descriptor) {
-  const char* const no_colour = std::getenv("NO_COLOR");
-  if (no_colour != nullptr && *no_colour != '\0') return false;
+bool supports_color(int descriptor) {
+  const char* const no_color = std::getenv("NO_COLOR");
+  if (no_color != nullptr && *no_color != '\0') return false;
   const char* const terminal = std::getenv("TERM");
   if (terminal != nullptr && std::string_view(terminal) == "dumb") return false;
   return isatty(descriptor) == 1;
 }
 
-Colour colour_of_status(std::string_view status) {
-  if (status == "alive") return Colour::green;
-  if (status == "leaving") return Colour::yellow;
-  if (status == "failed") return Colour::red;
-  if (status == "left") return Colour::grey;
-  return Colour::none;
+Color color_of_status(std::string_view status) {
+  if (status == "alive") return Color::green;
+  if (status == "leaving") return Color::yellow;
+  if (status == "failed") return Color::red;
+  if (status == "left") return Color::gray;
+  return Color::none;
 }
 
-Colour colour_of_log_line(std::string_view line) {
-  if (line.find("[ERR]") != std::string_view::npos) return Colour::red;
-  if (line.find("[WARN]") != std::string_view::npos) return Colour::yellow;
-  if (line.find("[DEBUG]") != std::string_view::npos) return Colour::grey;
-  if (line.find("[TRACE]") != std::string_view::npos) return Colour::grey;
-  return Colour::none;
+Color color_of_log_line(std::string_view line) {
+  if (line.find("[ERR]") != std::string_view::npos) return Color::red;
+  if (line.find("[WARN]") != std::string_view::npos) return Color::yellow;
+  if (line.find("[DEBUG]") != std::string_view::npos) return Color::gray;
+  if (line.find("[TRACE]") != std::string_view::npos) return Color::gray;
+  return Color::none;
 }
 
 }  // namespace starling::agent::cli

@@ -7,17 +7,17 @@
 
 namespace starling::agent::cli {
 
-enum class Colour : std::uint8_t { none, red, green, yellow, grey, bold };
+enum class Color : std::uint8_t { none, red, green, yellow, gray, bold };
 
 // Wraps `text` in ANSI escape sequences. Returns it unchanged for the color `none`.
-std::string paint(std::string_view text, Colour colour);
+std::string paint(std::string_view text, Color color);
 
 // Returns true if the descriptor is a terminal that supports color (isatty, TERM, NO_COLOR).
-bool wants_colour(int descriptor);
+bool supports_color(int descriptor);
 
 // The color of a member status: alive green, leaving yellow, failed red, left gray.
-Colour colour_of_status(std::string_view status);
+Color color_of_status(std::string_view status);
 // The color of a log line, chosen by its level.
-Colour colour_of_log_line(std::string_view line);
+Color color_of_log_line(std::string_view line);
 
 }  // namespace starling::agent::cli

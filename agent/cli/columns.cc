@@ -9,9 +9,9 @@ namespace starling::agent::cli {
 namespace {
 
 // Writes lines, trimming whitespace from both ends of the whole output.
-class Trimmed {
+class TrimmingWriter {
  public:
-  explicit Trimmed(std::ostream& out) : out_(out) {}
+  explicit TrimmingWriter(std::ostream& out) : out_(out) {}
   void write(std::string_view line) {
     const std::string_view text = trim_space(line);
     if (text.empty()) {
@@ -19,16 +19,16 @@ class Trimmed {
       return;
     }
     const auto before = static_cast<std::size_t>(text.data() - line.data());
-    if (begun_) out_ << pending_ << line.substr(0, before);
+    if (started_) out_ << pending_ << line.substr(0, before);
     out_ << text;
     pending_ = line.substr(before + text.size());
-    begun_ = true;
+    started_ = true;
   }
 
  private:
   std::ostream& out_;
   std::string pending_;  // whitespace that is written only if more text follows
-  bool begun_ = false;
+  bool started_ = false;
 };
 
 }  // namespace
@@ -47,15 +47,15 @@ void Columns::add(const Row& row) {
     widths_[i] = std::max(widths_[i], width_of(text));
     Header header;
     header.bytes = static_cast<std::uint32_t>(text.size());
-    header.colour = row[i].colour;
+    header.color = row[i].color;
     header.last = i + 1 == row.size();
     cells_.append(reinterpret_cast<const char*>(&header), sizeof header);
     cells_ += text;
   }
 }
 
-void Columns::print(std::ostream& out, bool coloured) const {
-  Trimmed trimmed(out);
+void Columns::print(std::ostream& out, bool colored) const {
+  TrimmingWriter trimmed(out);
   std::string line;
   std::size_t column = 0;
   for (std::string_view rest = cells_; !rest.empty();) {
@@ -63,7 +63,7 @@ void Columns::print(std::ostream& out, bool coloured) const {
     std::memcpy(&header, rest.data(), sizeof header);
     const std::string_view text = rest.substr(sizeof header, header.bytes);
     rest.remove_prefix(sizeof header + text.size());
-    line += coloured ? paint(text, header.colour) : std::string(text);
+    line += colored ? paint(text, header.color) : std::string(text);
     if (!header.last) {
       line.append(widths_[column++] - width_of(text) + 2, ' ');
       continue;

@@ -19,19 +19,19 @@ namespace starling::agent::cli {
 
 struct Cell {
   std::string text;
-  Colour colour = Colour::none;
+  Color color = Color::none;
 };
 using Row = std::vector<Cell>;
 
 class Columns {
  public:
   void add(const Row& row);
-  void print(std::ostream& out, bool coloured) const;
+  void print(std::ostream& out, bool colored) const;
 
  private:
   struct Header {
     std::uint32_t bytes = 0;
-    Colour colour = Colour::none;
+    Color color = Color::none;
     bool last = false;  // last cell of its row
   };
   std::string cells_;  // for each cell, a Header followed by the text

@@ -13,14 +13,14 @@
 namespace starling::agent::cli {
 namespace {
 
-std::string from_environment(const char* name, std::string_view otherwise) {
+std::string from_environment(const char* name, std::string_view fallback) {
   const char* const value = std::getenv(name);
-  return std::string(value != nullptr && *value != '\0' ? value : otherwise);
+  return std::string(value != nullptr && *value != '\0' ? value : fallback);
 }
 
 // Returns true if the command defines `flag` and `arguments` contains one of its `forms`.
-bool wants(const FlagSet& flags, std::string_view flag, std::span<const std::string> arguments,
-           std::initializer_list<std::string_view> forms) {
+bool has_flag(const FlagSet& flags, std::string_view flag, std::span<const std::string> arguments,
+              std::initializer_list<std::string_view> forms) {
   const auto is_form = [&](std::string_view argument) {
     return std::ranges::find(forms, argument) != forms.end();
   };
@@ -33,7 +33,7 @@ std::string printable_json(std::string_view json) {
   while (!json.empty()) {
     const Character character = first_character(json);
     json.remove_prefix(character.bytes.size());
-    if (commands_terminal(character.code)) {
+    if (is_terminal_control(character.code)) {
       fmt::format_to(std::back_inserter(out), "\\u{:04x}",
                      static_cast<std::uint32_t>(character.code));
     } else {
@@ -70,7 +70,7 @@ void FormatFlag::define(FlagSet& flags) {
   flags.text({"format", "text|json", "Output format."}, format);
 }
 
-FlagSet AnswerFlags::flags() {
+FlagSet RequestFlags::flags() {
   FlagSet set;
   format.define(set);
   rpc.define(set);
@@ -136,13 +136,13 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
   console.strict |= flags.value("strict") == "true";
   console.json |= flags.value("format") == "json";
   if (positional) return std::move(*positional);
-  if (positional.error().help_wanted) {
+  if (positional.error().help_requested) {
     console.err << help << "\n";
     return std::unexpected(0);
   }
   // Parsing stopped at the invalid flag, so look for these two in the remaining arguments.
-  console.strict |= wants(flags, "strict", arguments, {"-strict", "--strict"});
-  console.json |= wants(flags, "format", arguments, {"-format=json", "--format=json"});
+  console.strict |= has_flag(flags, "strict", arguments, {"-strict", "--strict"});
+  console.json |= has_flag(flags, "format", arguments, {"-format=json", "--format=json"});
   if (console.json) return std::unexpected(console.fail(positional.error().text));
   console.err << positional.error().text << "\n";
   console.errors() << help << "\n";

@@ -26,9 +26,9 @@ namespace starling::agent::cli {
 struct Console {
   std::ostream& out;
   std::ostream& err;
-  bool coloured = false;  // `out` is a terminal that supports color
-  bool strict = false;    // -strict: errors go to `err`, not to `out` as in Serf
-  bool json = false;      // -format=json: an error is printed as {"error": "..."}
+  bool colored = false;  // `out` is a terminal that supports color
+  bool strict = false;   // -strict: errors go to `err`, not to `out` as in Serf
+  bool json = false;     // -format=json: an error is printed as {"error": "..."}
 
   std::ostream& errors() const { return strict ? err : out; }
   // Prints an error and returns exit status 1.
@@ -82,7 +82,7 @@ struct FormatFlag {
 };
 
 // The flags of a command that sends a request to the agent and has no flags of its own.
-struct AnswerFlags {
+struct RequestFlags {
   FlagSet flags();
   RpcFlags rpc;
   FormatFlag format;

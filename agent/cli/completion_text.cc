@@ -66,19 +66,19 @@ std::string bash_completion(std::span<const Command> commands) {
     std::string all;
     for (const FlagDescription& flag : command.help.flags) {
       all += (all.empty() ? "-" : " -") + std::string(flag.text.name);
-      const std::string place = fmt::format("    '{} -{}')", command.name, flag.text.name);
+      const std::string pattern = fmt::format("    '{} -{}')", command.name, flag.text.name);
       switch (kind_of(flag)) {
         case ValueKind::none:
           break;
         case ValueKind::any:
-          values += place + " return ;;\n";
+          values += pattern + " return ;;\n";
           break;
         case ValueKind::choice:
-          values += fmt::format("{} COMPREPLY=($(compgen -W '{}' -- \"$cur\")); return ;;\n", place,
-                                choices(flag));
+          values += fmt::format("{} COMPREPLY=($(compgen -W '{}' -- \"$cur\")); return ;;\n",
+                                pattern, choices(flag));
           break;
         case ValueKind::file:
-          values += place + " COMPREPLY=($(compgen -f -- \"$cur\")); return ;;\n";
+          values += pattern + " COMPREPLY=($(compgen -f -- \"$cur\")); return ;;\n";
           break;
       }
     }

@@ -28,17 +28,17 @@ Help config_help() {
 
 // Returns the errors that an agent would find at startup, limited to checks that are safe next to a
 // running agent.
-std::vector<std::string> faults_at_start(const Config& config) {
-  std::vector<std::string> faults;
-  const auto sound = [&](const std::string& key, const auto& result) {
-    if (!result) faults.push_back((key.empty() ? "" : key + ": ") + result.error());
+std::vector<std::string> startup_errors(const Config& config) {
+  std::vector<std::string> errors;
+  const auto record_error = [&](const std::string& key, const auto& result) {
+    if (!result) errors.push_back((key.empty() ? "" : key + ": ") + result.error());
     return result.has_value();
   };
   const auto address = [&](const std::string& key, const auto& parts) {
-    if (sound(key, parts)) sound(key, parse_port(parts->port));
+    if (record_error(key, parts)) record_error(key, parse_port(parts->port));
   };
   const auto file = [&](const std::string& key, const std::string& path) {
-    if (!path.empty()) sound(key, read_text_file(path));
+    if (!path.empty()) record_error(key, read_text_file(path));
   };
   address("bind", split_with_default(config.bind, gossip_port));
   if (!config.advertise.empty()) {
@@ -52,14 +52,14 @@ std::vector<std::string> faults_at_start(const Config& config) {
     file("http_tls_cert", config.http_tls_cert);
     file("http_tls_key", config.http_tls_key);
     if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
-      faults.push_back("http_tls_cert and http_tls_key must be set together");
+      errors.push_back("http_tls_cert and http_tls_key must be set together");
     }
   }
-  if (const auto files = read_named_files(config); sound("", files)) {
-    const Endpoint somewhere{IpAddress::v4(127, 0, 0, 1), gossip_port};
-    sound("", engine_options({.config = config, .files = *files, .advertise = somewhere}));
+  if (const auto files = read_named_files(config); record_error("", files)) {
+    const Endpoint placeholder{IpAddress::v4(127, 0, 0, 1), gossip_port};
+    record_error("", engine_options({.config = config, .files = *files, .advertise = placeholder}));
   }
-  return faults;
+  return errors;
 }
 
 int run_config(std::span<const std::string> arguments, Console& console) {
@@ -80,29 +80,29 @@ int run_config(std::span<const std::string> arguments, Console& console) {
                   console);
   }
   std::vector<ConfigPath> paths;
-  std::vector<std::string> faults, warnings;
+  std::vector<std::string> errors, warnings;
   for (const std::string& path : *given) {
     std::error_code ignored;
     paths.push_back({path, std::filesystem::is_directory(path, ignored)});
     // Check each file separately first, so that the errors of all files are reported.
-    for (const std::string& fault : config_faults(paths.back())) faults.push_back(fault);
+    for (const std::string& message : config_faults(paths.back())) errors.push_back(message);
   }
-  if (faults.empty()) {
+  if (errors.empty()) {
     const auto loaded = load_config_files(paths);
     if (loaded) {
       warnings = loaded->warnings;
-      faults = faults_at_start(loaded->config);
+      errors = startup_errors(loaded->config);
     } else {
-      faults.push_back(loaded.error());
+      errors.push_back(loaded.error());
     }
   }
   if (format.json()) {
     print_json(console.out,
-               {{"valid", faults.empty()}, {"faults", faults}, {"warnings", warnings}});
-    return faults.empty() ? 0 : 1;
+               {{"valid", errors.empty()}, {"faults", errors}, {"warnings", warnings}});
+    return errors.empty() ? 0 : 1;
   }
-  for (const std::string& fault : faults) console.out << fault << "\n";
-  if (!faults.empty()) return 1;
+  for (const std::string& message : errors) console.out << message << "\n";
+  if (!errors.empty()) return 1;
   for (const std::string& warning : warnings) console.out << warning << "\n";
   console.out << "Configuration is valid!\n";
   return 0;

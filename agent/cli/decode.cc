@@ -109,11 +109,11 @@ std::string read_input() {
 }
 
 // Prints an error to standard error, as a JSON object with -format=json. Returns the exit status.
-int complain(const Console& console, const std::string& sentence) {
+int print_decode_error(const Console& console, const std::string& message) {
   if (console.json) {
-    print_json(console.err, {{"error", sentence}});
+    print_json(console.err, {{"error", message}});
   } else {
-    console.err << sentence << "\n";
+    console.err << message << "\n";
   }
   return 1;
 }
@@ -122,30 +122,30 @@ int decode_hex(Decoder& decoder, const DecodeFlags& options, bool udp, Console& 
   const std::string& given = udp ? options.udp : options.tcp;
   const auto bytes = decode::parse_hex(given == "-" ? read_input() : given);
   if (!bytes) {
-    return complain(console, "Error decoding: not hexadecimal");
+    return print_decode_error(console, "Error decoding: not hexadecimal");
   }
   const decode::Json decoded = udp ? decoder.datagram(*bytes) : decoder.stream(*bytes);
   console.out << decode::to_text(decoded, options.format == "json" ? -1 : 2) << "\n";
   if (!decode::is_bad(decoded)) return 0;
-  return complain(console, std::string("Bad ") + (udp ? "datagram" : "stream") + ": " +
-                               decode::fault_text(decoded));
+  return print_decode_error(console, std::string("Bad ") + (udp ? "datagram" : "stream") + ": " +
+                                         decode::fault_text(decoded));
 }
 
 int decode_file(Decoder& decoder, const decode::CaptureOptions& options, Console& console) {
   const auto counts = decode::decode_capture(options, decoder, console.out);
   if (!counts) {
-    return complain(console, "Error reading capture: " + counts.error());
+    return print_decode_error(console, "Error reading capture: " + counts.error());
   }
   if (console.json) {
     print_json(console.err, {{"packets", counts->frames},
                              {"datagrams", counts->datagrams},
                              {"streams", counts->streams},
                              {"bad", counts->bad},
-                             {"skipped", counts->passed_over}});
+                             {"skipped", counts->skipped}});
     return counts->bad == 0 ? 0 : 1;
   }
   console.err << counts->frames << " packets: " << counts->datagrams << " datagrams, "
-              << counts->streams << " streams, " << counts->bad << " bad, " << counts->passed_over
+              << counts->streams << " streams, " << counts->bad << " bad, " << counts->skipped
               << " skipped\n";
   return counts->bad == 0 ? 0 : 1;
 }

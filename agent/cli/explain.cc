@@ -10,7 +10,7 @@ namespace starling::agent::cli {
 namespace {
 
 Help explain_help() {
-  AnswerFlags options;
+  RequestFlags options;
   return help_text(
       "explain name [options]",
       "  Shows why a member is in its current state, as observed by this agent: its\n"
@@ -20,15 +20,15 @@ Help explain_help() {
       options.flags());
 }
 
-std::string value(const Stats& answer, const std::string& section, const std::string& key) {
-  const auto values = answer.find(section);
-  if (values == answer.end()) return "";
+std::string value(const Stats& response, const std::string& section, const std::string& key) {
+  const auto values = response.find(section);
+  if (values == response.end()) return "";
   const auto at = values->second.find(key);
   return at == values->second.end() ? "" : at->second;
 }
 
-void print_member(const Stats& answer, std::ostream& out) {
-  const auto of = [&](const std::string& key) { return value(answer, "member", key); };
+void print_member(const Stats& response, std::ostream& out) {
+  const auto of = [&](const std::string& key) { return value(response, "member", key); };
   out << of("name") << " is " << of("status");
   if (!of("gone_s").empty()) out << " for " << of("gone_s") << " s";
   out << ", status time " << (of("status_time").empty() ? "unknown" : of("status_time")) << "\n";
@@ -41,13 +41,13 @@ void print_member(const Stats& answer, std::ostream& out) {
     out << "  extensions   not supported: events are sent in full, as to Serf peers\n";
   }
   if (of("hosted") == "true") {
-    out << "  hosted       by this agent, health " << value(answer, "host", "health_score")
-        << ", leave " << value(answer, "host", "leave") << "\n";
+    out << "  hosted       by this agent, health " << value(response, "host", "health_score")
+        << ", leave " << value(response, "host", "leave") << "\n";
   }
 }
 
-void print_detection(const Stats& answer, std::ostream& out) {
-  const auto of = [&](const std::string& key) { return value(answer, "detection", key); };
+void print_detection(const Stats& response, std::ostream& out) {
+  const auto of = [&](const std::string& key) { return value(response, "detection", key); };
   out << "  detection    within " << of("time") << (of("dry_run") == "true" ? " (dry run)" : "")
       << ", observers: " << (of("observers").empty() ? "none" : of("observers")) << "\n";
   if (!of("last_ack_ago_s").empty()) {
@@ -66,39 +66,39 @@ void print_detection(const Stats& answer, std::ostream& out) {
   }
 }
 
-void print_text(const std::string& name, const Stats& answer, std::ostream& out) {
-  if (answer.contains("member")) {
-    print_member(answer, out);
+void print_text(const std::string& name, const Stats& response, std::ostream& out) {
+  if (response.contains("member")) {
+    print_member(response, out);
   } else {
     out << name << " is not a member\n";
   }
-  if (answer.contains("probe")) {
-    const std::string trip = value(answer, "probe", "round_trip_ms");
-    out << "  last probe   " << value(answer, "probe", "ago_s") << " s ago, "
-        << value(answer, "probe", "result");
+  if (response.contains("probe")) {
+    const std::string trip = value(response, "probe", "round_trip_ms");
+    out << "  last probe   " << value(response, "probe", "ago_s") << " s ago, "
+        << value(response, "probe", "result");
     if (!trip.empty()) out << " after " << trip << " ms";
     out << "\n";
   }
-  if (answer.contains("suspicion")) {
-    const auto of = [&](const std::string& key) { return value(answer, "suspicion", key); };
+  if (response.contains("suspicion")) {
+    const auto of = [&](const std::string& key) { return value(response, "suspicion", key); };
     out << "  suspicion    for " << of("since_s") << " s, accused by " << of("accusers")
         << ", ends in " << of("ends_in_s") << " s, " << of("confirmations") << " of "
         << of("confirmations_needed") << " confirmations\n";
   }
-  if (answer.contains("detection")) print_detection(answer, out);
-  if (answer.contains("death")) {
-    const std::string by = value(answer, "death", "by");
-    out << (by == name ? "  left         " : "  dead         ") << value(answer, "death", "ago_s")
-        << " s ago, declared by " << by << ", incarnation " << value(answer, "death", "incarnation")
-        << "\n";
+  if (response.contains("detection")) print_detection(response, out);
+  if (response.contains("death")) {
+    const std::string by = value(response, "death", "by");
+    out << (by == name ? "  left         " : "  dead         ") << value(response, "death", "ago_s")
+        << " s ago, declared by " << by << ", incarnation "
+        << value(response, "death", "incarnation") << "\n";
   }
-  if (answer.contains("intent")) {
-    out << "  intent       " << value(answer, "intent", "kind") << ", Lamport time "
-        << value(answer, "intent", "time") << "\n";
+  if (response.contains("intent")) {
+    out << "  intent       " << value(response, "intent", "kind") << ", Lamport time "
+        << value(response, "intent", "time") << "\n";
   }
-  const auto history = answer.find("history");
-  if (history == answer.end()) return;
-  const std::string dropped = value(answer, "history_limit", "dropped");
+  const auto history = response.find("history");
+  if (history == response.end()) return;
+  const std::string dropped = value(response, "history_limit", "dropped");
   out << "  history" << (dropped.empty() ? "" : " (older entries dropped: " + dropped + ")")
       << "\n";
   for (const auto& [number, line] : history->second) {
@@ -109,22 +109,22 @@ void print_text(const std::string& name, const Stats& answer, std::ostream& out)
 }
 
 int run_explain(std::span<const std::string> arguments, Console& console) {
-  AnswerFlags options;
+  RequestFlags options;
   FlagSet flags = options.flags();
   const auto name = parse_flags_and_name(flags, arguments, explain_help(), console);
   if (!name) return name.error();
   if (name->empty()) return refuse("A name must be specified.", explain_help(), console);
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
-  const auto answer = client->explain({.node = *name});
-  if (!answer) {
-    return console.fail("Error explaining " + *name + ": " + answer.error());
+  const auto response = client->explain({.node = *name});
+  if (!response) {
+    return console.fail("Error explaining " + *name + ": " + response.error());
   }
   if (options.format.json()) {
-    print_json(console.out, explanation_json(*answer));
+    print_json(console.out, explanation_json(*response));
   } else {
-    print_text(printable(*name), printable_stats(*answer), console.out);
+    print_text(printable(*name), printable_stats(*response), console.out);
   }
   return 0;
 }

@@ -5,14 +5,14 @@ namespace starling::agent::cli {
 namespace {
 
 Help hosted_help() {
-  AnswerFlags options;
+  RequestFlags options;
   return help_text("hosted [options]",
                    "  Lists the agent's hosted members, excluding the agent itself.\n",
                    options.flags());
 }
 
 int run_hosted(std::span<const std::string> arguments, Console& console) {
-  AnswerFlags options;
+  RequestFlags options;
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, hosted_help(), console);
   if (!positional) return positional.error();

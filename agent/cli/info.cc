@@ -6,7 +6,7 @@ namespace starling::agent::cli {
 namespace {
 
 Help info_help() {
-  AnswerFlags options;
+  RequestFlags options;
   return help_text("info [options]", "  Shows the agent's status and statistics.\n",
                    options.flags());
 }
@@ -21,7 +21,7 @@ std::string as_lines(const Stats& stats) {
 }
 
 int run_info(std::span<const std::string> arguments, Console& console) {
-  AnswerFlags options;
+  RequestFlags options;
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, info_help(), console);
   if (!positional) return positional.error();

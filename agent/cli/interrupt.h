@@ -19,16 +19,16 @@ class InterruptDescriptor {
   ~InterruptDescriptor();
   InterruptDescriptor(const InterruptDescriptor&) = delete;
   InterruptDescriptor& operator=(const InterruptDescriptor&) = delete;
-  int descriptor() const { return bell_.descriptor(); }
+  int descriptor() const { return event_fd_.descriptor(); }
   // Waits for an interrupt, up to the timeout. Returns true if one was received.
-  bool wait(std::chrono::milliseconds most) const;
-  bool came() const { return wait(std::chrono::milliseconds(0)); }
+  bool wait(std::chrono::milliseconds timeout) const;
+  bool interrupted() const { return wait(std::chrono::milliseconds(0)); }
 
  private:
-  io::File bell_;
-  struct sigaction interrupt_before_ = {};
-  struct sigaction terminate_before_ = {};
-  sigset_t blocked_before_{};
+  io::File event_fd_;
+  struct sigaction previous_sigint_ = {};
+  struct sigaction previous_sigterm_ = {};
+  sigset_t previous_mask_{};
 };
 
 }  // namespace starling::agent::cli

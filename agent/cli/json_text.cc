@@ -23,7 +23,7 @@ std::string object(const Tags& tags, const std::string& indent) {
 void MembersJson::add(const MemberInfo& member) {
   const Versions& versions = member.versions;
   const std::string address = format_endpoint({member.address, member.port});
-  out_ << (begun_ ? ",\n    {\n" : "{\n  \"members\": [\n    {\n");
+  out_ << (started_ ? ",\n    {\n" : "{\n  \"members\": [\n    {\n");
   out_ << "      \"name\": " << json_quote(member.name) << ",\n";
   out_ << "      \"addr\": " << json_quote(address) << ",\n";
   out_ << "      \"port\": " << member.port << ",\n";
@@ -34,11 +34,11 @@ void MembersJson::add(const MemberInfo& member) {
   out_ << "        \"min\": " << unsigned{versions.delegate_min} << ",\n";
   out_ << "        \"version\": " << unsigned{versions.delegate_current} << "\n";
   out_ << "      }\n    }";
-  begun_ = true;
+  started_ = true;
 }
 
 void MembersJson::finish(std::string_view error) {
-  out_ << (begun_ ? "\n  ]" : "{\n  \"members\": null");
+  out_ << (started_ ? "\n  ]" : "{\n  \"members\": null");
   if (!error.empty()) out_ << ",\n  \"error\": " << json_quote(error);
   out_ << "\n}";
 }
@@ -54,15 +54,15 @@ std::string stats_json(const Stats& stats) {
   return out + "\n}";
 }
 
-std::string query_json(const QueryAnswers& answers) {
-  std::string acks = answers.acks.empty() ? "null" : "[";
+std::string query_json(const QueryResults& results) {
+  std::string acks = results.acks.empty() ? "null" : "[";
   bool first = true;
-  for (const std::string& name : answers.acks) {
+  for (const std::string& name : results.acks) {
     acks += (first ? "\n    " : ",\n    ") + json_quote(name);
     first = false;
   }
-  if (!answers.acks.empty()) acks += "\n  ]";
-  return "{\n  \"Acks\": " + acks + ",\n  \"Responses\": " + object(answers.responses, "  ") +
+  if (!results.acks.empty()) acks += "\n  ]";
+  return "{\n  \"Acks\": " + acks + ",\n  \"Responses\": " + object(results.responses, "  ") +
          "\n}";
 }
 

@@ -24,7 +24,7 @@ class MembersJson {
 
  private:
   std::ostream& out_;
-  bool begun_ = false;
+  bool started_ = false;
 };
 
 std::string stats_json(const Stats& stats);
@@ -34,10 +34,10 @@ std::string stats_json(const Stats& stats);
 std::optional<nlohmann::ordered_json> record_json(std::string_view body);
 
 // The results of a query. Acks are in order of arrival.
-struct QueryAnswers {
+struct QueryResults {
   std::vector<std::string> acks;
   Tags responses;  // payload by member name
 };
-std::string query_json(const QueryAnswers& answers);
+std::string query_json(const QueryResults& results);
 
 }  // namespace starling::agent::cli

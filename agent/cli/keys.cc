@@ -46,10 +46,10 @@ Help keys_help() {
       options.flags());
 }
 
-struct Words {
+struct KeyChangeMessages {
   std::string_view before, after, failure;
 };
-constexpr Words words_of(KeyChange change) {
+constexpr KeyChangeMessages messages_for(KeyChange change) {
   switch (change) {
     case KeyChange::install:
       return {"Installing key on all members...", "Successfully installed key!",
@@ -63,29 +63,29 @@ constexpr Words words_of(KeyChange change) {
   return {};
 }
 
-void print_failures(const RpcClient::KeysAnswer& answer, std::string_view failure,
+void print_failures(const RpcClient::KeysResponse& response, std::string_view failure,
                     std::ostream& out) {
   Columns columns;
-  for (const auto& [member, message] : answer.outcome.messages) {
+  for (const auto& [member, message] : response.outcome.messages) {
     columns.add({{"failed:"}, {member}, {message}});
   }
-  if (!answer.outcome.messages.empty()) {
+  if (!response.outcome.messages.empty()) {
     columns.print(out, false);
     out << "\n";
   }
-  out << "\n" << failure << ": " << answer.error << "\n";
+  out << "\n" << failure << ": " << response.error << "\n";
 }
 
-int print_json_answer(const RpcClient::KeysAnswer& answer, Console& console) {
-  const KeyOutcome& outcome = answer.outcome;
+int print_keys_json(const RpcClient::KeysResponse& response, Console& console) {
+  const KeyOutcome& outcome = response.outcome;
   nlohmann::ordered_json shown;
-  if (!answer.error.empty()) shown["error"] = answer.error;
+  if (!response.error.empty()) shown["error"] = response.error;
   if (outcome.keys) shown["keys"] = *outcome.keys;
   shown["members"] = outcome.num_nodes;
   shown["answers"] = outcome.num_resp;
   shown["failures"] = outcome.num_err;
   shown["messages"] = outcome.messages;
-  const bool failed = !answer.error.empty();
+  const bool failed = !response.error.empty();
   print_json(failed ? console.errors() : console.out, shown);
   return failed ? 1 : 0;
 }
@@ -93,41 +93,42 @@ int print_json_answer(const RpcClient::KeysAnswer& answer, Console& console) {
 int list(RpcClient& client, const KeysFlags& options, Console& console) {
   const bool json = options.format.json();
   if (!json) console.out << "==> Asking all members for installed keys...\n" << std::flush;
-  auto answer = client.list_keys();
-  if (!answer) answer = RpcClient::KeysAnswer{{}, answer.error()};
-  if (json) return print_json_answer(*answer, console);
-  if (!answer->error.empty()) {
-    print_failures(*answer, "Failed to gather member keys", console.errors());
+  auto response = client.list_keys();
+  if (!response) response = RpcClient::KeysResponse{{}, response.error()};
+  if (json) return print_keys_json(*response, console);
+  if (!response->error.empty()) {
+    print_failures(*response, "Failed to gather member keys", console.errors());
     return 1;
   }
   console.out << "==> Keys gathered, listing cluster keys...\n\n";
   Columns columns;
-  if (!answer->outcome.keys) answer->outcome.keys.emplace();
-  for (const auto& [key, count] : *answer->outcome.keys) {
-    columns.add({{key}, {fmt::format("[{}/{}]", count, answer->outcome.num_nodes)}});
+  if (!response->outcome.keys) response->outcome.keys.emplace();
+  for (const auto& [key, count] : *response->outcome.keys) {
+    columns.add({{key}, {fmt::format("[{}/{}]", count, response->outcome.num_nodes)}});
   }
   columns.print(console.out, false);
   console.out << "\n";
   return 0;
 }
 
-struct WantedChange {
+struct RequestedKeyChange {
   KeyChange change;
   const std::string& key;
 };
 
-int change(RpcClient& client, WantedChange wanted, const KeysFlags& options, Console& console) {
-  const Words words = words_of(wanted.change);
+int change(RpcClient& client, RequestedKeyChange requested, const KeysFlags& options,
+           Console& console) {
+  const KeyChangeMessages texts = messages_for(requested.change);
   const bool json = options.format.json();
-  if (!json) console.out << "==> " << words.before << "\n" << std::flush;
-  auto answer = client.change_keys(wanted.change, wanted.key);
-  if (!answer) answer = RpcClient::KeysAnswer{{}, answer.error()};
-  if (json) return print_json_answer(*answer, console);
-  if (!answer->error.empty()) {
-    print_failures(*answer, words.failure, console.errors());
+  if (!json) console.out << "==> " << texts.before << "\n" << std::flush;
+  auto response = client.change_keys(requested.change, requested.key);
+  if (!response) response = RpcClient::KeysResponse{{}, response.error()};
+  if (json) return print_keys_json(*response, console);
+  if (!response->error.empty()) {
+    print_failures(*response, texts.failure, console.errors());
     return 1;
   }
-  console.out << "==> " << words.after << "\n";
+  console.out << "==> " << texts.after << "\n";
   return 0;
 }
 
@@ -140,12 +141,12 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
       {{KeyChange::install, &options.install},
        {KeyChange::use, &options.use},
        {KeyChange::remove, &options.remove}}};
-  std::size_t wanted = options.list ? 1 : 0;
-  for (const auto& [what, key] : changes) wanted += key->empty() ? 0 : 1;
-  if (wanted > 1) {
+  std::size_t requested = options.list ? 1 : 0;
+  for (const auto& [kind, key] : changes) requested += key->empty() ? 0 : 1;
+  if (requested > 1) {
     return console.fail("Only one of -install, -use, -remove, or -list allowed");
   }
-  if (wanted == 0) {
+  if (requested == 0) {
     if (console.json)
       return console.fail("One of -install, -use, -remove, or -list must be specified");
     console.errors() << keys_help() << "\n";
@@ -157,8 +158,8 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (options.list) return list(*client, options, console);
-  for (const auto& [what, key] : changes) {
-    if (!key->empty()) return change(*client, {what, *key}, options, console);
+  for (const auto& [kind, key] : changes) {
+    if (!key->empty()) return change(*client, {kind, *key}, options, console);
   }
   return 1;
 }

@@ -12,7 +12,7 @@ namespace starling::agent::cli {
 namespace {
 
 Help kv_help() {
-  AnswerFlags options;
+  RequestFlags options;
   return help_text("kv [options] operation [key] [value]",
                    "  Reads and writes the KV store that all starling agents of a cluster share.\n"
                    "  The store is meant for small settings: every agent holds a full copy, and\n"
@@ -28,7 +28,7 @@ Help kv_help() {
 
 struct Operation {
   std::string_view name;
-  std::size_t least, most;  // number of arguments
+  std::size_t arguments_min, arguments_max;  // number of arguments
 };
 constexpr std::array<Operation, 6> operations{{
     {"get", 1, 1},
@@ -43,7 +43,7 @@ nlohmann::ordered_json entry_json(const KvEntry& entry) {
   return {{"key", entry.key}, {"value", entry.value}, {"writer", entry.writer}, {"id", entry.id}};
 }
 
-void print_answer(const KvRequest& request, const KvAnswer& answer, const Console& console) {
+void print_kv_response(const KvRequest& request, const KvResponse& answer, const Console& console) {
   if (request.operation == "sum") {
     console.out << answer.total << "\n";
   } else if (request.operation == "list") {
@@ -51,7 +51,7 @@ void print_answer(const KvRequest& request, const KvAnswer& answer, const Consol
     for (const KvEntry& entry : answer.entries) {
       columns.add({{entry.key}, {entry.value}, {entry.writer}});
     }
-    columns.print(console.out, console.coloured);
+    columns.print(console.out, console.colored);
     if (!answer.entries.empty()) console.out << "\n";
   } else if (request.operation == "get") {
     for (const KvEntry& entry : answer.entries) console.out << printable_text(entry.value) << "\n";
@@ -61,7 +61,8 @@ void print_answer(const KvRequest& request, const KvAnswer& answer, const Consol
   }
 }
 
-void print_answer_json(const KvRequest& request, const KvAnswer& answer, const Console& console) {
+void print_kv_response_json(const KvRequest& request, const KvResponse& answer,
+                            const Console& console) {
   if (request.operation == "sum") {
     return print_json(
         console.out,
@@ -106,7 +107,7 @@ int watch(RpcClient& client, const std::string& prefix, bool as_json, Console& c
 }
 
 int run_kv(std::span<const std::string> arguments, Console& console) {
-  AnswerFlags options;
+  RequestFlags options;
   FlagSet flags = options.flags();
   const auto words = parse_flags(flags, arguments, kv_help(), console);
   if (!words) return words.error();
@@ -121,13 +122,13 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   // even if it begins with a dash.
   const auto rest = parse_flags(flags, std::span(*words).subspan(1), kv_help(), console);
   if (!rest) return rest.error();
-  const std::size_t taken = std::min(rest->size(), operation->most);
+  const std::size_t taken = std::min(rest->size(), operation->arguments_max);
   const auto more = parse_flags(flags, std::span(*rest).subspan(taken), kv_help(), console);
   if (!more) return more.error();
   const std::size_t given = taken + more->size();
-  if (given < operation->least || given > operation->most) {
-    return refuse(fmt::format("Too {} arguments for {}.", given < operation->least ? "few" : "many",
-                              operation->name),
+  if (given < operation->arguments_min || given > operation->arguments_max) {
+    return refuse(fmt::format("Too {} arguments for {}.",
+                              given < operation->arguments_min ? "few" : "many", operation->name),
                   kv_help(), console);
   }
   if (const auto problem = options.format.validate()) return console.fail(*problem);
@@ -143,8 +144,8 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   if (request.operation == "get") console.strict = true;
   const auto answer = client->kv(request);
   if (!answer) return console.fail(fmt::format("Error in {}: {}", operation->name, answer.error()));
-  options.format.json() ? print_answer_json(request, *answer, console)
-                        : print_answer(request, *answer, console);
+  options.format.json() ? print_kv_response_json(request, *answer, console)
+                        : print_kv_response(request, *answer, console);
   return 0;
 }
 

@@ -26,7 +26,7 @@ int run_lab(std::span<const std::string> arguments, Console& console) {
         return lab::run_lab(options, {.out = console.out,
                                       .progress = console.err,
                                       .json = console.json,
-                                      .coloured = console.coloured,
+                                      .colored = console.colored,
                                       .shows_progress = terminal,
                                       .columns = window.ws_col > 0 ? window.ws_col : 80u});
       });

@@ -4,13 +4,13 @@ namespace starling::agent::cli {
 namespace {
 
 Help leave_help() {
-  AnswerFlags options;
+  RequestFlags options;
   return help_text("leave [options]", "  Leaves the cluster gracefully and stops the agent.\n",
                    options.flags());
 }
 
 int run_leave(std::span<const std::string> arguments, Console& console) {
-  AnswerFlags options;
+  RequestFlags options;
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, leave_help(), console);
   if (!positional) return positional.error();

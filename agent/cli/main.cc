@@ -26,7 +26,7 @@ int main(int argc, char** argv) {
   starling::agent::cli::Console console{
       .out = std::cout,
       .err = std::cerr,
-      .coloured = starling::agent::cli::wants_colour(STDOUT_FILENO),
+      .colored = starling::agent::cli::supports_color(STDOUT_FILENO),
   };
   const int status = starling::agent::cli::run(arguments, console);
   std::cout.flush();

@@ -36,9 +36,9 @@ bool write_page(const std::filesystem::path& path, const std::string& page) {
 
 int write_all(const std::filesystem::path& directory, Console& console) {
   const std::vector<Command> commands = all_commands();
-  std::error_code problem;
-  std::filesystem::create_directories(directory, problem);
-  bool written = !problem && write_page(directory / "starling.1", man_overview(commands));
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  bool written = !error && write_page(directory / "starling.1", man_overview(commands));
   for (const Command& command : commands) {
     const std::string file = "starling-" + std::string(command.name) + ".1";
     written = written && write_page(directory / file, man_page(command));

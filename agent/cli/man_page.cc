@@ -38,7 +38,7 @@ std::string option(const FlagDescription& flag) {
   return out + "\n" + paragraphs(flag.text.help);
 }
 
-std::string key_of_files(const KeyDescription& key) {
+std::string config_key_entry(const KeyDescription& key) {
   std::string out = ".TP\n\\fB" + troff_text(key.key) + "\\fR";
   if (!key.flag.empty()) return out + "\nSame as \\fB\\-" + troff_text(key.flag) + "\\fR.\n";
   if (!key.hint.empty()) out += "=\\fI" + troff_text(key.hint) + "\\fR";
@@ -110,7 +110,7 @@ std::string man_page(const Command& command) {
         ".SH CONFIGURATION FILES\nA configuration file contains one JSON object. A dot in a key "
         "denotes a nested object: {\"mdns\": {\"interface\": \"eth0\"}}.\n";
   }
-  for (const KeyDescription& key : command.help.keys) out += key_of_files(key);
+  for (const KeyDescription& key : command.help.keys) out += config_key_entry(key);
   return out + ".SH SEE ALSO\n.BR starling (1)\n";
 }
 

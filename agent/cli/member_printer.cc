@@ -14,7 +14,7 @@ Row row_of(const MemberInfo& member, bool detailed) {
   }
   Row row{{member.name},
           {format_endpoint({member.address, member.port})},
-          {member.status, colour_of_status(member.status)},
+          {member.status, color_of_status(member.status)},
           {tags}};
   if (detailed) {
     const Versions& versions = member.versions;
@@ -28,7 +28,7 @@ Row row_of(const MemberInfo& member, bool detailed) {
 }  // namespace
 
 void MemberPrinter::add(const MemberInfo& member) {
-  begun_ = true;
+  started_ = true;
   if (format_ == "json") json_.add(member);
   if (format_ == "text") columns_.add(row_of(member, detailed_));
 }
@@ -37,7 +37,7 @@ int MemberPrinter::finish() {
   if (format_ == "json") {
     json_.finish();
   } else if (format_ == "text") {
-    columns_.print(console_.out, console_.coloured);
+    columns_.print(console_.out, console_.colored);
   } else {
     return console_.fail("Encoding error: Invalid output format " + go_quote(format_));
   }
@@ -46,7 +46,7 @@ int MemberPrinter::finish() {
 }
 
 int MemberPrinter::fail(std::string_view error) {
-  if (format_ == "json" && begun_) {
+  if (format_ == "json" && started_) {
     json_.finish(error);
     console_.out << "\n";
     if (!console_.strict) return 1;  // the error is already on the error stream, in the document

@@ -30,7 +30,7 @@ class MemberPrinter {
   Console& console_;
   std::string format_;
   bool detailed_;
-  bool begun_ = false;
+  bool started_ = false;
   MembersJson json_;
   Columns columns_;
 };

@@ -47,7 +47,7 @@ Help members_help() {
 }
 
 // The displayed fields of each member, by name. -watch compares successive lists.
-using Seen = std::map<std::string, nlohmann::ordered_json>;
+using MembersByName = std::map<std::string, nlohmann::ordered_json>;
 
 nlohmann::ordered_json json_of(const MemberInfo& member) {
   return {{"name", member.name},
@@ -61,20 +61,20 @@ nlohmann::ordered_json json_of(const MemberInfo& member) {
             {"version", member.versions.delegate_current}}}};
 }
 
-void print_differences(const Seen& before, const Seen& now, Console& console) {
-  const auto say = [&](std::string_view change, const nlohmann::ordered_json& member) {
+void print_differences(const MembersByName& before, const MembersByName& now, Console& console) {
+  const auto print_change = [&](std::string_view change, const nlohmann::ordered_json& member) {
     print_json(console.out, {{"change", change}, {"member", member}});
   };
   for (const auto& [name, member] : now) {
     const auto old = before.find(name);
     if (old == before.end()) {
-      say("added", member);
+      print_change("added", member);
     } else if (old->second != member) {
-      say("changed", member);
+      print_change("changed", member);
     }
   }
   for (const auto& [name, member] : before) {
-    if (!now.contains(name)) say("removed", member);
+    if (!now.contains(name)) print_change("removed", member);
   }
 }
 
@@ -88,16 +88,16 @@ int watch(RpcClient& client, const MembersFilteredRequest& filter, const Members
   }
   const InterruptDescriptor interrupt;
   client.interrupt_by(interrupt.descriptor());
-  Seen before;
+  MembersByName before;
   for (bool first = true;; first = false) {
     const auto began = Clock::now();
-    Seen now;
+    MembersByName now;
     MemberPrinter printer(console, "text", options.detailed);
     const auto done = client.members_filtered(filter, [&](const MemberInfo& member) {
       now.emplace(member.name, json_of(member));
       printer.add(member);
     });
-    if (!done && interrupt.came()) return 0;
+    if (!done && interrupt.interrupted()) return 0;
     if (!done) return console.fail("Error retrieving members: " + done.error());
     if (options.format.json()) {
       print_differences(before, now, console);

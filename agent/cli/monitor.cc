@@ -36,11 +36,11 @@ void show(const RpcClient::Record& record, bool is_log, Console& console) {
     if (!raw) return;
     // a Serf agent logs untrusted text unescaped
     const std::string line = printable_lines(raw->line);
-    console.out << (console.coloured ? paint(line, colour_of_log_line(line)) : line) << "\n";
+    console.out << (console.colored ? paint(line, color_of_log_line(line)) : line) << "\n";
   } else {
     const auto lines = format_event(as_bytes(record.body));
     if (!lines) return;
-    console.out << (console.coloured ? paint("Event Info:", Colour::bold) : "Event Info:") << "\n"
+    console.out << (console.colored ? paint("Event Info:", Color::bold) : "Event Info:") << "\n"
                 << *lines;
   }
   console.out.flush();

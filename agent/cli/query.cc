@@ -49,9 +49,9 @@ Help query_help() {
 }
 
 // Prints one line for each ack and response, then the totals.
-class TextAnswers {
+class QueryTextPrinter {
  public:
-  TextAnswers(std::ostream& out, bool show_acks) : out_(out), show_acks_(show_acks) {}
+  QueryTextPrinter(std::ostream& out, bool show_acks) : out_(out), show_acks_(show_acks) {}
   void start(std::string_view name) {
     out_ << "Query '" << printable(name) << "' dispatched\n" << std::flush;
   }
@@ -118,39 +118,39 @@ int run_query(std::span<const std::string> arguments, Console& console) {
                           (known ? "unknown member " + go_quote(node) : known.error()));
     }
   }
-  if (const auto asked = client->query(request); !asked) {
-    return console.fail("Error sending query: " + asked.error());
+  if (const auto sent = client->query(request); !sent) {
+    return console.fail("Error sending query: " + sent.error());
   }
-  TextAnswers text(console.out, request.want_acks);
-  QueryAnswers answers;
+  QueryTextPrinter text(console.out, request.want_acks);
+  QueryResults results;
   const bool json = options.format == "json";
   if (!json) text.start(request.name);
   const InterruptDescriptor interrupt;
   for (;;) {
     const auto record = client->next_record(interrupt.descriptor());
     // Serf prints nothing if the agent disconnects or the user interrupts.
-    const bool says_why = json || console.strict;
+    const bool print_reason = json || console.strict;
     if (!record || !*record) {
-      return says_why ? console.fail(record ? "The query was interrupted"
-                                            : "Lost connection to the agent: " + record.error())
-                      : 1;
+      return print_reason ? console.fail(record ? "The query was interrupted"
+                                                : "Lost connection to the agent: " + record.error())
+                          : 1;
     }
-    const auto answer = decode_as<QueryRecord>(as_bytes((*record)->body));
-    if (!answer) return says_why ? console.fail("Invalid response from the agent") : 1;
-    if (answer->type == "done") break;
+    const auto reply = decode_as<QueryRecord>(as_bytes((*record)->body));
+    if (!reply) return print_reason ? console.fail("Invalid response from the agent") : 1;
+    if (reply->type == "done") break;
     // A Serf agent closes its channels before it ends the stream. In between it may send hundreds
     // of empty acks and responses, read from the closed channels.
-    if (answer->from.empty()) continue;
+    if (reply->from.empty()) continue;
     if (!json) {
-      text.add(*answer);
-    } else if (answer->type == "ack") {
-      answers.acks.push_back(answer->from);
+      text.add(*reply);
+    } else if (reply->type == "ack") {
+      results.acks.push_back(reply->from);
     } else {
-      answers.responses[answer->from] = answer->payload;
+      results.responses[reply->from] = reply->payload;
     }
   }
   if (json) {
-    console.out << query_json(answers) << "\n";
+    console.out << query_json(results) << "\n";
   } else {
     text.finish();
   }

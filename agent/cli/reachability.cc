@@ -33,7 +33,7 @@ Help reachability_help() {
                    options.flags());
 }
 
-constexpr std::string_view advice =
+constexpr std::string_view troubleshooting =
     "Troubleshooting:\n"
     "* Check that these members are running and that their machines are up.\n"
     "* Check that firewalls allow UDP and TCP on the gossip port in both directions.\n"
@@ -41,17 +41,17 @@ constexpr std::string_view advice =
     "* Check that all members use the same encryption keys and the same profile.\n"
     "* Check the members' logs and machines for overload and packet loss.\n";
 
-struct Reached {
+struct ReachabilityResult {
   std::set<std::string> live;       // members listed as alive
   std::set<std::string> acks_from;  // members that sent an ack
   std::size_t acks = 0;
-  bool twice = false;
+  bool has_duplicate = false;
 };
 
-void print_names(const std::set<std::string>& names, const std::set<std::string>& but,
+void print_names(const std::set<std::string>& names, const std::set<std::string>& excluded,
                  std::ostream& out) {
   for (const std::string& name : names) {
-    if (!but.contains(name)) out << "\t" << printable(name) << "\n";
+    if (!excluded.contains(name)) out << "\t" << printable(name) << "\n";
   }
 }
 
@@ -62,42 +62,43 @@ std::vector<std::string> missing_in(const std::set<std::string>& names,
   return missing;
 }
 
-int print_verdict(const Reached& reached, std::size_t members, Console& console) {
-  const auto silent = missing_in(reached.live, reached.acks_from);
-  const auto not_live = missing_in(reached.acks_from, reached.live);
-  const bool well = silent.empty() && not_live.empty() && !reached.twice;
+int print_reachability_json(const ReachabilityResult& result, std::size_t members,
+                            Console& console) {
+  const auto silent = missing_in(result.live, result.acks_from);
+  const auto not_live = missing_in(result.acks_from, result.live);
+  const bool reachable = silent.empty() && not_live.empty() && !result.has_duplicate;
   print_json(console.out, {{"members", members},
-                           {"live", reached.live.size()},
-                           {"acks", reached.acks},
+                           {"live", result.live.size()},
+                           {"acks", result.acks},
                            {"silent", silent},
                            {"not_live", not_live},
-                           {"answered_twice", reached.twice},
-                           {"reachable", well}});
-  return well ? 0 : 1;
+                           {"answered_twice", result.has_duplicate},
+                           {"reachable", reachable}});
+  return reachable ? 0 : 1;
 }
 
-int judge(const Reached& reached, Console& console) {
+int print_reachability_text(const ReachabilityResult& result, Console& console) {
   int status = 0;
-  if (reached.twice) {
+  if (result.has_duplicate) {
     console.out
         << "Duplicate responses mean that two members share a name. Names must be unique.\n";
     status = 1;
   }
-  if (reached.acks == reached.live.size()) {
+  if (result.acks == result.live.size()) {
     console.out << "Successfully contacted all live nodes\n";
     return status;
   }
-  if (reached.acks > reached.live.size()) {
+  if (result.acks > result.live.size()) {
     console.out << "Received more acks than live nodes! Acks from non-live nodes:\n";
-    print_names(reached.acks_from, reached.live, console.out);
+    print_names(result.acks_from, result.live, console.out);
     console.out
         << "These members are running but marked as failed: probes to them are being lost.\n\n"
-        << advice;
+        << troubleshooting;
   } else {
     console.out << "Received less acks than live nodes! Missing acks from:\n";
-    print_names(reached.live, reached.acks_from, console.out);
+    print_names(result.live, result.acks_from, console.out);
     console.out << "Either gossip does not reach these members, or their acks are being lost.\n\n"
-                << advice;
+                << troubleshooting;
   }
   return 1;
 }
@@ -114,28 +115,27 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
   if (!client) return 1;
   const bool json = options.format.json();
 
-  Reached reached;
+  ReachabilityResult result;
   std::size_t members = 0;
   const auto listed = client->members([&](const MemberInfo& member) {
     ++members;
-    if (member.status == "alive") reached.live.insert(member.name);
+    if (member.status == "alive") result.live.insert(member.name);
   });
   if (!listed) {
     return console.fail("Error getting members: " + listed.error());
   }
   if (!json)
-    console.out << "Total members: " << members << ", live members: " << reached.live.size()
-                << "\n";
+    console.out << "Total members: " << members << ", live members: " << result.live.size() << "\n";
 
-  const auto asked = client->query({.name = "_serf_ping",
-                                    .payload = {},
-                                    .nodes = {},
-                                    .tags = {},
-                                    .timeout_ns = 0,
-                                    .relay_factor = 0,
-                                    .want_acks = true});
-  if (!asked) {
-    return console.fail("Error sending query: " + asked.error());
+  const auto sent = client->query({.name = "_serf_ping",
+                                   .payload = {},
+                                   .nodes = {},
+                                   .tags = {},
+                                   .timeout_ns = 0,
+                                   .relay_factor = 0,
+                                   .want_acks = true});
+  if (!sent) {
+    return console.fail("Error sending query: " + sent.error());
   }
   if (!json) console.out << "Starting reachability test...\n" << std::flush;
   const auto start = std::chrono::steady_clock::now();
@@ -146,26 +146,26 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
     if (!record || !*record) {
       return console.fail("Test interrupted");
     }
-    const auto answer = decode_as<QueryRecord>(as_bytes((*record)->body));
-    if (!answer || answer->type == "done") break;
-    if (answer->type != "ack" || answer->from.empty()) continue;  // see query.cc on empty senders
+    const auto reply = decode_as<QueryRecord>(as_bytes((*record)->body));
+    if (!reply || reply->type == "done") break;
+    if (reply->type != "ack" || reply->from.empty()) continue;  // see query.cc on empty senders
     if (options.verbose && !json)
-      console.out << "\tAck from '" << printable(answer->from) << "'\n" << std::flush;
-    ++reached.acks;
-    if (!reached.acks_from.insert(answer->from).second) {
-      reached.twice = true;
-      if (!json) console.out << "Duplicate response from '" << printable(answer->from) << "'\n";
+      console.out << "\tAck from '" << printable(reply->from) << "'\n" << std::flush;
+    ++result.acks;
+    if (!result.acks_from.insert(reply->from).second) {
+      result.has_duplicate = true;
+      if (!json) console.out << "Duplicate response from '" << printable(reply->from) << "'\n";
     }
     last = std::chrono::steady_clock::now();
   }
-  if (json) return print_verdict(reached, members, console);
+  if (json) return print_reachability_json(result, members, console);
   if (options.verbose) {
     const std::chrono::duration<double> total = std::chrono::steady_clock::now() - start;
     const std::chrono::duration<double> to_last = last - start;
     console.out << fmt::format("Query time: {:.2f} sec, time to last response: {:.2f} sec\n",
                                total.count(), to_last.count());
   }
-  return judge(reached, console);
+  return print_reachability_text(result, console);
 }
 
 }  // namespace

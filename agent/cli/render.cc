@@ -19,7 +19,7 @@
 namespace starling::agent::cli {
 namespace {
 
-constexpr Duration look_interval = std::chrono::milliseconds(500);
+constexpr Duration render_poll_interval = std::chrono::milliseconds(500);
 // Delay before retrying a failed render if the instances have not changed.
 constexpr Duration retry_interval = std::chrono::seconds(30);
 
@@ -97,9 +97,9 @@ std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& 
 }
 
 // Renders and installs the file. Returns the error of the template, the file or a command.
-std::expected<void, std::string> make(const RenderFlags& options,
-                                      const std::vector<ServedInstance>& instances,
-                                      const Console& console) {
+std::expected<void, std::string> render_file(const RenderFlags& options,
+                                             const std::vector<ServedInstance>& instances,
+                                             const Console& console) {
   if (instances.empty() && !options.allow_empty) {
     return std::unexpected("No instance of " + options.service + " is up; leaving " +
                            options.file.path + " unchanged (see -allow-empty)");
@@ -118,28 +118,28 @@ std::expected<void, std::string> make(const RenderFlags& options,
   return {};
 }
 
-int follow(RpcClient& client, const RenderFlags& options, const SettlingTimes& times,
+int follow(RpcClient& client, const RenderFlags& options, const DebounceTimes& times,
            const Console& console) {
   const InterruptDescriptor interrupt;
   client.interrupt_by(interrupt.descriptor());
-  Debouncer settling(times);
+  Debouncer debouncer(times);
   std::optional<std::vector<ServedInstance>> before;
   Instant retry = Instant::max();
   for (;;) {
     const Instant began = EventLoop::now();
     auto now = instances_of(client, options);
-    if (!now && interrupt.came()) return 0;
+    if (!now && interrupt.interrupted()) return 0;
     if (!now) return console.fail("Error retrieving members: " + now.error());
     const Instant seen = EventLoop::now();
-    if (now != before) settling.changed(seen);
+    if (now != before) debouncer.changed(seen);
     before = std::move(*now);
-    if (settling.rests(seen) || seen >= retry) {
-      const auto made = make(options, *before, console);
-      if (!made) console.errors() << made.error() << "\n" << std::flush;
-      retry = made || before->empty() ? Instant::max() : EventLoop::now() + retry_interval;
+    if (debouncer.should_fire(seen) || seen >= retry) {
+      const auto rendered = render_file(options, *before, console);
+      if (!rendered) console.errors() << rendered.error() << "\n" << std::flush;
+      retry = rendered || before->empty() ? Instant::max() : EventLoop::now() + retry_interval;
     }
     // Poll less often when the request is slow, as in a large cluster.
-    const Duration pause = std::max(look_interval, 10 * (seen - began));
+    const Duration pause = std::max(render_poll_interval, 10 * (seen - began));
     if (interrupt.wait(std::chrono::ceil<std::chrono::milliseconds>(pause))) return 0;
   }
 }
@@ -152,12 +152,12 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   if (options.service.empty() || options.template_path.empty() || options.file.path.empty()) {
     return refuse("-service, -template and -out are required.", render_help(), console);
   }
-  if (!can_name_service(options.service)) {
+  if (!is_valid_service_name(options.service)) {
     return console.fail("Invalid service name: use letters, digits, '-' and '_'");
   }
   options.service = to_lower(options.service);  // service names are always lower case
   if (options.service_tags.empty()) options.service_tags = {"role"};
-  const auto times = SettlingTimes::from(options.wait);
+  const auto times = DebounceTimes::from(options.wait);
   if (!times) return console.fail("-wait: " + times.error());
   // A check or reload command that does not read its input must not kill this process.
   sigset_t pipe;
@@ -169,8 +169,8 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   if (!options.once) return follow(*client, options, *times, console);
   const auto instances = instances_of(*client, options);
   if (!instances) return console.fail("Error retrieving members: " + instances.error());
-  const auto made = make(options, *instances, console);
-  return made ? 0 : console.fail(made.error());
+  const auto rendered = render_file(options, *instances, console);
+  return rendered ? 0 : console.fail(rendered.error());
 }
 
 }  // namespace

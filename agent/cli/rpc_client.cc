@@ -30,8 +30,8 @@ struct NoRequest {};
 void append(std::string&, const NoRequest&) {}
 
 // Returns true if the socket becomes ready within `ms` and `interrupt` is not readable.
-bool wait_for(int socket, short what, int ms, int interrupt = -1) {
-  std::array<pollfd, 2> entries{{{.fd = socket, .events = what, .revents = 0},
+bool wait_for(int socket, short events, int ms, int interrupt = -1) {
+  std::array<pollfd, 2> entries{{{.fd = socket, .events = events, .revents = 0},
                                  {.fd = interrupt, .events = POLLIN, .revents = 0}}};
   int ready = 0;
   do {
@@ -41,10 +41,10 @@ bool wait_for(int socket, short what, int ms, int interrupt = -1) {
 }
 
 std::expected<int, std::string> dial(const Endpoint& endpoint) {
-  const auto failed = [&](int socket, std::string_view call, std::string_view why) {
+  const auto failed = [&](int socket, std::string_view call, std::string_view reason) {
     if (socket >= 0) close(socket);
     return std::unexpected("dial tcp " + format_endpoint(endpoint) + ": " + std::string(call) +
-                           std::string(why));
+                           std::string(reason));
   };
   const int family = io::family_of(endpoint.address);
   io::SocketAddress address;
@@ -53,14 +53,14 @@ std::expected<int, std::string> dial(const Endpoint& endpoint) {
   }
   const int socket = ::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (socket < 0) return failed(socket, "socket: ", io::errno_text(errno));
-  int problem = 0;
-  if (::connect(socket, address.get(), address.bytes) != 0) problem = errno;
-  if (problem == EINPROGRESS) {
+  int error_code = 0;
+  if (::connect(socket, address.get(), address.bytes) != 0) error_code = errno;
+  if (error_code == EINPROGRESS) {
     if (!wait_for(socket, POLLOUT, dial_ms_max)) return failed(socket, "", "i/o timeout");
-    socklen_t size = sizeof problem;
-    getsockopt(socket, SOL_SOCKET, SO_ERROR, &problem, &size);
+    socklen_t size = sizeof error_code;
+    getsockopt(socket, SOL_SOCKET, SO_ERROR, &error_code, &size);
   }
-  if (problem != 0) return failed(socket, "connect: ", io::errno_text(problem));
+  if (error_code != 0) return failed(socket, "connect: ", io::errno_text(error_code));
   keep_alive(socket);
   return socket;
 }
@@ -96,7 +96,7 @@ RpcClient::RpcClient(RpcClient&& other) noexcept
       interrupt_(other.interrupt_),
       sequence_(other.sequence_),
       received_(std::move(other.received_)),
-      taken_(other.taken_),
+      consumed_(other.consumed_),
       subscriptions_(std::move(other.subscriptions_)),
       records_(std::move(other.records_)) {}
 
@@ -105,7 +105,7 @@ RpcClient& RpcClient::operator=(RpcClient&& other) noexcept {
   std::swap(interrupt_, other.interrupt_);
   std::swap(sequence_, other.sequence_);
   std::swap(received_, other.received_);
-  std::swap(taken_, other.taken_);
+  std::swap(consumed_, other.consumed_);
   std::swap(subscriptions_, other.subscriptions_);
   std::swap(records_, other.records_);
   return *this;
@@ -151,7 +151,7 @@ std::expected<std::optional<std::string>, std::string> RpcClient::receive(int in
     scanned += *taken;
     if (scanner.complete()) {
       std::string value(received().substr(0, scanned));
-      taken_ += scanned;
+      consumed_ += scanned;
       return value;
     }
     const auto more = receive_more(interrupt);
@@ -161,7 +161,7 @@ std::expected<std::optional<std::string>, std::string> RpcClient::receive(int in
 }
 
 std::expected<bool, std::string> RpcClient::receive_more(int interrupt) {
-  received_.erase(0, std::exchange(taken_, 0));
+  received_.erase(0, std::exchange(consumed_, 0));
   for (;;) {
     std::array<pollfd, 3> entries{{{.fd = socket_, .events = POLLIN, .revents = 0},
                                    {.fd = interrupt, .events = POLLIN, .revents = 0},
@@ -172,10 +172,10 @@ std::expected<bool, std::string> RpcClient::receive_more(int interrupt) {
     const std::size_t before = received_.size();
     received_.resize(before + read_bytes);
     const ssize_t count = recv(socket_, received_.data() + before, read_bytes, 0);
-    const int problem = errno;
+    const int error_code = errno;
     received_.resize(before + static_cast<std::size_t>(count > 0 ? count : 0));
     if (count == 0) return std::unexpected(std::string(closed));
-    if (count < 0 && problem != EAGAIN && problem != EINTR) {
+    if (count < 0 && error_code != EAGAIN && error_code != EINTR) {
       return std::unexpected(std::string(closed));
     }
     if (count > 0) return true;
@@ -194,8 +194,8 @@ std::expected<std::optional<ResponseHeader>, std::string> RpcClient::receive_hea
 }
 
 template <class Request>
-std::expected<RpcClient::Answer, std::string> RpcClient::call(std::string_view command,
-                                                              const Request& request, Body body) {
+std::expected<RpcClient::Response, std::string> RpcClient::call(std::string_view command,
+                                                                const Request& request, Body body) {
   std::string bytes;
   append(bytes, RequestHeader{.command = std::string(command), .sequence = ++sequence_});
   append(bytes, request);
@@ -205,29 +205,29 @@ std::expected<RpcClient::Answer, std::string> RpcClient::call(std::string_view c
     if (!header) return std::unexpected(header.error());
     const std::uint64_t sequence = (*header)->sequence;
     if (sequence != sequence_ && !subscriptions_.contains(sequence)) continue;
-    Answer answer{.error = (*header)->error, .body = {}};
+    Response response{.error = (*header)->error, .body = {}};
     const bool is_record = sequence != sequence_;
     // To an unauthenticated client the agent sends only a header, whatever the command.
-    const bool has_body = body == Body::present && answer.error != "Authentication required";
+    const bool has_body = body == Body::present && response.error != "Authentication required";
     if (is_record || has_body) {
       auto value = receive(-1);
       // For an unknown command, a Serf agent sends only a header and closes the connection.
       const bool hung_up = !value && value.error() == closed;
-      if (hung_up && !is_record && !answer.error.empty()) return answer;
+      if (hung_up && !is_record && !response.error.empty()) return response;
       if (!value) return std::unexpected(value.error());
-      answer.body = std::move(**value);
+      response.body = std::move(**value);
     }
-    if (!is_record) return answer;
-    records_.push_back({sequence, std::move(answer.body)});
+    if (!is_record) return response;
+    records_.push_back({sequence, std::move(response.body)});
   }
 }
 
 template <class Request>
 std::expected<void, std::string> RpcClient::call_plain(std::string_view command,
                                                        const Request& request) {
-  const auto answer = call(command, request, Body::none);
-  if (!answer) return std::unexpected(answer.error());
-  if (!answer->error.empty()) return std::unexpected(answer->error);
+  const auto response = call(command, request, Body::none);
+  if (!response) return std::unexpected(response.error());
+  if (!response->error.empty()) return std::unexpected(response->error);
   return {};
 }
 
@@ -235,14 +235,14 @@ std::expected<void, std::string> RpcClient::call_plain(std::string_view command,
 template <class Message, class Request>
 std::expected<Message, std::string> RpcClient::call_decoded(std::string_view command,
                                                             const Request& request) {
-  const auto answer = call(command, request, Body::present);
-  if (!answer) return std::unexpected(answer.error());
-  if (!answer->error.empty()) return std::unexpected(answer->error);
+  const auto response = call(command, request, Body::present);
+  if (!response) return std::unexpected(response.error());
+  if (!response->error.empty()) return std::unexpected(response->error);
   const auto message = [&] {
     if constexpr (std::is_same_v<Message, Stats>) {
-      return decode_stats(as_bytes(answer->body));
+      return decode_stats(as_bytes(response->body));
     } else {
-      return decode_as<Message>(as_bytes(answer->body));
+      return decode_as<Message>(as_bytes(response->body));
     }
   }();
   if (!message) return std::unexpected("invalid response from the agent");
@@ -268,7 +268,7 @@ std::expected<void, std::string> RpcClient::list(std::string_view command, const
     const std::size_t before = chunk.size();
     const auto fed = decoder.feed(chunk, on_member);
     if (!fed) return std::unexpected("invalid response from the agent");
-    taken_ += before - chunk.size();
+    consumed_ += before - chunk.size();
     if (decoder.complete()) return {};
     if (const auto more = receive_more(-1); !more) return std::unexpected(more.error());
   }
@@ -296,10 +296,10 @@ std::expected<void, std::string> RpcClient::force_leave(const ForceLeaveRequest&
 }
 
 std::expected<std::int64_t, std::string> RpcClient::join(const JoinRequest& request) {
-  const auto answer = call("join", request, Body::present);
-  if (!answer) return std::unexpected(answer.error());
-  if (!answer->error.empty()) return std::unexpected(answer->error);
-  const auto reached = decode_as<JoinAnswer>(as_bytes(answer->body));
+  const auto response = call("join", request, Body::present);
+  if (!response) return std::unexpected(response.error());
+  if (!response->error.empty()) return std::unexpected(response->error);
+  const auto reached = decode_as<JoinResponseBody>(as_bytes(response->body));
   if (!reached) return std::unexpected("invalid response from the agent");
   return reached->count;
 }
@@ -325,24 +325,24 @@ std::expected<void, std::string> RpcClient::unhost_member(const UnhostMemberRequ
 }
 
 template <class Request>
-std::expected<RpcClient::KeysAnswer, std::string> RpcClient::call_keys(std::string_view command,
-                                                                       const Request& request) {
-  auto answer = call(command, request, Body::present);
-  if (!answer) return std::unexpected(answer.error());
+std::expected<RpcClient::KeysResponse, std::string> RpcClient::call_keys(std::string_view command,
+                                                                         const Request& request) {
+  auto response = call(command, request, Body::present);
+  if (!response) return std::unexpected(response.error());
   // The response to an unauthenticated client has no body.
-  if (answer->body.empty()) return std::unexpected(answer->error);
-  auto outcome = decode_as<KeyOutcome>(as_bytes(answer->body));
+  if (response->body.empty()) return std::unexpected(response->error);
+  auto outcome = decode_as<KeyOutcome>(as_bytes(response->body));
   if (!outcome) return std::unexpected("invalid response from the agent");
   if (!outcome->keys) outcome->keys.emplace();
-  return KeysAnswer{std::move(*outcome), std::move(answer->error)};
+  return KeysResponse{std::move(*outcome), std::move(response->error)};
 }
 
-std::expected<RpcClient::KeysAnswer, std::string> RpcClient::change_keys(KeyChange change,
-                                                                         const std::string& key) {
+std::expected<RpcClient::KeysResponse, std::string> RpcClient::change_keys(KeyChange change,
+                                                                           const std::string& key) {
   return call_keys(to_text(change), KeyRequestBody{key});
 }
 
-std::expected<RpcClient::KeysAnswer, std::string> RpcClient::list_keys() {
+std::expected<RpcClient::KeysResponse, std::string> RpcClient::list_keys() {
   return call_keys("list-keys", NoRequest{});
 }
 
@@ -370,16 +370,16 @@ std::expected<std::uint64_t, std::string> RpcClient::follow(const FollowRequest&
   return subscribe("follow", request);
 }
 
-std::expected<KvAnswer, std::string> RpcClient::kv(const KvRequest& request) {
-  return call_decoded<KvAnswer>("kv", request);
+std::expected<KvResponse, std::string> RpcClient::kv(const KvRequest& request) {
+  return call_decoded<KvResponse>("kv", request);
 }
 
 std::expected<std::optional<Coordinate>, std::string> RpcClient::coordinate(
     const CoordinateRequest& request) {
-  const auto answer = call("get-coordinate", request, Body::present);
-  if (!answer) return std::unexpected(answer.error());
-  if (!answer->error.empty()) return std::unexpected(answer->error);
-  const auto known = decode_coordinate(as_bytes(answer->body));
+  const auto response = call("get-coordinate", request, Body::present);
+  if (!response) return std::unexpected(response.error());
+  if (!response->error.empty()) return std::unexpected(response->error);
+  const auto known = decode_coordinate(as_bytes(response->body));
   if (!known) return std::unexpected("invalid response from the agent");
   return *known;
 }

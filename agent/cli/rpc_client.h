@@ -56,17 +56,17 @@ class RpcClient {
   // Returns sections of key-value pairs; see agent/members/explain.h.
   std::expected<Stats, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
-  std::expected<KvAnswer, std::string> kv(const KvRequest& request);
+  std::expected<KvResponse, std::string> kv(const KvRequest& request);
   // Returns nullopt if the agent has no coordinate for the member.
   std::expected<std::optional<Coordinate>, std::string> coordinate(
       const CoordinateRequest& request);
   // `outcome` holds the results per member, even if the operation as a whole failed with `error`.
-  struct KeysAnswer {
+  struct KeysResponse {
     KeyOutcome outcome;
     std::string error;
   };
-  std::expected<KeysAnswer, std::string> change_keys(KeyChange change, const std::string& key);
-  std::expected<KeysAnswer, std::string> list_keys();
+  std::expected<KeysResponse, std::string> change_keys(KeyChange change, const std::string& key);
+  std::expected<KeysResponse, std::string> list_keys();
   // Returns the subscription's sequence number. Read its records with next_record().
   std::expected<std::uint64_t, std::string> stream(const StreamRequest& request);
   // The subscription delivers OrderedEventRecords and GapRecords.
@@ -86,23 +86,23 @@ class RpcClient {
 
  private:
   enum class Body : std::uint8_t { none, present };
-  struct Answer {
+  struct Response {
     std::string error;
     std::string body;
   };
 
   explicit RpcClient(int socket) : socket_(socket) {}
   template <class Request>
-  std::expected<Answer, std::string> call(std::string_view command, const Request& request,
-                                          Body body);
+  std::expected<Response, std::string> call(std::string_view command, const Request& request,
+                                            Body body);
   template <class Request>
   std::expected<void, std::string> call_plain(std::string_view command, const Request& request);
   template <class Message, class Request>
   std::expected<Message, std::string> call_decoded(std::string_view command,
                                                    const Request& request);
   template <class Request>
-  std::expected<KeysAnswer, std::string> call_keys(std::string_view command,
-                                                   const Request& request);
+  std::expected<KeysResponse, std::string> call_keys(std::string_view command,
+                                                     const Request& request);
   template <class Request>
   std::expected<void, std::string> list(std::string_view command, const Request& request,
                                         const OnMember& on_member);
@@ -115,13 +115,13 @@ class RpcClient {
   std::expected<std::optional<ResponseHeader>, std::string> receive_header(int interrupt);
   // Waits for more bytes from the agent. Returns false if `interrupt` becomes readable first.
   std::expected<bool, std::string> receive_more(int interrupt);
-  std::string_view received() const { return std::string_view(received_).substr(taken_); }
+  std::string_view received() const { return std::string_view(received_).substr(consumed_); }
 
   int socket_ = -1;
   int interrupt_ = -1;
   std::uint64_t sequence_ = 0;
   std::string received_;
-  std::size_t taken_ = 0;  // bytes of received_ already consumed
+  std::size_t consumed_ = 0;  // bytes of received_ already consumed
   std::set<std::uint64_t> subscriptions_;
   std::deque<Record> records_;
 };

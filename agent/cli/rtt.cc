@@ -11,7 +11,7 @@ namespace starling::agent::cli {
 namespace {
 
 Help rtt_help() {
-  AnswerFlags options;
+  RequestFlags options;
   return help_text("rtt [options] node1 [node2]",
                    "  Estimates the round-trip time between two members from their network\n"
                    "  coordinates. node2 defaults to the agent's own member.\n",
@@ -36,7 +36,7 @@ int print(const Pair& nodes, Duration round_trip, const FormatFlag& format, Cons
 }
 
 int run_rtt(std::span<const std::string> arguments, Console& console) {
-  AnswerFlags options;
+  RequestFlags options;
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, rtt_help(), console);
   if (!positional) return positional.error();

@@ -29,8 +29,8 @@ int run_swarm(std::span<const std::string> arguments, Console& console) {
         swarm::SwarmConsole swarm_console{
             .out = console.out,
             .json = console.json,
-            .coloured = console.coloured,
-            .page = !console.json && console.coloured && isatty(STDOUT_FILENO) == 1,
+            .colored = console.colored,
+            .page = !console.json && console.colored && isatty(STDOUT_FILENO) == 1,
             .interrupted = [&] {
               const auto signal = signals.take();
               ended = ended || signal == SIGINT || signal == SIGTERM;

@@ -53,22 +53,22 @@ Help top_help() {
 }
 
 // Switches to the terminal's alternate screen and hides the cursor. The destructor restores both.
-class Page {
+class AlternateScreen {
  public:
-  Page(std::ostream& out, bool coloured) : out_(out), coloured_(coloured) {
+  AlternateScreen(std::ostream& out, bool colored) : out_(out), coloured_(colored) {
     out_ << "\x1b[?1049h\x1b[?25l\x1b[2J";
   }
-  ~Page() { out_ << "\x1b[?1049l\x1b[?25h" << std::flush; }
-  Page(const Page&) = delete;
-  Page& operator=(const Page&) = delete;
+  ~AlternateScreen() { out_ << "\x1b[?1049l\x1b[?25h" << std::flush; }
+  AlternateScreen(const AlternateScreen&) = delete;
+  AlternateScreen& operator=(const AlternateScreen&) = delete;
 
-  void show(const TopStats& figures) {
+  void show(const TopStats& top) {
     winsize window{};
     TopSize size;
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0) {
       size = {.columns = window.ws_col, .rows = window.ws_row};
     }
-    const std::vector<std::string> lines = top_frame(figures, size, coloured_);
+    const std::vector<std::string> lines = top_frame(top, size, coloured_);
     std::string page = "\x1b[H";
     for (std::size_t i = 0; i < lines.size(); ++i) {
       page += lines[i] + "\x1b[K";
@@ -89,7 +89,7 @@ int run_top(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, top_help(), console);
   if (!positional) return positional.error();
   if (!positional->empty()) return refuse("top takes no arguments", top_help(), console);
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   if (options.count && *options.count < 1) {
     return console.fail("-count must be at least 1");
   }
@@ -100,32 +100,33 @@ int run_top(std::span<const std::string> arguments, Console& console) {
   const bool lines = options.format.json() || &console.out != &std::cout || isatty(1) != 1;
   const InterruptDescriptor interrupt;
   client->interrupt_by(interrupt.descriptor());
-  std::optional<Page> page;
+  std::optional<AlternateScreen> page;
   std::optional<Stats> before;
-  Clock::time_point asked_before{};
-  for (int look = 1;; ++look) {
-    const Clock::time_point asked = Clock::now();
+  Clock::time_point previous_sampled_at{};
+  for (int sample = 1;; ++sample) {
+    const Clock::time_point sampled_at = Clock::now();
     auto stats = client->stats();
-    if (!stats && interrupt.came()) return 0;
+    if (!stats && interrupt.interrupted()) return 0;
     if (!stats) {
       page.reset();
       return console.fail("Error querying agent: " + stats.error());
     }
     const bool json = options.format.json();
-    const TopStats figures =
-        top_stats(json ? *stats : printable_stats(*stats), before, asked - asked_before);
+    const TopStats top = top_stats(json ? *stats : printable_stats(*stats), before,
+                                   sampled_at - previous_sampled_at);
     if (json) {
-      print_json(console.out, top_json(figures));
+      print_json(console.out, top_json(top));
     } else if (lines) {
-      console.out << top_line(figures) << "\n" << std::flush;
+      console.out << top_line(top) << "\n" << std::flush;
     } else {
-      if (!page) page.emplace(console.out, console.coloured);
-      page->show(figures);
+      if (!page) page.emplace(console.out, console.colored);
+      page->show(top);
     }
-    if (options.count && look >= *options.count) return 0;
+    if (options.count && sample >= *options.count) return 0;
     before = std::move(*stats);
-    asked_before = asked;
-    const Duration left = std::max<Duration>(options.interval - (Clock::now() - asked), Duration{});
+    previous_sampled_at = sampled_at;
+    const Duration left =
+        std::max<Duration>(options.interval - (Clock::now() - sampled_at), Duration{});
     if (interrupt.wait(std::chrono::ceil<std::chrono::milliseconds>(left))) return 0;
   }
 }

@@ -11,7 +11,7 @@ namespace starling::agent::cli {
 namespace {
 
 std::string row(std::string_view label, std::string_view text) {
-  return " " + fitted(label, 12) + " " + std::string(text);
+  return " " + fit_to_width(label, 12) + " " + std::string(text);
 }
 
 std::string rate(double value) {
@@ -20,9 +20,9 @@ std::string rate(double value) {
 }
 
 // Formats a count, in red if it is not zero.
-std::string alarm(std::uint64_t count, std::string_view what, bool coloured) {
+std::string alarm(std::uint64_t count, std::string_view what, bool colored) {
   const std::string text = fmt::format("{} {}", grouped(count), what);
-  return coloured && count > 0 ? paint(text, Colour::red) : text;
+  return colored && count > 0 ? paint(text, Color::red) : text;
 }
 
 // Formats a queue's length and the age of its oldest message.
@@ -34,9 +34,9 @@ std::string queue(std::uint64_t waiting, std::string_view what, std::uint64_t ag
 
 }  // namespace
 
-std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, bool coloured) {
+std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, bool colored) {
   const auto strong = [&](const std::string& text) {
-    return coloured ? paint(text, Colour::bold) : text;
+    return colored ? paint(text, Color::bold) : text;
   };
   std::vector<std::string> lines;
   lines.push_back(fmt::format(" {}  {}", strong("starling top"), top.node));
@@ -44,17 +44,17 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   lines.push_back(
       row("members",
           fmt::format("{} alive, {} leaving, {}, {} left", grouped(top.alive), grouped(top.leaving),
-                      alarm(top.failed, "failed", coloured), grouped(top.left))));
+                      alarm(top.failed, "failed", colored), grouped(top.left))));
   lines.push_back(row("hosted", grouped(top.hosted) + " on this agent"));
   lines.push_back(row("health", top.health == 0 ? "0 (healthy)"
                                                 : alarm(static_cast<std::uint64_t>(top.health),
-                                                        "(worst is 7)", coloured)));
+                                                        "(worst is 7)", colored)));
   lines.emplace_back();
   lines.push_back(row("probes", fmt::format("{}, acks {}, {} failed in total", rate(top.probes),
                                             rate(top.acks), grouped(top.probes_failed))));
   lines.push_back(
       row("packets", fmt::format("{} in, {} out, {}", rate(top.packets_in), rate(top.packets_out),
-                                 alarm(top.packets_dropped, "dropped", coloured))));
+                                 alarm(top.packets_dropped, "dropped", colored))));
   lines.push_back(row("traffic", fmt::format("{}/s in, {}/s out", bytes_text(top.bytes_in),
                                              bytes_text(top.bytes_out))));
   lines.push_back(row("streams", fmt::format("{} open, {} RPC clients", grouped(top.streams),
@@ -68,32 +68,32 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
                                 queue(top.query_queue, "queries", top.query_age_ms))));
   lines.push_back(row("digests", fmt::format("{} equal, {} converged, {}, {} failed",
                                              grouped(top.syncs_equal), grouped(top.syncs_converged),
-                                             alarm(top.syncs_differing, "differing", coloured),
+                                             alarm(top.syncs_differing, "differing", colored),
                                              grouped(top.syncs_failed))));
-  const auto each_event = [&](std::uint64_t count) {
+  const auto per_event = [&](std::uint64_t count) {
     return static_cast<double>(count) /
            static_cast<double>(std::max<std::uint64_t>(top.user_events, 1));
   };
   lines.push_back(row(
       "events",
       fmt::format("{} delivered, {:.2f} copies and {:.1f} ids each, {} repaired, {} lists",
-                  grouped(top.user_events), each_event(top.event_copies), each_event(top.event_ids),
+                  grouped(top.user_events), per_event(top.event_copies), per_event(top.event_ids),
                   grouped(top.user_events_repaired), grouped(top.event_lists))));
   lines.push_back(row("suspicions", fmt::format("{}, {} refuted by this agent",
-                                                alarm(top.suspicions, "active", coloured),
+                                                alarm(top.suspicions, "active", colored),
                                                 grouped(top.refutations))));
   for (const auto& [name, by] : top.suspected) {
-    lines.push_back(fmt::format("   {} {}", fitted(name, 24), by));
+    lines.push_back(fmt::format("   {} {}", fit_to_width(name, 24), by));
   }
   if (!top.missed_heartbeats.empty()) {
     lines.push_back(row("heartbeats", "longest gaps in the last 24 hours, by observed member"));
   }
   for (const auto& [name, length] : top.missed_heartbeats) {
-    lines.push_back(fmt::format("   {} {}", fitted(name, 24), length));
+    lines.push_back(fmt::format("   {} {}", fit_to_width(name, 24), length));
   }
   if (lines.size() > size.rows) lines.resize(size.rows);
   for (std::string& line : lines) {
-    if (columns_of(line) > size.columns) line = fitted(line, size.columns);
+    if (columns_of(line) > size.columns) line = fit_to_width(line, size.columns);
   }
   return lines;
 }

@@ -13,8 +13,8 @@ namespace starling::agent::cli {
 struct TopSize {
   std::size_t columns = 80, rows = 24;
 };
-std::vector<std::string> top_frame(const TopStats& figures, const TopSize& size, bool coloured);
+std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, bool colored);
 // Returns a one-line summary.
-std::string top_line(const TopStats& figures);
+std::string top_line(const TopStats& top);
 
 }  // namespace starling::agent::cli

@@ -78,7 +78,7 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
               {state}});
   }
   if (!topics->empty()) {
-    rows.print(console.out, console.coloured);
+    rows.print(console.out, console.colored);
     console.out << "\n";
   }
   return 0;

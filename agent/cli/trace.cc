@@ -14,7 +14,7 @@
 namespace starling::agent::cli {
 namespace {
 
-constexpr int asked_max = 250;                // the engine's limit
+constexpr int trace_sample_max = 250;         // the engine's limit
 constexpr std::size_t unaware_shown_max = 8;  // members listed by name
 
 struct TraceFlags {
@@ -47,15 +47,15 @@ std::chrono::microseconds age_of(const MemberDelivery& delivery_report) {
 
 // Sum and maximum of one counter over the sampled members.
 struct Count {
-  std::uint64_t sum = 0, most = 0;
+  std::uint64_t sum = 0, maximum = 0;
   void add(std::uint64_t number) {
     sum += number;
-    most = std::max(most, number);
+    maximum = std::max(maximum, number);
   }
   std::string text(std::size_t members) const {
     const double mean =
         static_cast<double>(sum) / static_cast<double>(std::max<std::size_t>(members, 1));
-    return fmt::format("mean {:.{}f}, max {}", mean, mean < 9.95 ? 2 : 1, most);
+    return fmt::format("mean {:.{}f}, max {}", mean, mean < 9.95 ? 2 : 1, maximum);
   }
 };
 
@@ -79,7 +79,7 @@ class Summary {
     const std::size_t silent =
         trace_.asked - std::min<std::size_t>(trace_.asked, trace_.reports.size());
     out << fmt::format("queried {} of {} members: {} received it", grouped(trace_.asked + 1),
-                       grouped(trace_.members), grouped(having_));
+                       grouped(trace_.members), grouped(received_));
     if (!unaware_.empty()) out << ", " << grouped(unaware_.size()) << " with no record";
     if (silent > 0) out << ", " << grouped(silent) << " did not respond";
     out << "\n";
@@ -92,30 +92,30 @@ class Summary {
     }
     if (ages_.empty()) return;
     out << fmt::format("\nlatency          p50 {}   p90 {}   p99 {}   max {}   (uncertainty {})\n",
-                       after(0.5), after(0.9), after(0.99), after(1), time_text(within_));
-    std::vector<std::string> ways;
-    for (const auto& [way, count] : ways_)
-      ways.push_back(fmt::format("{}: {}", way, grouped(count)));
-    out << fmt::format("received via     {}\n", fmt::join(ways, ", "));
+                       after(0.5), after(0.9), after(0.99), after(1), time_text(uncertainty_));
+    std::vector<std::string> sources;
+    for (const auto& [way, count] : sources_)
+      sources.push_back(fmt::format("{}: {}", way, grouped(count)));
+    out << fmt::format("received via     {}\n", fmt::join(sources, ", "));
     out << "copies received  " << copies_.text(ages_.size()) << "\n";
     out << "ids received     " << ids_.text(ages_.size()) << "\n";
-    out << "pushed           " << sent_.text(having_) << "\n";
-    out << "sent on request  " << answers_.text(having_) << "\n";
+    out << "pushed           " << sent_.text(received_) << "\n";
+    out << "sent on request  " << served_.text(received_) << "\n";
   }
 
  private:
   void add(const MemberDelivery& delivery_report) {
     if (!delivery_report.has) return unaware_.push_back(named(delivery_report));
-    ++having_;
+    ++received_;
     sent_.add(delivery_report.sent);
-    answers_.add(delivery_report.answers);
-    within_ = std::max(within_, std::chrono::microseconds(delivery_report.within_us));
+    served_.add(delivery_report.answers);
+    uncertainty_ = std::max(uncertainty_, std::chrono::microseconds(delivery_report.within_us));
     if (delivery_report.source == "sent") {
       sender_ = &delivery_report;
       return;
     }
     ages_.push_back(age_of(delivery_report));
-    ++ways_[printable(delivery_report.source)];
+    ++sources_[printable(delivery_report.source)];
     copies_.add(delivery_report.copies);
     ids_.add(delivery_report.ids);
   }
@@ -137,10 +137,10 @@ class Summary {
   const MemberDelivery* sender_ = nullptr;       // null if the sender was not sampled
   std::vector<std::chrono::microseconds> ages_;  // of receivers, oldest first
   std::vector<std::string> unaware_;
-  std::map<std::string, std::size_t> ways_;
-  Count copies_, ids_, sent_, answers_;
-  std::size_t having_ = 0;
-  std::chrono::microseconds within_{};
+  std::map<std::string, std::size_t> sources_;
+  Count copies_, ids_, sent_, served_;
+  std::size_t received_ = 0;
+  std::chrono::microseconds uncertainty_{};
 };
 
 void print_recent(const EventTrace& trace, const Console& console) {
@@ -158,7 +158,7 @@ void print_recent(const EventTrace& trace, const Console& console) {
   if (trace.events.empty()) {
     console.out << "no recent events\n";
   } else {
-    columns.print(console.out, console.coloured);
+    columns.print(console.out, console.colored);
     console.out << "\n";
   }
 }
@@ -201,7 +201,7 @@ int run_trace(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, trace_help(), console);
   if (!positional) return positional.error();
   if (positional->size() > 1) return refuse("Only one event can be named.", trace_help(), console);
-  if (options.sample < 1 || options.sample > asked_max) {
+  if (options.sample < 1 || options.sample > trace_sample_max) {
     return refuse("-sample must be between 1 and 250.", trace_help(), console);
   }
   if (const auto problem = options.format.validate()) return console.fail(*problem);

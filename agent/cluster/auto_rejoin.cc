@@ -14,10 +14,10 @@ namespace {
 // tried. Enough for a group of agents that start simultaneously to converge in the first round.
 constexpr std::size_t tries_alone = 3;
 constexpr Duration partition_check_interval_max = std::chrono::minutes(5);
-constexpr Duration pause_a_member = std::chrono::seconds(1);
+constexpr Duration pause_per_member = std::chrono::seconds(1);
 
 template <class T>
-void shuffle_places(std::vector<T>& list, Rng& rng) {
+void shuffle_targets(std::vector<T>& list, Rng& rng) {
   for (std::size_t left = list.size(); left > 1; --left) {
     std::swap(list[left - 1], list[rng.below(left)]);
   }
@@ -39,39 +39,39 @@ AutoRejoin::AutoRejoin(EngineRunner& engine, Resolver& resolver, const MembersMi
       found_(std::move(found)),
       rng_(options_.seed),
       configured_(options_.configured),
-      met_(!options_.earlier.empty()) {
+      had_peers_(!options_.earlier.empty()) {
   std::ranges::sort(configured_);
   const auto repeats = std::ranges::unique(configured_);
   configured_.erase(repeats.begin(), repeats.end());
-  shuffle_places(configured_, rng_);
+  shuffle_targets(configured_, rng_);
 }
 
 Duration AutoRejoin::pause_max(std::size_t others, std::size_t missing) const {
   if (others == 0) return options_.pause_alone_max;
   const Duration usual = missing > others ? options_.pause_alone_max : partition_check_interval_max;
-  return std::max(usual, pause_a_member * static_cast<std::int64_t>(others));
+  return std::max(usual, pause_per_member * static_cast<std::int64_t>(others));
 }
 
 void AutoRejoin::tick(Instant now, std::size_t others) {
   if (stopped_) return;
   if (!std::exchange(began_, true)) {
-    take_earlier(now);
+    load_snapshot_members(now);
     set_pause(now, options_.pause_min);
   }
   const bool alone = others == 0;
   if (alone != std::exchange(alone_, alone)) set_pause(now, options_.pause_min);
-  if (!alone && std::exchange(looked_alone_, false)) {
+  if (!alone && std::exchange(tried_alone_, false)) {
     log_.told("auto-rejoin").info("agent: No longer isolated: {} live peers", others);
     found_();
   }
-  met_ = met_ || !alone;
+  had_peers_ = had_peers_ || !alone;
   if (now < next_ || dials_ > 0) return;
   forget_found(now);
   begin(others);
   set_pause(now, std::min(2 * pause_, pause_max(others, remembered_.size())));
 }
 
-void AutoRejoin::take_earlier(Instant now) {
+void AutoRejoin::load_snapshot_members(Instant now) {
   for (const std::string& text : options_.earlier) {
     const auto parts = split_host_port(text);
     if (!parts || remembered_.size() == remembered_max) continue;
@@ -79,7 +79,7 @@ void AutoRejoin::take_earlier(Instant now) {
     const auto port = parse_port(parts->port);
     if (address && port) remembered_.push_back({{*address, *port}, now + options_.remembered_for});
   }
-  shuffle_places(remembered_, rng_);
+  shuffle_targets(remembered_, rng_);
 }
 
 // Waits between 50% and 100% of `pause`, so that agents isolated together do not retry together.
@@ -90,9 +90,9 @@ void AutoRejoin::set_pause(Instant now, Duration pause) {
 
 // The engine tracks live members. If one fails and is reaped, remember() adds it again.
 void AutoRejoin::forget_found(Instant now) {
-  std::vector<Endpoint> places;
-  for (const Remembered& each : remembered_) places.push_back(each.target);
-  const std::vector<Endpoint> missing = without_living(std::move(places));
+  std::vector<Endpoint> targets;
+  for (const Remembered& each : remembered_) targets.push_back(each.target);
+  const std::vector<Endpoint> missing = without_live_members(std::move(targets));
   std::erase_if(remembered_, [&](const Remembered& each) {
     const bool outdated = !alone_ && each.until < now;
     return outdated || !std::ranges::binary_search(missing, unmapped_endpoint(each.target));
@@ -104,37 +104,38 @@ void AutoRejoin::begin(std::size_t others) {
   std::size_t remembered = std::min(tries_alone, remembered_.size());
   if (configured + remembered == 0) return;
   if (others == 0) {
-    if (!std::exchange(looked_alone_, true)) {
+    if (!std::exchange(tried_alone_, true)) {
       log_.told("auto-rejoin")
           .info("agent: No live peers, trying to rejoin: addresses={}",
                 configured_.size() + remembered_.size());
     }
   } else {
-    turn_of_remembered_ = !turn_of_remembered_;
-    const bool of_the_past = remembered > 0 && (turn_of_remembered_ || configured == 0);
-    configured = of_the_past ? 0 : 1;
-    remembered = of_the_past ? 1 : 0;
+    try_remembered_ = !try_remembered_;
+    const bool use_remembered = remembered > 0 && (try_remembered_ || configured == 0);
+    configured = use_remembered ? 0 : 1;
+    remembered = use_remembered ? 1 : 0;
   }
   for (; configured > 0; --configured) {
-    look_at(configured_[next_configured_++ % configured_.size()], others == 0 ? tries_alone : 1);
+    resolve_and_dial(configured_[next_configured_++ % configured_.size()],
+                     others == 0 ? tries_alone : 1);
   }
   for (; remembered > 0; --remembered) {
     dial(remembered_[next_remembered_++ % remembered_.size()].target);
   }
 }
 
-void AutoRejoin::look_at(const std::string& target, std::size_t dials_max) {
-  if (!look_ups_.insert(target).second) return;
+void AutoRejoin::resolve_and_dial(const std::string& target, std::size_t dials_max) {
+  if (!lookups_.insert(target).second) return;
   resolver_.resolve(
       target, options_.default_port, [this, target, dials_max](const Resolver::Answer& answer) {
-        look_ups_.erase(target);
+        lookups_.erase(target);
         if (stopped_) return;
         if (!answer) {
           return log_.told("auto-rejoin")
               .debug("agent: Failed to rejoin through {}: {}", target, answer.error());
         }
-        std::vector<Endpoint> endpoints = without_living(answer->endpoints);
-        shuffle_places(endpoints, rng_);
+        std::vector<Endpoint> endpoints = without_live_members(answer->endpoints);
+        shuffle_targets(endpoints, rng_);
         if (endpoints.size() > dials_max) endpoints.resize(dials_max);
         for (const Endpoint& endpoint : endpoints) dial(endpoint);
       });
@@ -144,7 +145,7 @@ void AutoRejoin::dial(const Endpoint& endpoint) {
   if (options_.is_own(endpoint)) return;
   ++dials_;
   // As in a first join, an agent that was never in the cluster ignores older events.
-  const commands::Join join{.at = endpoint, .ignore_old = !met_ && !options_.replay};
+  const commands::Join join{.at = endpoint, .ignore_old = !had_peers_ && !options_.replay};
   engine_.send(join, [this, endpoint](const events::Done& answer) {
     --dials_;
     log_.told("auto-rejoin")
@@ -155,7 +156,7 @@ void AutoRejoin::dial(const Endpoint& endpoint) {
 
 // The result is sorted, with IPv4-mapped addresses converted to IPv4. This scans all members, which
 // takes a few milliseconds for a million; at that size it is rarely called.
-std::vector<Endpoint> AutoRejoin::without_living(std::vector<Endpoint> endpoints) const {
+std::vector<Endpoint> AutoRejoin::without_live_members(std::vector<Endpoint> endpoints) const {
   for (Endpoint& endpoint : endpoints) endpoint = unmapped_endpoint(endpoint);
   std::ranges::sort(endpoints);
   std::vector<bool> living(endpoints.size());

@@ -45,7 +45,7 @@ class AutoRejoin {
 
   // Concurrent name lookups. One thread more than an attempt needs, so that a hung lookup blocks
   // nothing.
-  static constexpr std::size_t look_ups_at_once = 4;
+  static constexpr std::size_t concurrent_lookups = 4;
 
   // `resolver` must be dedicated to this class: without a name server it is always busy, and would
   // delay joins that clients request. `found` is called when an isolated agent that has tried to
@@ -62,7 +62,7 @@ class AutoRejoin {
   // Stops all further attempts. Called when the agent leaves.
   void stop() { stopped_ = true; }
 
-  bool looking() const { return dials_ > 0 || !look_ups_.empty(); }
+  bool busy() const { return dials_ > 0 || !lookups_.empty(); }
   // Returns the maximum delay between attempts. `missing` counts former members that are not alive.
   Duration pause_max(std::size_t others, std::size_t missing) const;
 
@@ -73,13 +73,13 @@ class AutoRejoin {
     Instant until;
   };
 
-  void take_earlier(Instant now);
+  void load_snapshot_members(Instant now);
   void forget_found(Instant now);
   void begin(std::size_t others);
   void set_pause(Instant now, Duration pause);
-  void look_at(const std::string& target, std::size_t dials_max);
+  void resolve_and_dial(const std::string& target, std::size_t dials_max);
   void dial(const Endpoint& endpoint);
-  std::vector<Endpoint> without_living(std::vector<Endpoint> endpoints) const;
+  std::vector<Endpoint> without_live_members(std::vector<Endpoint> endpoints) const;
 
   EngineRunner& engine_;
   Resolver& resolver_;
@@ -92,16 +92,16 @@ class AutoRejoin {
   std::vector<std::string> configured_;                    // shuffled, like the initial remembered_
   std::vector<Remembered> remembered_;                     // not alive as of the last attempt
   std::size_t next_configured_ = 0, next_remembered_ = 0;  // round-robin cursors
-  bool turn_of_remembered_ = false;  // partition checks alternate between the two lists
+  bool try_remembered_ = false;  // partition checks alternate between the two lists
 
   bool began_ = false;
   bool alone_ = true;
-  bool looked_alone_ = false;
+  bool tried_alone_ = false;
   // has had a peer in this run or, according to the snapshot, in the previous one
-  bool met_ = false;
+  bool had_peers_ = false;
   bool stopped_ = false;
-  std::size_t dials_ = 0;           // in flight; the next attempt waits for them
-  std::set<std::string> look_ups_;  // in flight; the next attempt skips these names
+  std::size_t dials_ = 0;          // in flight; the next attempt waits for them
+  std::set<std::string> lookups_;  // in flight; the next attempt skips these names
   Duration pause_{};
   Instant next_{};
 };

@@ -7,7 +7,7 @@ void AwaitedAnswers::Kind::answered(NameHash name) {
   if (seen_.insert(to_key(name)).second && missing_ > 0) --missing_;
 }
 
-void AwaitedAnswers::Kind::excuse(NameHash name) {
+void AwaitedAnswers::Kind::exempt(NameHash name) {
   if (!awaited_ || seen_.contains(to_key(name))) return;
   if (ignored_.insert(to_key(name)).second && missing_ > 0) --missing_;
 }
@@ -21,8 +21,8 @@ void AwaitedAnswers::member_joined(std::string_view name) {
 void AwaitedAnswers::member_gone(std::string_view name) {
   const NameHash hash = hash_name(name);
   if (!targets.empty() && !targets.contains(static_cast<std::uint64_t>(hash))) return;
-  acks.excuse(hash);
-  responses.excuse(hash);
+  acks.exempt(hash);
+  responses.exempt(hash);
 }
 
 }  // namespace starling::agent

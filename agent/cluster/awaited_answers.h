@@ -27,7 +27,7 @@ class AwaitedAnswers {
     // Records a reply. The caller ensures that the member is alive. Duplicates are ignored.
     void answered(NameHash name);
     // Stops waiting for a member that need not or cannot reply.
-    void excuse(NameHash name);
+    void exempt(NameHash name);
     // Ignores a member that joined or rejoined after the query was sent.
     void ignore(NameHash name) { ignored_.insert(to_key(name)); }
     bool complete() const { return missing_ == 0; }

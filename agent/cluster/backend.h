@@ -33,7 +33,7 @@ class Backend {
   using ExplainDone = std::function<void(const Stats&, const std::string& error)>;
   using PublishDone = std::function<void(const Published&, const std::string& error)>;
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
-  using KvDone = std::function<void(const KvAnswer&, const std::string& error)>;
+  using KvDone = std::function<void(const KvResponse&, const std::string& error)>;
   // The outcome is valid even when there is an error.
   using KeysDone = std::function<void(const KeyOutcome&, const std::string& error)>;
 
@@ -52,7 +52,7 @@ class Backend {
   virtual void send_event(const EventRequest& request, Done done) = 0;
   virtual void publish(const PublishRequest& request, PublishDone done) = 0;
   // Returns recently delivered ordered events, oldest first.
-  virtual std::vector<HandlerEvent> published_lately(const FollowRequest& request) = 0;
+  virtual std::vector<HandlerEvent> recent_events(const FollowRequest& request) = 0;
   virtual void topics(const TopicsRequest& request, ExplainDone done) = 0;
   virtual void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) = 0;
   virtual void list_keys(KeysDone done) = 0;
@@ -61,7 +61,7 @@ class Backend {
   virtual QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) = 0;
   virtual void forget_query(QueryTicket ticket) = 0;  // cancels the query's callbacks
   // `query` is HandlerEvent::query.
-  virtual void answer_query(std::uint64_t query, std::string payload, Done done) = 0;
+  virtual void respond_to_query(std::uint64_t query, std::string payload, Done done) = 0;
 
   // The local member and hosted members.
   virtual void change_tags(const TagsRequest& request, Done done) = 0;

@@ -49,12 +49,12 @@ void Ordering::joined() {
 std::string Ordering::too_large(const PublishRequest& request) const {
   const auto limit = static_cast<std::size_t>(parts_.config.user_event_size_limit);
   // The Lamport time is assigned later, so assume its longest encoding.
-  const auto problem = check_size({.name_bytes = request.name.size(),
-                                   .payload_bytes = request.payload.value_or("").size(),
-                                   .time = LamportTime{UINT64_MAX}},
-                                  limit);
-  if (!problem) return "";
-  const LimitText text = to_text(*problem, limit);
+  const auto size_error = check_size({.name_bytes = request.name.size(),
+                                      .payload_bytes = request.payload.value_or("").size(),
+                                      .time = LamportTime{UINT64_MAX}},
+                                     limit);
+  if (!size_error) return "";
+  const LimitText text = to_text(*size_error, limit);
   return std::string(text.before) + std::to_string(text.limit) + std::string(text.after);
 }
 
@@ -65,18 +65,18 @@ void Ordering::publish(const PublishRequest& request, StopRule gossip, Backend::
         {}, "unknown order " + go_quote(request.order) + ": must be fifo, causal, time or total");
   }
   CHECK(*order != Order::total);
-  if (std::string problem = too_large(request); !problem.empty()) return done({}, problem);
+  if (std::string size_error = too_large(request); !size_error.empty()) return done({}, size_error);
   if (only_verified(request.topic)) {
     return done({}, "topic " + go_quote(request.topic) +
                         " accepts only sequenced events (order_verified): send it in total order");
   }
   const auto stamp = stamper_.stamp(*order, request.topic, wall_clock(), holdback_);
   if (!stamp) return done({}, stamp.error());
-  if (*order == Order::causal) warn_of_clocks(*stamp);
+  if (*order == Order::causal) warn_of_clock_skew(*stamp);
   send(*stamp, *order, request, gossip, std::move(done));
 }
 
-void Ordering::warn_of_clocks(const Stamp& stamp) const {
+void Ordering::warn_of_clock_skew(const Stamp& stamp) const {
   Hlc ahead = stamp.mark;
   for (const Dependency& seen : holdback_.frontier(stamp.topic, stamp.mark)) {
     ahead = std::max(ahead, seen.mark);
@@ -145,8 +145,8 @@ bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
 bool Ordering::take(const events::User& event) {
   const auto stamp = decode_stamp(event.stamp);
   if (!stamp) return false;
-  const bool takes = acceptable(*stamp, event);
-  if (takes)
+  const bool accepted = acceptable(*stamp, event);
+  if (accepted)
     holdback_.take(EventLoop::now(), wall_clock(),
                    {.raw_stamp = event.stamp,
                     .stamp = *stamp,
@@ -173,7 +173,7 @@ void Ordering::arm() {
 }
 
 void Ordering::on_event(const order::OrderedEvent& event) {
-  const bool was_early = total_.settle && total_.settle(event.stamp);
+  const bool was_tentative = total_.settle && total_.settle(event.stamp);
   HandlerEvent delivery;
   delivery.kind = HandlerEvent::Kind::user;
   delivery.name = event.name;
@@ -184,7 +184,7 @@ void Ordering::on_event(const order::OrderedEvent& event) {
                     .order = std::string(to_text(event.stamp.order)),
                     .sender = std::string(event.stamp.sender),
                     .id = to_number(event.stamp.mark),
-                    .early = was_early ? to_number(order::submitted_mark(event.stamp)) : 0,
+                    .early = was_tentative ? to_number(order::submitted_hlc(event.stamp)) : 0,
                     .late = event.late,
                     .already_delivered = event.already_delivered,
                     .verified = event.stamp.order == Order::total};
@@ -207,13 +207,13 @@ void Ordering::on_gap(const order::Gap& gap) {
 }
 
 void Ordering::deliver(HandlerEvent event) {
-  told_bytes_ += bytes_of(event);
-  told_.push_back(event);
-  while (told_bytes_ > log_bytes_max) {
-    told_bytes_ -= bytes_of(told_.front());
-    const std::uint64_t id = told_.front().place->id;
+  delivered_log_bytes_ += bytes_of(event);
+  delivered_log_.push_back(event);
+  while (delivered_log_bytes_ > log_bytes_max) {
+    delivered_log_bytes_ -= bytes_of(delivered_log_.front());
+    const std::uint64_t id = delivered_log_.front().place->id;
     if (id <= to_number(wall_clock())) forgotten_ = std::max(forgotten_, id);
-    told_.pop_front();
+    delivered_log_.pop_front();
   }
   parts_.sink(std::move(event));
 }
@@ -222,23 +222,24 @@ void Ordering::deliver(HandlerEvent event) {
 // log, returns all events with greater ids, preceded by a gap if some may have been evicted.
 std::vector<HandlerEvent> Ordering::lately(const FollowRequest& request) const {
   if (request.after == 0) return {};
-  const auto last = std::ranges::find_if(told_.rbegin(), told_.rend(), [&](const auto& event) {
-    return event.place->id == request.after;
-  });
+  const auto last =
+      std::ranges::find_if(delivered_log_.rbegin(), delivered_log_.rend(),
+                           [&](const auto& event) { return event.place->id == request.after; });
   std::vector<HandlerEvent> all;
   const auto resumed = resumed_.find(request.topic);
   const std::uint64_t begin =
       std::max(forgotten_, resumed == resumed_.end() ? started_ : resumed->second);
-  if (last == told_.rend() && request.after != FollowRequest::all && request.after < begin) {
+  if (last == delivered_log_.rend() && request.after != FollowRequest::all &&
+      request.after < begin) {
     HandlerEvent gap;
     gap.kind = HandlerEvent::Kind::gap;
     gap.place = EventPosition{.topic = request.topic, .id = begin + 1, .after = request.after};
     all.push_back(std::move(gap));
   }
-  for (auto event = last == told_.rend() ? told_.begin() : last.base(); event != told_.end();
-       ++event) {
-    const bool wanted = request.topic.empty() || event->place->topic == request.topic;
-    if (wanted && (last != told_.rend() || event->place->id > request.after)) {
+  for (auto event = last == delivered_log_.rend() ? delivered_log_.begin() : last.base();
+       event != delivered_log_.end(); ++event) {
+    const bool matches = request.topic.empty() || event->place->topic == request.topic;
+    if (matches && (last != delivered_log_.rend() || event->place->id > request.after)) {
       all.push_back(*event);
     }
   }

@@ -45,7 +45,7 @@ class Ordering : private order::HoldbackQueue::Reader {
   bool take(const events::User& event);
 
   // Hooks into TotalOrder.
-  struct TotalSide {
+  struct TotalOrderHooks {
     // Returns whether the stamp's token is valid.
     std::function<bool(const Stamp& stamp, std::string_view name, Bytes payload)> check;
     // Called when events are missing.
@@ -55,8 +55,8 @@ class Ordering : private order::HoldbackQueue::Reader {
     // Returns the name of the topic's sequencer, or empty if there is none.
     std::function<std::string_view(std::string_view topic)> sequencer_of;
   };
-  void set_total_side(TotalSide side) { total_ = std::move(side); }
-  Hlc next_mark(const std::string& topic) { return stamper_.mark(topic, wall_clock(), holdback_); }
+  void set_total_order_hooks(TotalOrderHooks side) { total_ = std::move(side); }
+  Hlc next_hlc(const std::string& topic) { return stamper_.mark(topic, wall_clock(), holdback_); }
   std::vector<order::HoldbackQueue::Missing> missing() const { return holdback_.missing(); }
   std::vector<std::pair<std::string, Hlc>> positions() const { return holdback_.positions(); }
   std::vector<std::pair<std::string, Hlc>> heads() const { return holdback_.heads(); }
@@ -95,7 +95,7 @@ class Ordering : private order::HoldbackQueue::Reader {
   void send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
             Backend::PublishDone done);
   // Logs a warning if clock skew kept this causal stamp from naming all its dependencies.
-  void warn_of_clocks(const Stamp& stamp) const;
+  void warn_of_clock_skew(const Stamp& stamp) const;
   bool acceptable(const Stamp& stamp, const events::User& event);
 
   void on_event(const order::OrderedEvent& event) override;
@@ -106,10 +106,10 @@ class Ordering : private order::HoldbackQueue::Reader {
   const Parts parts_;
   order::HoldbackQueue holdback_;
   order::Stamper stamper_;
-  TotalSide total_;
+  TotalOrderHooks total_;
   EventLoop::TimerId timer_ = 0;
-  std::deque<HandlerEvent> told_;
-  std::size_t told_bytes_ = 0;
+  std::deque<HandlerEvent> delivered_log_;
+  std::size_t delivered_log_bytes_ = 0;
   // Events up to this id have been evicted from the log. Events from before `started_` are not in
   // the log either, except in the total order topics of `resumed_`.
   std::uint64_t forgotten_ = 0;

@@ -6,27 +6,28 @@ void DirectDispatcher::read(std::initializer_list<DirectMessageKind> kinds, cons
   for (const DirectMessageKind kind : kinds) readers_[kind] = reader;
 }
 
-void DirectDispatcher::take(const events::DirectMessage& note) const {
+void DirectDispatcher::take(const events::DirectMessage& message) const {
   // Readers use the request's length to bound their response.
-  if (note.content.empty() || note.content.size() > direct_message_bytes_max) return;
+  if (message.content.empty() || message.content.size() > direct_message_bytes_max) return;
   const auto reader =
-      readers_.find(DirectMessageKind{std::to_integer<std::uint8_t>(note.content[0])});
+      readers_.find(DirectMessageKind{std::to_integer<std::uint8_t>(message.content[0])});
   if (reader == readers_.end()) return;
-  reader->second({.at = note.at, .cookie = note.cookie, .proven = note.proven}, note.content);
+  reader->second({.at = message.at, .cookie = message.cookie, .proven = message.proven},
+                 message.content);
 }
 
-void DirectDispatcher::send(std::string_view member, Bytes note) {
+void DirectDispatcher::send(std::string_view member, Bytes message) {
   if (member.empty()) return;  // an empty name would select a random peer
-  engine_.send_best_effort(commands::DirectMessage{.to = member, .at = {}, .content = note});
+  engine_.send_best_effort(commands::DirectMessage{.to = member, .at = {}, .content = message});
 }
 
-void DirectDispatcher::send_to_anybody(Bytes note) {
-  engine_.send_best_effort(commands::DirectMessage{.to = {}, .at = {}, .content = note});
+void DirectDispatcher::send_to_random_peer(Bytes message) {
+  engine_.send_best_effort(commands::DirectMessage{.to = {}, .at = {}, .content = message});
 }
 
-void DirectDispatcher::answer(const order::ReplyTo& asker, Bytes note) {
+void DirectDispatcher::answer(const order::ReplyTo& asker, Bytes message) {
   engine_.send_best_effort(
-      commands::DirectMessage{.to = {}, .at = asker.at, .shown = asker.cookie, .content = note});
+      commands::DirectMessage{.to = {}, .at = asker.at, .shown = asker.cookie, .content = message});
 }
 
 }  // namespace starling::agent

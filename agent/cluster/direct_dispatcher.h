@@ -17,7 +17,7 @@ namespace starling::agent {
 class DirectDispatcher final : public order::DirectSender {
  public:
   // `message` begins with its kind and is valid only during the call.
-  using Reader = std::function<void(const order::ReplyTo& from, Bytes note)>;
+  using Reader = std::function<void(const order::ReplyTo& from, Bytes message)>;
 
   // The engine must outlive the dispatcher.
   explicit DirectDispatcher(EngineRunner& engine) : engine_(engine) {}
@@ -26,11 +26,11 @@ class DirectDispatcher final : public order::DirectSender {
   void read(std::initializer_list<DirectMessageKind> kinds, const Reader& reader);
   // Dispatches a message from the engine. Drops oversized messages and unregistered kinds, which
   // newer versions may send.
-  void take(const events::DirectMessage& note) const;
+  void take(const events::DirectMessage& message) const;
 
-  void send(std::string_view member, Bytes note) override;
-  void send_to_anybody(Bytes note) override;
-  void answer(const order::ReplyTo& asker, Bytes note) override;
+  void send(std::string_view member, Bytes message) override;
+  void send_to_random_peer(Bytes message) override;
+  void answer(const order::ReplyTo& asker, Bytes message) override;
 
  private:
   EngineRunner& engine_;

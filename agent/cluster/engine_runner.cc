@@ -8,7 +8,7 @@ namespace {
 // still exceeds every engine limit, so the engine rejects the command with Serf's error message.
 constexpr std::size_t field_bytes_max = 64 << 10;
 
-void cut_fields(commands::Any& command) {
+void truncate_fields(commands::Any& command) {
   const auto cut = [](auto& field) {
     if (field.size() > field_bytes_max) field = {field.data(), field_bytes_max};
   };
@@ -20,25 +20,25 @@ void cut_fields(commands::Any& command) {
 std::expected<std::unique_ptr<EngineRunner>, std::string> EngineRunner::start(
     const EngineOptions& options, std::vector<std::unique_ptr<io::Transport>> transport,
     EventLoop& loop, OnEvent on_event, const io::ShardGroup::Options& threads) {
-  if (const auto problem = validate(options)) return std::unexpected(*problem);
-  std::unique_ptr<EngineRunner> host(new EngineRunner(loop, std::move(on_event)));
-  host->transport_ = std::move(transport);
+  if (const auto invalid = validate(options)) return std::unexpected(*invalid);
+  std::unique_ptr<EngineRunner> runner(new EngineRunner(loop, std::move(on_event)));
+  runner->transport_ = std::move(transport);
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
   if (!memory) return std::unexpected(memory.error());
-  host->memory_ = std::move(*memory);
-  auto engine = Engine::create(options, host->memory_.bytes(), EventLoop::now());
+  runner->memory_ = std::move(*memory);
+  auto engine = Engine::create(options, runner->memory_.bytes(), EventLoop::now());
   if (!engine) return std::unexpected(engine.error());
-  host->engine_ = std::make_unique<Engine>(std::move(*engine));
-  if (!host->bell_.open())
+  runner->engine_ = std::make_unique<Engine>(std::move(*engine));
+  if (!runner->bell_.open())
     return std::unexpected("failed to create the engine's wakeup descriptor");
-  loop.watch(host->bell_.descriptor(), POLLIN, [self = host.get()](short) { self->drain(); });
+  loop.watch(runner->bell_.descriptor(), POLLIN, [self = runner.get()](short) { self->drain(); });
   std::vector<io::Transport*> by_shard;
-  for (const auto& each : host->transport_) by_shard.push_back(each.get());
+  for (const auto& each : runner->transport_) by_shard.push_back(each.get());
   auto group = io::ShardGroup::start(
-      *host->engine_, by_shard, [bell = &host->bell_] { bell->ring(); }, threads);
+      *runner->engine_, by_shard, [bell = &runner->bell_] { bell->ring(); }, threads);
   if (!group) return std::unexpected(group.error());
-  host->threads_ = std::move(*group);
-  return host;
+  runner->threads_ = std::move(*group);
+  return runner;
 }
 
 EngineRunner::~EngineRunner() {
@@ -51,8 +51,8 @@ void EngineRunner::stop() {
 }
 
 std::uint64_t EngineRunner::send(commands::Any command, OnDone on_done, OnReport on_report) {
-  cut_fields(command);
-  const std::uint64_t request_id = ++last_token_;
+  truncate_fields(command);
+  const std::uint64_t request_id = ++last_request_id_;
   waiting_for_done_.emplace(request_id, std::move(on_done));
   if (on_report) waiting_for_reports_.emplace(request_id, std::move(on_report));
   enqueue({request_id, command});
@@ -65,8 +65,8 @@ void EngineRunner::send_best_effort(const commands::Any& command) {
   }
 }
 
-void EngineRunner::ask_stats(OnStats on_stats) {
-  const std::uint64_t request_id = ++last_token_;
+void EngineRunner::request_stats(OnStats on_stats) {
+  const std::uint64_t request_id = ++last_request_id_;
   waiting_for_stats_.emplace(request_id, std::move(on_stats));
   enqueue({request_id, commands::Stats{}});
 }
@@ -92,10 +92,10 @@ void EngineRunner::answer(const events::Done& done) {
     waiting_for_done_.erase(at);
     return on_done(done);
   }
-  answer_stats(done.request_id, nullptr);
+  complete_stats(done.request_id, nullptr);
 }
 
-void EngineRunner::answer_stats(std::uint64_t request_id, const starling::Stats* stats) {
+void EngineRunner::complete_stats(std::uint64_t request_id, const starling::Stats* stats) {
   const auto at = waiting_for_stats_.find(request_id);
   if (at == waiting_for_stats_.end()) return;
   const OnStats on_stats = std::move(at->second);
@@ -105,11 +105,11 @@ void EngineRunner::answer_stats(std::uint64_t request_id, const starling::Stats*
 
 void EngineRunner::drain() {
   constexpr std::size_t events_max = 4096;
-  bell_.silence();
+  bell_.acknowledge();
   const std::size_t drained = engine_->events().drain(events_max, [&](const Event& event) {
     if (const auto* done = event.as<events::Done>()) return answer(*done);
     if (const auto* stats = event.as<events::Stats>()) {
-      return answer_stats(stats->request_id, &stats->stats);
+      return complete_stats(stats->request_id, &stats->stats);
     }
     if (const auto* delivery_report = event.as<events::DeliveryReport>()) {
       const auto at = waiting_for_reports_.find(delivery_report->request_id);

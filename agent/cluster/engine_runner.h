@@ -43,9 +43,9 @@ class EngineRunner {
   // Sends a command without a completion callback. The command is dropped if the ring is full or
   // other commands are queued.
   void send_best_effort(const commands::Any& command);
-  void ask_stats(OnStats on_stats);
+  void request_stats(OnStats on_stats);
   // Returns why a shard could not be pinned to its core, or an empty string.
-  std::string bind_problem() const { return threads_->bind_problem(); }
+  std::string pin_error() const { return threads_->pin_error(); }
   EventLoop& loop() { return loop_; }
   // Returns the transport of shard 0.
   io::Transport& transport() { return *transport_.front(); }
@@ -67,9 +67,9 @@ class EngineRunner {
 
   void enqueue(const Command& command);
   void answer(const events::Done& done);
-  void answer_stats(std::uint64_t request_id, const starling::Stats* stats);
+  void complete_stats(std::uint64_t request_id, const starling::Stats* stats);
 
-  std::uint64_t last_token_ = 0;
+  std::uint64_t last_request_id_ = 0;
   std::map<std::uint64_t, OnDone> waiting_for_done_;
   std::map<std::uint64_t, OnReport> waiting_for_reports_;
   std::map<std::uint64_t, OnStats> waiting_for_stats_;

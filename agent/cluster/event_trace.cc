@@ -11,9 +11,9 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::size_t rows_at_once = 4'096;  // takes a fraction of a millisecond
+constexpr std::size_t trace_rows_per_batch = 4'096;  // takes a fraction of a millisecond
 
-std::string_view word_for(EventSource source) {
+std::string_view source_name(EventSource source) {
   switch (source) {
     case EventSource::gossip:
       return "push";
@@ -41,34 +41,34 @@ struct Gathered {
 
   void add(const events::DeliveryReport& delivery_report, const std::string& own_name) {
     const bool own = delivery_report.at.address.empty();
-    const DeliveryStats& account = delivery_report.account;
-    MemberDelivery told{
+    const DeliveryStats& delivery_stats = delivery_report.delivery_stats;
+    MemberDelivery delivery{
         .member = own ? own_name : "",
         .has = delivery_report.has,
         .age_us = delivery_report.has ? whole_microseconds(asked - delivery_report.came) : 0,
         .within_us = static_cast<std::uint64_t>(whole_microseconds(delivery_report.within)),
-        .source = delivery_report.has ? std::string(word_for(account.source)) : "",
-        .hops = account.hops,
-        .copies = account.copies,
-        .ids = account.ids,
-        .answers = account.answers,
-        .sent = account.sent};
+        .source = delivery_report.has ? std::string(source_name(delivery_stats.source)) : "",
+        .hops = delivery_stats.hops,
+        .copies = delivery_stats.copies,
+        .ids = delivery_stats.ids,
+        .answers = delivery_stats.answers,
+        .sent = delivery_stats.sent};
     if (!own) {
       delivery_report_of.emplace(delivery_report.at, trace.reports.size());
-      return trace.reports.push_back(std::move(told));
+      return trace.reports.push_back(std::move(delivery));
     }
     trace.members = delivery_report.members;
     trace.events.push_back({.name = std::string(delivery_report.name),
                             .time = to_number(delivery_report.time),
                             .payload_bytes = delivery_report.payload_bytes,
                             .gossip = to_text(delivery_report.gossip),
-                            .own = std::move(told)});
+                            .own = std::move(delivery)});
   }
 
   // If an agent hosts several members, any of their names will do.
   void name_member(const MemberView& member) {
     const auto at = delivery_report_of.find(member.endpoint);
-    if (at == delivery_report_of.end() || !lives(member.status)) return;
+    if (at == delivery_report_of.end() || !is_live_status(member.status)) return;
     trace.reports[at->second].member = member.name;
     delivery_report_of.erase(at);
   }
@@ -81,7 +81,7 @@ void name_members(EventLoop& loop, const MembersMirror& members,
                   const std::shared_ptr<Gathered>& gathered, MembersMirror::Walk walk,
                   const TraceDone& done) {
   const bool more = members.visit_more(
-      walk, rows_at_once, [&](const MemberView& member) { gathered->name_member(member); });
+      walk, trace_rows_per_batch, [&](const MemberView& member) { gathered->name_member(member); });
   if (!more || gathered->delivery_report_of.empty()) return done(gathered->trace, "");
   loop.post([&loop, &members, gathered, walk, done] {
     name_members(loop, members, gathered, walk, done);

@@ -18,22 +18,22 @@ class FailedSequencerQuery {
  public:
   // Both references must outlive this object. `topics` is the value of this agent's `sequencer`
   // tag.
-  FailedSequencerQuery(std::string topics, order::DirectSender& notes, Sequencers& sequencers)
-      : topics_(std::move(topics)), notes_(notes), sequencers_(sequencers) {}
+  FailedSequencerQuery(std::string topics, order::DirectSender& sender, Sequencers& sequencers)
+      : topics_(std::move(topics)), sender_(sender), sequencers_(sequencers) {}
 
   // How long to wait for responses.
-  static constexpr Duration answer_time = std::chrono::milliseconds(500);
+  static constexpr Duration response_timeout = std::chrono::milliseconds(500);
   // Queries some random peers. Pass responses to take(), which ignores unsolicited ones.
   void ask(Instant now);
   void take(const order::Failed& failed, Instant now);
 
   // Responds to a peer's request of `request_bytes` bytes.
-  void answer(const order::ReplyTo& from, const order::FailedWanted& wanted, std::size_t came,
-              Instant now) const;
+  void answer(const order::ReplyTo& from, const order::FailedSequencersRequest& request,
+              std::size_t request_bytes, Instant now) const;
 
  private:
   const std::string topics_;
-  order::DirectSender& notes_;
+  order::DirectSender& sender_;
   Sequencers& sequencers_;
   Instant listens_until_{};
 };

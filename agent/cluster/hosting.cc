@@ -14,7 +14,7 @@ namespace {
 // The engine would also reject longer names, so they need not go through the command ring.
 constexpr std::size_t name_bytes_max = CapacityOptions{}.name_bytes_max;
 
-constexpr std::string_view no_place_hint = "; raise -hosted-max";
+constexpr std::string_view hosted_max_hint = "; raise -hosted-max";
 
 std::string not_hosted(std::string_view name) {
   return "no member " + go_quote(name) + " is hosted here";
@@ -27,28 +27,27 @@ std::expected<std::vector<HostedMember>, std::string> hosted_options(
   std::vector<HostedMember> all;
   all.reserve(members.size());
   for (const HostedSpec& spec : members) {
-    const auto wrong = [&](const std::string& why) {
+    const auto invalid = [&](const std::string& why) {
       return std::unexpected("hosted member " + go_quote(spec.name) + ": " + why);
     };
-    if (spec.name == options.own_name) return wrong("name is already used by the agent");
+    if (spec.name == options.own_name) return invalid("name is already used by the agent");
     const auto endpoint = hosted_endpoint(spec.advertise, options.own_advertise);
-    if (!endpoint) return wrong(endpoint.error());
+    if (!endpoint) return invalid(endpoint.error());
     auto meta = metadata_of(spec.tags, options.protocol);
-    if (!meta) return wrong(meta.error());
+    if (!meta) return invalid(meta.error());
     if (!spec.pid_file.empty()) continue;
     all.push_back({.name = spec.name, .advertise = *endpoint, .meta = std::move(*meta)});
   }
   return all;
 }
 
-Hosting::Hosting(EngineRunner& engine, Log& log, Options options,
-                 std::vector<HostedSpec> from_start)
+Hosting::Hosting(EngineRunner& engine, Log& log, Options options, std::vector<HostedSpec> initial)
     : engine_(engine),
       log_(log),
       options_(std::move(options)),
       processes_(engine.loop(), {.on_start = std::bind_front(&Hosting::started, this),
                                  .on_end = std::bind_front(&Hosting::ended, this)}) {
-  for (HostedSpec& spec : from_start) {
+  for (HostedSpec& spec : initial) {
     if (spec.pid_file.empty()) {
       members_.emplace(std::move(spec.name), Member{.tags = std::move(spec.tags)});
       continue;
@@ -67,30 +66,30 @@ void Hosting::host(const HostMemberRequest& request, Done done) {
   if (const auto at = applications_.find(request.name); at != applications_.end()) {
     return done("this member is managed through the pid file " + at->second.pid_file);
   }
-  if (request.pid == 0) return take_in(request, std::move(done));
+  if (request.pid == 0) return add_member(request, std::move(done));
   auto found = processes_.find(request.pid);
   if (!found) return done(found.error());
   const auto process = std::make_shared<io::File>(std::move(*found));
-  take_in(request,
-          [this, process, name = request.name, done = std::move(done)](const std::string& error) {
-            // If the process has exited meanwhile, the next loop iteration detects it.
-            if (error.empty()) processes_.watch(name, std::move(*process));
-            done(error);
-          });
+  add_member(request, [this, process, name = request.name,
+                       done = std::move(done)](const std::string& error) {
+    // If the process has exited meanwhile, the next loop iteration detects it.
+    if (error.empty()) processes_.watch(name, std::move(*process));
+    done(error);
+  });
 }
 
-void Hosting::take_in(const HostMemberRequest& request, Done done) {
+void Hosting::add_member(const HostMemberRequest& request, Done done) {
   const auto endpoint = hosted_endpoint(request.advertise, options_.own_advertise);
   if (!endpoint) return done("advertise: " + endpoint.error());
   auto meta = metadata_of(request.tags, options_.protocol);
   if (!meta) return done(meta.error());
 
   const commands::Host host{.advertise = *endpoint, .name = request.name, .meta = as_bytes(*meta)};
-  arriving_.insert(request.name);
+  adding_.insert(request.name);
   engine_.send(host, [this, request, done = std::move(done)](const events::Done& answer) {
-    arriving_.erase(arriving_.find(request.name));
+    adding_.erase(adding_.find(request.name));
     std::string error = command_error(answer, "");
-    if (answer.result == CommandResult::hosting_full) error += no_place_hint;
+    if (answer.result == CommandResult::hosting_full) error += hosted_max_hint;
     if (error.empty()) members_[request.name] = {.tags = request.tags};
     done(error);
   });
@@ -130,18 +129,19 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
 void Hosting::started(const std::string& name) {
   const HostedSpec& application = applications_.at(name);
   log_.told("hosting").info("agent: Process started, hosting member: {}", name);
-  take_in({.name = name, .tags = application.tags, .advertise = application.advertise},
-          [this, name](const std::string& error) {
-            if (error.empty()) {
-              // The member may have been removed in the meantime.
-              if (!applications_.contains(name)) unhost({.name = name}, [](const std::string&) {});
-              return;
-            }
-            log_.refused("hosting-application")
-                .warn("agent: Failed to host member for running process: member={} error={}", name,
-                      error);
-            processes_.start_again(name);
-          });
+  add_member({.name = name, .tags = application.tags, .advertise = application.advertise},
+             [this, name](const std::string& error) {
+               if (error.empty()) {
+                 // The member may have been removed in the meantime.
+                 if (!applications_.contains(name))
+                   unhost({.name = name}, [](const std::string&) {});
+                 return;
+               }
+               log_.refused("hosting-application")
+                   .warn("agent: Failed to host member for running process: member={} error={}",
+                         name, error);
+               processes_.start_again(name);
+             });
 }
 
 void Hosting::ended(const std::string& name) {

@@ -29,8 +29,8 @@ class Hosting {
     Endpoint own_advertise;  // default endpoint of hosted members
     std::uint8_t protocol = 5;
   };
-  // `from_start` must already be in the engine's options, except for members with a pid file.
-  Hosting(EngineRunner& engine, Log& log, Options options, std::vector<HostedSpec> from_start);
+  // `initial` must already be in the engine's options, except for members with a pid file.
+  Hosting(EngineRunner& engine, Log& log, Options options, std::vector<HostedSpec> initial);
 
   // Completes when the member is alive in the local engine.
   void host(const HostMemberRequest& request, Done done);
@@ -46,7 +46,7 @@ class Hosting {
   // Like hosts(), but includes members being added: the engine reports the join before the command
   // completes.
   bool is_hosted_member(std::string_view name) const {
-    return hosts(name) || arriving_.contains(name);
+    return hosts(name) || adding_.contains(name);
   }
   std::size_t size() const { return members_.size(); }
   std::vector<std::string> names() const;
@@ -56,7 +56,7 @@ class Hosting {
     Tags tags;
     bool leaving = false;
   };
-  void take_in(const HostMemberRequest& request, Done done);
+  void add_member(const HostMemberRequest& request, Done done);
   // Lifecycle of members that represent a process.
   void started(const std::string& name);
   void ended(const std::string& name);
@@ -66,7 +66,7 @@ class Hosting {
   Log& log_;
   Options options_;
   std::map<std::string, Member, std::less<>> members_;
-  std::multiset<std::string, std::less<>> arriving_;
+  std::multiset<std::string, std::less<>> adding_;
   std::map<std::string, HostedSpec> applications_;  // members with a pid file, running or not
   ProcessWatch processes_;
 };

@@ -9,33 +9,33 @@ namespace starling::agent {
 namespace {
 
 // Describes an undecodable response, using memberlist's message where one exists.
-std::string bad_answer_text(const std::string& place, const WireError& error) {
+std::string bad_response_text(const std::string& remote, const WireError& error) {
   if (const std::string_view known = encryption_error_text(error); !known.empty()) {
     return std::string(known);
   }
   const bool ended =
       std::string_view(error.layer) == "stream" && error.fault == WireFault::truncated;
   if (ended) return "EOF";
-  return fmt::format("invalid response from {}: {}, {}", place, error.layer, to_text(error.fault));
+  return fmt::format("invalid response from {}: {}, {}", remote, error.layer, to_text(error.fault));
 }
 
 std::string failure_text(const Endpoint& endpoint, const events::Done& answer) {
-  const std::string place = format_endpoint(endpoint);
+  const std::string remote = format_endpoint(endpoint);
   std::string why;
   switch (answer.result) {
     case CommandResult::refused:
       why = answer.number == ECONNRESET ? "read tcp " : "dial tcp ";
-      why += place + (answer.number == ECONNRESET ? ": read: " : ": connect: ") +
+      why += remote + (answer.number == ECONNRESET ? ": read: " : ": connect: ") +
              io::errno_text(static_cast<int>(answer.number));
       break;
     case CommandResult::timed_out:
-      why = "dial tcp " + place + ": i/o timeout";
+      why = "dial tcp " + remote + ": i/o timeout";
       break;
     case CommandResult::peer_error:
       why = "remote error: " + std::string(answer.text);
       break;
-    case CommandResult::bad_answer:
-      why = bad_answer_text(place, answer.error);
+    case CommandResult::bad_response:
+      why = bad_response_text(remote, answer.error);
       break;
     default:
       why = std::string(to_text(answer.result));

@@ -74,25 +74,26 @@ void change_own_keys(EngineRunner& engine, KeyChange change, const AesKey& key,
   });
 }
 
-KeyManager::KeyManager(QueryManager& desk, MembersMirror& members, Log& log, Apply apply,
+KeyManager::KeyManager(QueryManager& query_manager, MembersMirror& members, Log& log, Apply apply,
                        Options options)
-    : desk_(desk),
+    : query_manager_(query_manager),
       members_(members),
       log_(log),
       apply_(std::move(apply)),
       options_(std::move(options)) {
   for (const KeyChange change : key_changes) {
-    desk_.on_internal(query_name(to_text(change)), [this, change](const SeenQuery& query,
-                                                                  QueryManager::Responder respond) {
+    query_manager_.on_internal(query_name(to_text(change)), [this, change](
+                                                                const SeenQuery& query,
+                                                                QueryManager::Responder respond) {
       if (changes_.size() == changes_max) {
-        return respond.for_everybody(encoded({.message = "too many key changes in progress"}));
+        return respond.for_all_members(encoded({.message = "too many key changes in progress"}));
       }
       changes_.add({change, query.payload, respond});
     });
   }
-  desk_.on_internal(
+  query_manager_.on_internal(
       query_name("list-keys"),
-      [this](const SeenQuery&, QueryManager::Responder respond) { answer_list(respond); });
+      [this](const SeenQuery&, QueryManager::Responder respond) { respond_with_keys(respond); });
 }
 
 void KeyManager::begin_change() {
@@ -104,21 +105,21 @@ void KeyManager::begin_change() {
   }
   log_.told("key-query").info("serf: Received {} query", to_text(own.change));
   const std::optional<AesKey> key = AesKey::from(as_bytes(*raw));
-  std::string problem;
+  std::string reason;
   if (options_.keyring.empty()) {
-    problem = "No keyring to modify (encryption not enabled)";
+    reason = "No keyring to modify (encryption not enabled)";
   } else if (!key && own.change == KeyChange::install) {
-    problem = "key size must be 16, 24 or 32 bytes";
+    reason = "key size must be 16, 24 or 32 bytes";
   } else if (!key && own.change == KeyChange::use) {
-    problem = "Requested key is not in the keyring";
+    reason = "Requested key is not in the keyring";
   }
-  if (!problem.empty()) {
-    log_.refused("key-request").err("serf: {}", problem);
-    return end_change(problem);
+  if (!reason.empty()) {
+    log_.refused("key-request").err("serf: {}", reason);
+    return end_change(reason);
   }
   const auto succeed = [this] {
     changes_.end(
-        [](const OwnChange& ended) { ended.respond.for_everybody(encoded({.result = true})); });
+        [](const OwnChange& ended) { ended.respond.for_all_members(encoded({.result = true})); });
   };
   if (!key) return succeed();  // removing a key that cannot exist succeeds
   apply_(own.change, *key, [this, succeed, key = *key](const std::string& error) {
@@ -141,13 +142,14 @@ void KeyManager::begin_change() {
 
 void KeyManager::end_change(const std::string& error) {
   changes_.end(
-      [&](const OwnChange& own) { own.respond.for_everybody(encoded({.message = error})); });
+      [&](const OwnChange& own) { own.respond.for_all_members(encoded({.message = error})); });
 }
 
-void KeyManager::answer_list(const QueryManager::Responder& respond) const {
+void KeyManager::respond_with_keys(const QueryManager::Responder& respond) const {
   log_.told("key-query").info("serf: Received list-keys query");
   if (options_.keyring.empty()) {
-    return respond.for_everybody(encoded({.message = "Keyring is empty (encryption not enabled)"}));
+    return respond.for_all_members(
+        encoded({.message = "Keyring is empty (encryption not enabled)"}));
   }
   std::vector<std::string> texts;
   for (const AesKey& key : options_.keyring.keys()) {
@@ -167,7 +169,7 @@ void KeyManager::answer_list(const QueryManager::Responder& respond) const {
     response.message = {};
     --count;
   }
-  respond.for_everybody(answer);
+  respond.for_all_members(answer);
 }
 
 void KeyManager::change(KeyChange change, const std::string& base64_key, Done done) {
@@ -176,28 +178,28 @@ void KeyManager::change(KeyChange change, const std::string& base64_key, Done do
   std::vector<std::byte> buffer(64 + raw->size());
   Writer out{MutableBytes(buffer)};
   encode(KeyRequest{as_bytes(*raw)}, out);
-  questions_.add({.name = query_name(to_text(change)),
-                  .payload = std::string(as_text(out.written())),
-                  .lists = false,
-                  .done = std::move(done)});
+  requests_.add({.name = query_name(to_text(change)),
+                 .payload = std::string(as_text(out.written())),
+                 .lists = false,
+                 .done = std::move(done)});
 }
 
 void KeyManager::list(Done done) {
   std::array<std::byte, 16> buffer;
   Writer out{MutableBytes(buffer)};
   encode(KeyRequest{}, out);
-  questions_.add({.name = query_name("list-keys"),
-                  .payload = std::string(as_text(out.written())),
-                  .lists = true,
-                  .done = std::move(done)});
+  requests_.add({.name = query_name("list-keys"),
+                 .payload = std::string(as_text(out.written())),
+                 .lists = true,
+                 .done = std::move(done)});
 }
 
-void KeyManager::ask(const Question& question) {
+void KeyManager::ask(const ClusterRequest& cluster_request) {
   outcome_ = {};
-  if (question.lists) outcome_.keys.emplace();
+  if (cluster_request.lists) outcome_.keys.emplace();
   ticket_ = 0;
-  const QueryTicket ticket = desk_.ask(
-      {.name = question.name, .payload = question.payload},
+  const QueryTicket ticket = query_manager_.ask(
+      {.name = cluster_request.name, .payload = cluster_request.payload},
       {.on_ack = {},
        .on_response = [this](std::string_view from,
                              std::string_view payload) { on_response(from, payload); },
@@ -205,14 +207,14 @@ void KeyManager::ask(const Question& question) {
            [this] {
              ticket_ = 0;
              const std::uint64_t answered = outcome_.num_resp, nodes = outcome_.num_nodes;
-             end_question(outcome_.num_err != 0
-                              ? fmt::format("{}/{} nodes reported failure", outcome_.num_err, nodes)
-                          : answered != nodes
-                              ? fmt::format("{}/{} nodes reported success", answered, nodes)
-                              : std::string());
+             end_request(outcome_.num_err != 0
+                             ? fmt::format("{}/{} nodes reported failure", outcome_.num_err, nodes)
+                         : answered != nodes
+                             ? fmt::format("{}/{} nodes reported success", answered, nodes)
+                             : std::string());
            }},
       [this](const std::string& error) {
-        if (!error.empty()) return end_question(error);
+        if (!error.empty()) return end_request(error);
         // Count live members as memberlist does, including those that are leaving.
         outcome_.num_nodes = members_
                                  .list([](const MemberView& member) {
@@ -221,22 +223,22 @@ void KeyManager::ask(const Question& question) {
                                  })
                                  .size();
       });
-  if (questions_.busy()) ticket_ = ticket;  // otherwise the query was rejected synchronously
+  if (requests_.busy()) ticket_ = ticket;  // otherwise the query was rejected synchronously
 }
 
 void KeyManager::on_response(std::string_view from, std::string_view payload) {
   ++outcome_.num_resp;
   const std::string member(from);
-  const auto wrong = [&](std::string message) {
+  const auto record_error = [&](std::string message) {
     ++outcome_.num_err;
     outcome_.messages[member] = std::move(message);
   };
   if (payload.empty() || payload.front() != static_cast<char>(SerfType::key_response)) {
-    wrong("Invalid key query response type: " + go_bytes(payload));
+    record_error("Invalid key query response type: " + go_bytes(payload));
   } else if (const auto response = decode_key_response(as_bytes(payload.substr(1))); !response) {
-    wrong("Failed to decode key query response: " + go_bytes(payload));
+    record_error("Failed to decode key query response: " + go_bytes(payload));
   } else {
-    if (!response->result) wrong(std::string(response->message));
+    if (!response->result) record_error(std::string(response->message));
     if (response->result && !response->message.empty()) {
       outcome_.messages[member] = response->message;
       log_.refused("key-response").warn("serf: {}", response->message);
@@ -246,15 +248,16 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
     }
   }
   if (outcome_.num_resp != outcome_.num_nodes) return;
-  if (ticket_ != 0) desk_.forget(std::exchange(ticket_, 0));
-  end_question(outcome_.num_err == 0 ? std::string()
-                                     : fmt::format("{}/{} nodes reported failure", outcome_.num_err,
-                                                   outcome_.num_nodes));
+  if (ticket_ != 0) query_manager_.forget(std::exchange(ticket_, 0));
+  end_request(outcome_.num_err == 0 ? std::string()
+                                    : fmt::format("{}/{} nodes reported failure", outcome_.num_err,
+                                                  outcome_.num_nodes));
 }
 
-void KeyManager::end_question(const std::string& error) {
+void KeyManager::end_request(const std::string& error) {
   const KeyOutcome outcome = std::exchange(outcome_, {});
-  questions_.end([&](const Question& question) { question.done(outcome, error); });
+  requests_.end(
+      [&](const ClusterRequest& cluster_request) { cluster_request.done(outcome, error); });
 }
 
 }  // namespace starling::agent

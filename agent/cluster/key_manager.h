@@ -40,7 +40,8 @@ class KeyManager {
   using Done = std::function<void(const KeyOutcome&, const std::string& error)>;
 
   // Registers handlers for the key queries with the QueryManager.
-  KeyManager(QueryManager& desk, MembersMirror& members, Log& log, Apply apply, Options options);
+  KeyManager(QueryManager& query_manager, MembersMirror& members, Log& log, Apply apply,
+             Options options);
   KeyManager(const KeyManager&) = delete;
   KeyManager& operator=(const KeyManager&) = delete;
 
@@ -58,7 +59,7 @@ class KeyManager {
     QueryManager::Responder respond;
   };
   // A pending key query to the cluster.
-  struct Question {
+  struct ClusterRequest {
     std::string name;
     std::string payload;
     bool lists = false;
@@ -67,19 +68,20 @@ class KeyManager {
 
   void begin_change();
   void end_change(const std::string& error);
-  void answer_list(const QueryManager::Responder& respond) const;
+  void respond_with_keys(const QueryManager::Responder& respond) const;
 
-  void ask(const Question& question);
+  void ask(const ClusterRequest& cluster_request);
   void on_response(std::string_view from, std::string_view payload);
-  void end_question(const std::string& error);
+  void end_request(const std::string& error);
 
-  QueryManager& desk_;
+  QueryManager& query_manager_;
   MembersMirror& members_;
   Log& log_;
   Apply apply_;
   Options options_;
   SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
-  SerialQueue<Question> questions_{[this](const Question& question) { ask(question); }};
+  SerialQueue<ClusterRequest> requests_{
+      [this](const ClusterRequest& cluster_request) { ask(cluster_request); }};
   KeyOutcome outcome_;      // outcome of the current request
   QueryTicket ticket_ = 0;  // 0 if the current request has no open query
 };

@@ -61,9 +61,9 @@ void KvManager::set_members(std::size_t living) {
   wait();
 }
 
-void KvManager::take(const order::ReplyTo& from, Bytes note) {
+void KvManager::take(const order::ReplyTo& from, Bytes message) {
   const std::uint64_t refused = sync_.counters().entries_refused;
-  sync_.take(from, note, map_time());
+  sync_.take(from, message, map_time());
   if (sync_.counters().entries_refused > refused) {
     parts_.log.refused("kv-full").warn(
         "agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
@@ -72,27 +72,27 @@ void KvManager::take(const order::ReplyTo& from, Bytes note) {
 }
 
 void KvManager::turn() {
-  turn_timer_ = 0;
-  judge_old_file();
+  tick_timer_ = 0;
+  decide_on_old_file();
   sync_.turn(map_time());
   wait();
 }
 
 void KvManager::wait() {
-  const Instant next =
-      old_file_ ? std::min(sync_.next_turn(), started_ + isolated_start_delay) : sync_.next_turn();
-  if (turn_timer_ != 0 && turn_at_ <= next) return;
-  parts_.loop.cancel(turn_timer_);
-  turn_at_ = next;
-  turn_timer_ = parts_.loop.at(next, [this] { turn(); });
+  const Instant next = old_file_ ? std::min(sync_.next_deadline(), started_ + isolated_start_delay)
+                                 : sync_.next_deadline();
+  if (tick_timer_ != 0 && tick_at_ <= next) return;
+  parts_.loop.cancel(tick_timer_);
+  tick_at_ = next;
+  tick_timer_ = parts_.loop.at(next, [this] { turn(); });
 }
 
 // ---- clients ------------------------------------------------------------------------------------
 
-std::expected<KvAnswer, std::string> KvManager::answer(const KvRequest& request) {
+std::expected<KvResponse, std::string> KvManager::answer(const KvRequest& request) {
   const std::string& what = request.operation;
   if (what == "set" || what == "delete") return write(request);
-  KvAnswer answer;
+  KvResponse answer;
   if (what == "get") {
     const auto found = map_.find(request.key);
     if (!found || found->deleted) return std::unexpected("there is no key '" + request.key + "'");
@@ -112,7 +112,7 @@ std::expected<KvAnswer, std::string> KvManager::answer(const KvRequest& request)
   return answer;
 }
 
-std::expected<KvAnswer, std::string> KvManager::write(const KvRequest& request) {
+std::expected<KvResponse, std::string> KvManager::write(const KvRequest& request) {
   const bool deletes = request.operation == "delete";
   const auto entry = sync_.write({.key = request.key,
                                   .value = deletes ? std::string_view() : request.value,
@@ -121,12 +121,12 @@ std::expected<KvAnswer, std::string> KvManager::write(const KvRequest& request) 
                                  map_time());
   if (!entry) return std::unexpected(entry.error());
   wait();
-  KvAnswer answer;
+  KvResponse answer;
   answer.entries.push_back(entry_of(*entry));
   return answer;
 }
 
-void KvManager::add_numbers(Tags& numbers) const {
+void KvManager::add_stats(Tags& numbers) const {
   const order::KvReplica::Counters& counters = sync_.counters();
   numbers["kv_keys"] = std::to_string(map_.keys() - map_.deleted());
   numbers["kv_keys_deleted"] = std::to_string(map_.deleted());
@@ -146,7 +146,7 @@ void KvManager::use_old_file() {
   changed_ = true;  // at least the file's timestamp must be updated
 }
 
-void KvManager::judge_old_file() {
+void KvManager::decide_on_old_file() {
   if (!old_file_) return;
   const order::KvReplica::Others& others = sync_.others();
   if (others.have_entries) {
@@ -157,7 +157,7 @@ void KvManager::judge_old_file() {
         "moved_to={}",
         parts_.config.kv_file, aside);
     old_file_.reset();
-  } else if (others.answers >= order::KvReplica::answers_wanted ||
+  } else if (others.answers >= order::KvReplica::responses_min ||
              EventLoop::now() >= started_ + isolated_start_delay) {
     use_old_file();
   }
@@ -178,7 +178,7 @@ void KvManager::save() {
 }
 
 void KvManager::stop() {
-  parts_.loop.cancel(std::exchange(turn_timer_, 0));
+  parts_.loop.cancel(std::exchange(tick_timer_, 0));
   if (save_timer_ == 0) return;
   // Acknowledged writes must be saved. That overwrites the stale file, so merge it first.
   if (old_file_ && changed_) use_old_file();

@@ -46,20 +46,20 @@ class KvManager {
   KvManager& operator=(const KvManager&) = delete;
 
   void set_members(std::size_t living);  // including the local member
-  void take(const order::ReplyTo& from, Bytes note);
+  void take(const order::ReplyTo& from, Bytes message);
   // Executes a client request. The error is meant for the client.
-  std::expected<KvAnswer, std::string> answer(const KvRequest& request);
+  std::expected<KvResponse, std::string> answer(const KvRequest& request);
   // Adds statistics for `starling info`.
-  void add_numbers(Tags& numbers) const;
+  void add_stats(Tags& numbers) const;
 
   // Saves pending changes. Idempotent.
   void stop();
 
  private:
-  std::expected<KvAnswer, std::string> write(const KvRequest& request);
+  std::expected<KvResponse, std::string> write(const KvRequest& request);
   void turn();
   void wait();  // arms the timer for the next deadline
-  void judge_old_file();
+  void decide_on_old_file();
   void use_old_file();
   void save();
 
@@ -67,8 +67,8 @@ class KvManager {
   const std::string own_name_;
   order::LwwMap map_;
   order::KvReplica sync_;
-  EventLoop::TimerId turn_timer_ = 0;
-  Instant turn_at_{};
+  EventLoop::TimerId tick_timer_ = 0;
+  Instant tick_at_{};
 
   const bool has_file_;
   FileSaver saver_;

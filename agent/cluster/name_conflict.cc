@@ -15,7 +15,7 @@ constexpr std::string_view vote_name = "_serf_conflict";
 
 }  // namespace
 
-std::string conflict_answer(const MembersMirror& members, std::string_view name) {
+std::string encode_conflict_vote(const MembersMirror& members, std::string_view name) {
   // Large enough for a name, the metadata and a few integers.
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
@@ -56,26 +56,27 @@ std::expected<void, std::string> VoteCount::add(std::string_view payload) {
   return {};
 }
 
-NameConflictResolver::NameConflictResolver(QueryManager& desk, const MembersMirror& members,
-                                           Log& log, Options options,
+NameConflictResolver::NameConflictResolver(QueryManager& query_manager,
+                                           const MembersMirror& members, Log& log, Options options,
                                            std::function<void(const std::string& name)> on_lost)
-    : desk_(desk),
+    : query_manager_(query_manager),
       members_(members),
       log_(log),
       options_(std::move(options)),
       on_lost_(std::move(on_lost)) {
-  desk_.on_internal(std::string(vote_name),
-                    [this](const SeenQuery& query, const QueryManager::Responder& respond) {
-                      cast_vote(query, respond);
-                    });
+  query_manager_.on_internal(
+      std::string(vote_name),
+      [this](const SeenQuery& query, const QueryManager::Responder& respond) {
+        cast_vote(query, respond);
+      });
 }
 
-bool NameConflictResolver::ours(std::string_view name) const {
+bool NameConflictResolver::is_local(std::string_view name) const {
   return name == options_.own_name || options_.hosts(name);
 }
 
 void NameConflictResolver::on_conflict(const events::Conflict& event) {
-  if (!options_.enabled || !ours(event.name)) return;
+  if (!options_.enabled || !is_local(event.name)) return;
   if (running_.size() == votes_max || running_.contains(event.name)) return;
   const std::string name(event.name);
   const std::optional<MemberView> row = members_.find(name);
@@ -92,11 +93,12 @@ void NameConflictResolver::on_conflict(const events::Conflict& event) {
       log_.refused("vote-response").err("serf: {}", added.error());
   };
   callbacks.on_done = [this, name, votes] { count(name, *votes); };
-  desk_.ask(std::move(params), std::move(callbacks), [this, name](const std::string& error) {
-    if (error.empty()) return;
-    running_.erase(name);
-    log_.refused("vote-failed").err("serf: Failed to start name resolution query: {}", error);
-  });
+  query_manager_.ask(
+      std::move(params), std::move(callbacks), [this, name](const std::string& error) {
+        if (error.empty()) return;
+        running_.erase(name);
+        log_.refused("vote-failed").err("serf: Failed to start name resolution query: {}", error);
+      });
 }
 
 void NameConflictResolver::count(const std::string& name, const VoteCount& votes) {
@@ -122,7 +124,7 @@ void NameConflictResolver::count(const std::string& name, const VoteCount& votes
 void NameConflictResolver::cast_vote(const SeenQuery& query,
                                      const QueryManager::Responder& respond) {
   // Every member on this node votes, except the one whose name is contested.
-  const std::string vote = conflict_answer(members_, query.payload);
+  const std::string vote = encode_conflict_vote(members_, query.payload);
   respond.for_hosted(vote, query.payload);
   if (query.payload == options_.own_name) return;
   log_.told("vote-query").debug("serf: Got conflict resolution query for '{}'", query.payload);

@@ -24,7 +24,7 @@
 namespace starling::agent {
 
 // Encodes the response to a vote on `name`: the mirror's row, or nil if there is none.
-std::string conflict_answer(const MembersMirror& members, std::string_view name);
+std::string encode_conflict_vote(const MembersMirror& members, std::string_view name);
 
 // Tallies the responses to one vote.
 class VoteCount {
@@ -53,8 +53,8 @@ class NameConflictResolver {
   };
   static constexpr std::size_t votes_max = 16;
   // Registers with the QueryManager. `on_lost` is called when the vote on a name is lost.
-  NameConflictResolver(QueryManager& desk, const MembersMirror& members, Log& log, Options options,
-                       std::function<void(const std::string& name)> on_lost);
+  NameConflictResolver(QueryManager& query_manager, const MembersMirror& members, Log& log,
+                       Options options, std::function<void(const std::string& name)> on_lost);
   NameConflictResolver(const NameConflictResolver&) = delete;
   NameConflictResolver& operator=(const NameConflictResolver&) = delete;
 
@@ -62,11 +62,11 @@ class NameConflictResolver {
   void on_conflict(const events::Conflict& event);
 
  private:
-  bool ours(std::string_view name) const;
+  bool is_local(std::string_view name) const;
   void count(const std::string& name, const VoteCount& votes);
   void cast_vote(const SeenQuery& query, const QueryManager::Responder& respond);
 
-  QueryManager& desk_;
+  QueryManager& query_manager_;
   const MembersMirror& members_;
   Log& log_;
   Options options_;

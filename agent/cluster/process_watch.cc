@@ -40,8 +40,8 @@ std::expected<io::File, int> open_process(std::uint64_t pid) {
 
 }  // namespace
 
-ProcessWatch::ProcessWatch(EventLoop& loop, Callbacks callbacks, Duration look_interval)
-    : loop_(loop), callbacks_(std::move(callbacks)), look_interval_(look_interval) {}
+ProcessWatch::ProcessWatch(EventLoop& loop, Callbacks callbacks, Duration poll_interval)
+    : loop_(loop), callbacks_(std::move(callbacks)), poll_interval_(poll_interval) {}
 
 ProcessWatch::~ProcessWatch() {
   loop_.cancel(timer_);
@@ -71,14 +71,14 @@ void ProcessWatch::watch(const std::string& member, io::File process) {
 void ProcessWatch::follow(const std::string& member, std::string pid_file) {
   forget(member);
   watched_[member].path = std::move(pid_file);
-  look_later(Duration::zero());
+  schedule_poll(Duration::zero());
 }
 
 void ProcessWatch::start_again(const std::string& member) {
   const auto at = watched_.find(member);
   if (at == watched_.end()) return;
   detach(at->second);
-  look_later(look_interval_);
+  schedule_poll(poll_interval_);
 }
 
 void ProcessWatch::forget(const std::string& member) {
@@ -143,16 +143,16 @@ void ProcessWatch::ended(const std::string& member) {
   watched.ended = watched.named;
   // Some programs start their successor before they exit. The member then stays alive.
   if (find_next(member, watched)) return;
-  look_later(look_interval_);
+  schedule_poll(poll_interval_);
   callbacks_.on_end(member);
 }
 
-void ProcessWatch::look_later(Duration delay) {
+void ProcessWatch::schedule_poll(Duration delay) {
   if (timer_ != 0) return;
-  timer_ = loop_.after(delay, [this] { look_around(); });
+  timer_ = loop_.after(delay, [this] { poll_pid_files(); });
 }
 
-void ProcessWatch::look_around() {
+void ProcessWatch::poll_pid_files() {
   timer_ = 0;
   std::vector<std::string> started;
   bool all = true;
@@ -164,7 +164,7 @@ void ProcessWatch::look_around() {
       all = false;
     }
   }
-  if (!all) look_later(look_interval_);
+  if (!all) schedule_poll(poll_interval_);
   for (const std::string& member : started) callbacks_.on_start(member);
 }
 

@@ -31,7 +31,7 @@ class ProcessWatch {
     OnChange on_end;    // the member no longer has a running process
   };
   ProcessWatch(EventLoop& loop, Callbacks callbacks,
-               Duration look_interval = std::chrono::seconds(1));
+               Duration poll_interval = std::chrono::seconds(1));
   ~ProcessWatch();
   ProcessWatch(const ProcessWatch&) = delete;
   ProcessWatch& operator=(const ProcessWatch&) = delete;
@@ -66,12 +66,12 @@ class ProcessWatch {
   void detach(Watched& watched);
   bool find_next(const std::string& member, Watched& watched);
   void ended(const std::string& member);
-  void look_later(Duration delay);
-  void look_around();
+  void schedule_poll(Duration delay);
+  void poll_pid_files();
 
   EventLoop& loop_;
   const Callbacks callbacks_;
-  const Duration look_interval_;
+  const Duration poll_interval_;
   std::map<std::string, Watched> watched_;  // by member
   EventLoop::TimerId timer_ = 0;
 };

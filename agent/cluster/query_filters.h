@@ -27,7 +27,7 @@ class QueryFilters {
   bool accepts(std::string_view member, const Tags& tags) const;
   // Returns why the filters are invalid and match no member, in Serf's wording. Empty if they are
   // valid.
-  const std::string& error() const { return problem_; }
+  const std::string& error() const { return error_; }
 
  private:
   struct ByTag {
@@ -39,8 +39,8 @@ class QueryFilters {
   std::string raw_;  // the encoded list, for the name filters
   std::size_t count_;
   std::vector<ByTag> by_tag_;
-  ExpressionBudget budget_{instructions_max};
-  std::string problem_;
+  RegexBudget budget_{instructions_max};
+  std::string error_;
 };
 
 }  // namespace starling::agent

@@ -16,7 +16,7 @@ constexpr std::string_view ping_query = "_serf_ping";
 // ring.
 constexpr std::size_t parts_bytes_max = 32'768;
 // Time budget for filter evaluation per loop iteration.
-constexpr Duration judging_time_max = std::chrono::milliseconds(2);
+constexpr Duration filter_time_max = std::chrono::milliseconds(2);
 
 std::string with_prefix(const std::string& error) {
   return error.empty() ? error : "failed to respond to key query: " + error;
@@ -37,7 +37,7 @@ std::optional<std::pair<std::string, std::uint32_t>> encode_filters(const QueryP
 
 }  // namespace
 
-std::string problem_with_name(const QueryParams& params) {
+std::string validate_query_name(const QueryParams& params) {
   if (!params.name.starts_with(internal_query_prefix)) return "";
   const bool is_ping = params.name == std::string(internal_query_prefix) + "ping";
   if (is_ping && params.payload.empty()) return "";
@@ -45,25 +45,25 @@ std::string problem_with_name(const QueryParams& params) {
 }
 
 void QueryManager::Responder::operator()(std::string payload, Done done) const {
-  desk_->respond(number_, std::move(payload), std::move(done));
+  manager_->respond(number_, std::move(payload), std::move(done));
 }
 
-void QueryManager::Responder::for_everybody(const std::string& payload) const {
-  desk_->respond(number_, payload, {});
+void QueryManager::Responder::for_all_members(const std::string& payload) const {
+  manager_->respond(number_, payload, {});
   for_hosted(payload);
 }
 
 void QueryManager::Responder::for_hosted(const std::string& payload, std::string_view but) const {
-  for (std::string& name : desk_->hosted()) {
-    if (name != but) desk_->respond(number_, payload, {}, std::move(name));
+  for (std::string& name : manager_->hosted()) {
+    if (name != but) manager_->respond(number_, payload, {}, std::move(name));
   }
 }
 
 bool QueryManager::Responder::fits(std::size_t payload_bytes) const {
-  const std::size_t limit = desk_->options_.response_bytes_max;
+  const std::size_t limit = manager_->options_.response_bytes_max;
   if (payload_bytes > limit) return false;
-  std::string longest = desk_->options_.own_name;
-  for (std::string& name : desk_->hosted()) {
+  std::string longest = manager_->options_.own_name;
+  for (std::string& name : manager_->hosted()) {
     if (name.size() > longest.size()) longest = std::move(name);
   }
   const std::string payload(payload_bytes, 'x');
@@ -120,7 +120,7 @@ AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
   for (const std::string& name : params.nodes) {
     const std::optional<MemberView> member = members_.find(name);
     // The member may be alive without this node knowing it, so wait for the timeout.
-    if (!member || !lives(member->status)) return awaited;
+    if (!member || !is_live_status(member->status)) return awaited;
     awaited.targets.insert(static_cast<std::uint64_t>(hash_name(name)));
   }
   const std::size_t members = params.nodes.empty() ? members_.living() : awaited.targets.size();
@@ -135,15 +135,15 @@ AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
     const std::optional<MemberView> member = members_.find(name);
     const bool asked =
         params.nodes.empty() || awaited.targets.contains(static_cast<std::uint64_t>(hash));
-    if (asked && member && lives(member->status)) awaited.responses.excuse(hash);
+    if (asked && member && is_live_status(member->status)) awaited.responses.exempt(hash);
   }
   return awaited;
 }
 
-void QueryManager::note_answer(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
-                               std::string_view from) {
+void QueryManager::record_reply(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
+                                std::string_view from) {
   const std::optional<MemberView> member = members_.find(from);
-  if (!member || !lives(member->status)) return;
+  if (!member || !is_live_status(member->status)) return;
   awaited.answered(hash_name(from));
   end_if_complete(ticket, query);
 }
@@ -157,7 +157,7 @@ void QueryManager::end_if_complete(QueryTicket ticket, Open& query) {
 void QueryManager::on_member(std::string_view name, bool lived) {
   if (open_.empty()) return;
   const std::optional<MemberView> member = members_.find(name);
-  const bool alive = member && lives(member->status);
+  const bool alive = member && is_live_status(member->status);
   if (alive == lived) return;
   for (auto& [ticket, query] : open_) {
     if (alive) {
@@ -174,7 +174,7 @@ void QueryManager::forget(QueryTicket ticket) {
 }
 
 QueryManager::~QueryManager() {
-  engine_.loop().cancel(judging_timer_);
+  engine_.loop().cancel(filter_timer_);
 }
 
 std::vector<std::string> QueryManager::hosted() const {
@@ -204,14 +204,14 @@ void QueryManager::on_internal(std::string name, InternalResponder responder) {
 void QueryManager::on_event(const events::QueryAck& event) {
   const auto at = open_.find(event.request_id);
   if (at == open_.end()) return;
-  note_answer(at->first, at->second, at->second.awaited.acks, event.from);
+  record_reply(at->first, at->second, at->second.awaited.acks, event.from);
   if (const auto on_ack = at->second.callbacks.on_ack) on_ack(event.from);
 }
 
 void QueryManager::on_event(const events::QueryResponse& event) {
   const auto at = open_.find(event.request_id);
   if (at == open_.end()) return;
-  note_answer(at->first, at->second, at->second.awaited.responses, event.from);
+  record_reply(at->first, at->second, at->second.awaited.responses, event.from);
   if (const auto on_response = at->second.callbacks.on_response) {
     on_response(event.from, as_text(event.payload));
   }
@@ -225,48 +225,48 @@ void QueryManager::on_event(const events::QueryDone& event) {
   if (on_done) on_done();
 }
 
-bool QueryManager::judge(const Judging& judging, const std::string& member) {
+bool QueryManager::match_and_ack(const PendingQuery& pending, const std::string& member) {
   const std::optional<MemberView> row = members_.find(member);
-  if (!judging.filters->accepts(member, row ? decode_tags(row->tags) : Tags{})) return false;
-  if ((judging.query.flags & Query::flag_ack) == 0) return true;
-  engine_.send(commands::Acknowledge{.query = judging.query.number, .name = member},
+  if (!pending.filters->accepts(member, row ? decode_tags(row->tags) : Tags{})) return false;
+  if ((pending.query.flags & Query::flag_ack) == 0) return true;
+  engine_.send(commands::Acknowledge{.query = pending.query.number, .name = member},
                [](const events::Done&) {});
   return true;
 }
 
-void QueryManager::judge_some() {
+void QueryManager::filter_batch() {
   const Instant began = EventLoop::now();
   const auto time_is_up = [&] {
-    return judged_for_ + (EventLoop::now() - began) >= judging_time_max;
+    return filter_time_ + (EventLoop::now() - began) >= filter_time_max;
   };
-  while (!judging_.empty() && !time_is_up()) judge_one();
-  judged_for_ += EventLoop::now() - began;
-  if (judging_timer_ != 0) return;
-  judging_timer_ = engine_.loop().after(Duration::zero(), [this] {
-    judging_timer_ = 0;
-    judged_for_ = Duration::zero();
-    if (!judging_.empty()) judge_some();
+  while (!pending_.empty() && !time_is_up()) filter_next_member();
+  filter_time_ += EventLoop::now() - began;
+  if (filter_timer_ != 0) return;
+  filter_timer_ = engine_.loop().after(Duration::zero(), [this] {
+    filter_timer_ = 0;
+    filter_time_ = Duration::zero();
+    if (!pending_.empty()) filter_batch();
   });
 }
 
 // Evaluates the filters of the oldest pending query for its next member.
-void QueryManager::judge_one() {
-  Judging& first = judging_.front();
+void QueryManager::filter_next_member() {
+  PendingQuery& first = pending_.front();
   if (!first.filters) {
     first.filters.emplace(BytesList(as_bytes(first.raw_filters), first.filter_count));
     if (const std::string& error = first.filters->error(); !error.empty()) {
       log_.refused("query-filter").warn("serf: {}", error);
-      judging_.pop_front();
+      pending_.pop_front();
       return;
     }
   }
   const std::string member = std::move(first.members.back());
   first.members.pop_back();
-  const bool is_ours = member == options_.own_name;
+  const bool is_local = member == options_.own_name;
   std::optional<SeenQuery> matching;
-  if (judge(first, member) && is_ours) matching = first.query;
-  if (first.members.empty()) judging_.pop_front();
-  if (matching) hand_over(std::move(*matching));
+  if (match_and_ack(first, member) && is_local) matching = first.query;
+  if (first.members.empty()) pending_.pop_front();
+  if (matching) dispatch(std::move(*matching));
 }
 
 void QueryManager::on_event(const events::Query& event) {
@@ -277,22 +277,22 @@ void QueryManager::on_event(const events::Query& event) {
                   .name = std::string(event.name),
                   .payload = std::string(as_text(event.payload)),
                   .flags = event.flags};
-  if (event.filter_count == 0) return hand_over(std::move(query));
-  if (judging_.size() == judging_max) {
+  if (event.filter_count == 0) return dispatch(std::move(query));
+  if (pending_.size() == pending_queries_max) {
     return log_.refused("query-filter")
         .warn("serf: Dropping query: too many queries await filter evaluation");
   }
   std::vector<std::string> members = hosted();
   members.push_back(options_.own_name);
-  judging_.push_back({.query = std::move(query),
+  pending_.push_back({.query = std::move(query),
                       .raw_filters = std::string(as_text(event.filters)),
                       .filter_count = event.filter_count,
                       .filters = std::nullopt,
                       .members = std::move(members)});
-  judge_some();
+  filter_batch();
 }
 
-void QueryManager::hand_over(SeenQuery query) {
+void QueryManager::dispatch(SeenQuery query) {
   if (!query.name.starts_with(internal_query_prefix)) return on_query_(std::move(query));
   if (query.name == ping_query) return;  // a ping needs only the ack
   const auto responder = internal_.find(query.name);

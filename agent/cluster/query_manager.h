@@ -9,8 +9,8 @@
 // to handlers or clients. Owned by the agent; all methods and callbacks run on the control thread.
 //
 // Bounded by the engine's CapacityOptions::open_queries_max and answerable_queries_max. This class
-// holds one entry per open query, and at most judging_max incoming queries that await filter
-// evaluation. Further ones are dropped.
+// holds one entry per open query, and at most pending_queries_max incoming queries that await
+// filter evaluation. Further ones are dropped.
 #pragma once
 
 #include <cstdint>
@@ -71,19 +71,19 @@ struct SeenQuery {
 class QueryManager {
  public:
   using Done = std::function<void(const std::string& error)>;  // empty: success
-  static constexpr std::size_t judging_max = 64;
+  static constexpr std::size_t pending_queries_max = 64;
 
   // Responds to one incoming query. Copyable; must not be used after the QueryManager is destroyed.
   class Responder {
    public:
-    Responder(QueryManager& desk, const SeenQuery& query)
-        : desk_(&desk), number_(query.number), time_(query.time), id_(query.id) {}
+    Responder(QueryManager& manager, const SeenQuery& query)
+        : manager_(&manager), number_(query.number), time_(query.time), id_(query.id) {}
     // Sends the response; at most once per query, and before its deadline. `done` may be empty. It
     // receives Serf's error, e.g. "failed to respond to key query: response already sent".
     void operator()(std::string payload, Done done = {}) const;
     // Sends `payload` from the local member and from each hosted member, for queries whose sender
     // counts members. Errors are not reported.
-    void for_everybody(const std::string& payload) const;
+    void for_all_members(const std::string& payload) const;
     // Sends `payload` from each hosted member except `but`. Errors are not reported.
     void for_hosted(const std::string& payload, std::string_view but = {}) const;
     // Returns true if a response with this payload size is within the size limit for every member
@@ -91,7 +91,7 @@ class QueryManager {
     bool fits(std::size_t payload_bytes) const;
 
    private:
-    QueryManager* desk_;
+    QueryManager* manager_;
     std::uint64_t number_;
     LamportTime time_;
     std::uint32_t id_;
@@ -117,7 +117,7 @@ class QueryManager {
 
   // Sends a query. `asked` is called once, before any callback and possibly during this call, with
   // Serf's error or "". Internal names are allowed, so check a client's query with
-  // problem_with_name first.
+  // validate_query_name first.
   QueryTicket ask(QueryParams params, QueryCallbacks callbacks, Done asked = {});
   // Cancels all further callbacks of the query. Unknown tickets are ignored.
   void forget(QueryTicket ticket);
@@ -147,24 +147,24 @@ class QueryManager {
     AwaitedAnswers awaited;
   };
   AwaitedAnswers awaited_by(const QueryParams& params) const;
-  void note_answer(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
-                   std::string_view from);
+  void record_reply(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
+                    std::string_view from);
   void end_if_complete(QueryTicket ticket, Open& query);
   std::vector<std::string> hosted() const;
   // An incoming query whose filters are being evaluated, one member at a time.
-  struct Judging {
+  struct PendingQuery {
     SeenQuery query;
     std::string raw_filters;
     std::size_t filter_count;
     std::optional<QueryFilters> filters;  // compiled on reaching the front of the queue
     std::vector<std::string> members;  // left to evaluate, from the back; the local member is first
   };
-  void judge_some();
-  void judge_one();
+  void filter_batch();
+  void filter_next_member();
   // Returns true if the filters match `member`, and then sends its ack if one was requested.
-  bool judge(const Judging& judging, const std::string& member);
+  bool match_and_ack(const PendingQuery& pending, const std::string& member);
   // Passes the query to on_query or to its internal responder.
-  void hand_over(SeenQuery query);
+  void dispatch(SeenQuery query);
 
   EngineRunner& engine_;
   const MembersMirror& members_;
@@ -172,14 +172,14 @@ class QueryManager {
   Options options_;
   std::function<void(SeenQuery)> on_query_;
   std::map<QueryTicket, Open> open_;
-  std::deque<Judging> judging_;
-  Duration judged_for_{};                 // time spent in this loop iteration
-  EventLoop::TimerId judging_timer_ = 0;  // resumes in the next loop iteration
+  std::deque<PendingQuery> pending_;
+  Duration filter_time_{};               // time spent in this loop iteration
+  EventLoop::TimerId filter_timer_ = 0;  // resumes in the next loop iteration
   std::map<std::string, InternalResponder, std::less<>> internal_;
 };
 
 // What a client may not ask: "Queries cannot contain the '_serf_' prefix"; empty when it may. The
 // one internal query it may ask is a ping without a payload.
-std::string problem_with_name(const QueryParams& params);
+std::string validate_query_name(const QueryParams& params);
 
 }  // namespace starling::agent

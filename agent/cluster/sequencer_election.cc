@@ -24,7 +24,7 @@ bool share_topics(const Topics& one, const Topics& other) {
   return (one.empty() && other.empty()) || std::ranges::find_first_of(one, other) != one.end();
 }
 
-std::vector<std::string> parts_of_list(std::string_view text) {
+std::vector<std::string> split_comma_list(std::string_view text) {
   std::vector<std::string> parts;
   while (!text.empty()) {
     const std::size_t comma = std::min(text.find(','), text.size());
@@ -36,7 +36,7 @@ std::vector<std::string> parts_of_list(std::string_view text) {
 
 std::vector<std::string> topics_of_sequencer(std::string_view text) {
   if (text == "all") return {};
-  Topics topics = parts_of_list(text);
+  Topics topics = split_comma_list(text);
   std::ranges::sort(topics);
   topics.erase(std::ranges::unique(topics).begin(), topics.end());
   return topics;
@@ -61,8 +61,8 @@ std::string journal_group(const std::vector<std::string>& topics) {
   return group;
 }
 
-std::optional<std::size_t> named_part(const std::vector<std::string>& topics,
-                                      std::string_view topic) {
+std::optional<std::size_t> matched_prefix_length(const std::vector<std::string>& topics,
+                                                 std::string_view topic) {
   if (topics.empty()) return 0;
   std::optional<std::size_t> longest;
   for (const std::string& begin : topics) {
@@ -80,14 +80,14 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
   if (!gone && as_text(member.meta).find(sequencer_tag) != std::string_view::npos) {
     const Tags tags = member_of(member).tags;
     if (const auto tag = tags.find(sequencer_tag); tag != tags.end()) {
-      Able able{.topics = topics_of_sequencer(tag->second), .alive = here};
+      SequencerEntry entry{.topics = topics_of_sequencer(tag->second), .alive = here};
       if (const auto since = tags.find(since_tag); since != tags.end()) {
         const std::string& text = since->second;
-        std::from_chars(text.data(), text.data() + text.size(), able.since);
+        std::from_chars(text.data(), text.data() + text.size(), entry.since);
       }
       const Change change{
-          .is_one = here, .came = here && !was, .went = was && !here, .topics = able.topics};
-      all_.insert_or_assign(std::string(member.name), std::move(able));
+          .is_sequencer = here, .came = here && !was, .went = was && !here, .topics = entry.topics};
+      all_.insert_or_assign(std::string(member.name), std::move(entry));
       return change;
     }
   }
@@ -97,7 +97,7 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
     all_.erase(known);
   } else if (known->second.forget == Instant::max() || known->second.reported) {
     known->second.alive = known->second.reported = false;
-    known->second.forget = now + tag_time;
+    known->second.forget = now + tag_grace_time;
   } else {
     return {};
   }
@@ -105,32 +105,33 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
 }
 
 // A sequencer that owns the topic, or owned it when last seen.
-const Sequencers::Able* Sequencers::first_for(std::string_view topic, Instant now) const {
-  const Able* first = nullptr;
-  std::optional<std::size_t> most;
-  for (const auto& [name, able] : all_) {
-    const auto named = named_part(able.topics, topic);
-    if (!named || able.forget <= now) continue;
-    if (first != nullptr && (named < most || (named == most && first->topics <= able.topics))) {
+const Sequencers::SequencerEntry* Sequencers::first_for(std::string_view topic, Instant now) const {
+  const SequencerEntry* first = nullptr;
+  std::optional<std::size_t> best_match;
+  for (const auto& [name, entry] : all_) {
+    const auto named = matched_prefix_length(entry.topics, topic);
+    if (!named || entry.forget <= now) continue;
+    if (first != nullptr &&
+        (named < best_match || (named == best_match && first->topics <= entry.topics))) {
       continue;
     }
-    first = &able;
-    most = named;
+    first = &entry;
+    best_match = named;
   }
   return first;
 }
 
 bool Sequencers::may_order(const Topics& topics, std::string_view topic, Instant now) const {
-  const auto named = named_part(topics, topic);
-  const Able* const first = first_for(topic, now);
+  const auto named = matched_prefix_length(topics, topic);
+  const SequencerEntry* const first = first_for(topic, now);
   if (!named || first == nullptr) return named.has_value();
-  const auto others = named_part(first->topics, topic);
+  const auto others = matched_prefix_length(first->topics, topic);
   return named > others || (named == others && topics <= first->topics);
 }
 
 std::string_view Sequencers::find(std::string_view topic, std::uint32_t attempt,
                                   Instant now) const {
-  const Able* const first = first_for(topic, now);
+  const SequencerEntry* const first = first_for(topic, now);
   if (first == nullptr) return {};
   std::vector<std::string_view> names;
   for (const auto& [name, sequencer] : all_) {
@@ -142,7 +143,7 @@ std::string_view Sequencers::find(std::string_view topic, std::uint32_t attempt,
 bool Sequencers::has(std::string_view name, std::string_view topic, Instant now) const {
   const auto known = all_.find(name);
   if (known == all_.end() || !known->second.alive) return false;
-  const Able* const first = first_for(topic, now);
+  const SequencerEntry* const first = first_for(topic, now);
   return first != nullptr && first->topics == known->second.topics;
 }
 
@@ -155,17 +156,17 @@ std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& ca
     inherited = std::max(inherited.value_or(0), before->second.since);
   }
   std::optional<Competitor> first;
-  for (const auto& [name, able] : all_) {
-    if (name == candidate.name || able.forget <= now) continue;
-    if (!share_topics(candidate.topics, able.topics)) continue;
-    if (inherited && able.failed() && able.since != 0 && able.since <= *inherited) continue;
+  for (const auto& [name, entry] : all_) {
+    if (name == candidate.name || entry.forget <= now) continue;
+    if (!share_topics(candidate.topics, entry.topics)) continue;
+    if (inherited && entry.failed() && entry.since != 0 && entry.since <= *inherited) continue;
     // A restarted sequencer without its tag is not active again yet.
-    if (candidate.since != 0 && !able.alive && !able.failed()) continue;
+    if (candidate.since != 0 && !entry.alive && !entry.failed()) continue;
     const bool later = std::tuple(candidate.since, candidate.name) <
-                       std::tuple(able.since, std::string_view(name));
+                       std::tuple(entry.since, std::string_view(name));
     if (candidate.since != 0 && later) continue;
     const Competitor competitor{
-        .since = able.since, .name = name, .alive = able.alive, .reported = able.reported};
+        .since = entry.since, .name = name, .alive = entry.alive, .reported = entry.reported};
     if (!first ||
         std::tuple(!competitor.alive, competitor.since) < std::tuple(!first->alive, first->since)) {
       first = competitor;
@@ -176,29 +177,30 @@ std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& ca
 
 std::vector<Sequencers::Failed> Sequencers::failed(const Topics& topics, Instant now) const {
   std::vector<Failed> failed;
-  for (const auto& [name, able] : all_) {
-    if (able.alive || able.reported || able.forget <= now) continue;
-    if (!share_topics(topics, able.topics)) continue;
-    failed.push_back({.name = name, .topics = list_of_topics(able.topics), .since = able.since});
+  for (const auto& [name, entry] : all_) {
+    if (entry.alive || entry.reported || entry.forget <= now) continue;
+    if (!share_topics(topics, entry.topics)) continue;
+    failed.push_back({.name = name, .topics = list_of_topics(entry.topics), .since = entry.since});
   }
   return failed;
 }
 
-void Sequencers::hear_of(const Failed& other, Instant now) {
+void Sequencers::add_failure_report(const Failed& other, Instant now) {
   // First-hand knowledge takes precedence over reports.
   std::erase_if(all_, [now](const auto& known) {
     return known.second.reported && known.second.forget <= now;
   });
   const auto known = all_.find(other.name);
   if (known != all_.end() && !known->second.reported) return;
-  const auto is_told = [](const auto& one) { return one.second.reported; };
-  if (known == all_.end() && std::ranges::count_if(all_, is_told) >= std::ptrdiff_t{told_max}) {
+  const auto is_reported = [](const auto& one) { return one.second.reported; };
+  if (known == all_.end() &&
+      std::ranges::count_if(all_, is_reported) >= std::ptrdiff_t{reports_max}) {
     return;
   }
-  all_.insert_or_assign(other.name, Able{.topics = topics_of_sequencer(other.topics),
-                                         .since = other.since,
-                                         .reported = true,
-                                         .forget = now + told_time});
+  all_.insert_or_assign(other.name, SequencerEntry{.topics = topics_of_sequencer(other.topics),
+                                                   .since = other.since,
+                                                   .reported = true,
+                                                   .forget = now + report_ttl});
 }
 
 bool Sequencers::overlaps(std::string_view name, const Topics& topics) const {

@@ -24,7 +24,7 @@ inline constexpr const char* sequencer_tag = "sequencer";
 inline constexpr const char* since_tag = "sequencer_since";
 
 // Splits a comma-separated list.
-std::vector<std::string> parts_of_list(std::string_view text);
+std::vector<std::string> split_comma_list(std::string_view text);
 // Parses the `sequencer` tag or option into sorted topic prefixes. Empty means all topics.
 std::vector<std::string> topics_of_sequencer(std::string_view text);
 // The name under which sequencers with this list share a journal.
@@ -32,16 +32,16 @@ std::string journal_group(const std::vector<std::string>& topics);
 // Whether both lists contain the same prefix, so that neither is a longer match.
 bool share_topics(const std::vector<std::string>& one, const std::vector<std::string>& other);
 // The length of the longest prefix in `topics` that matches `topic`, or nullopt if none does.
-std::optional<std::size_t> named_part(const std::vector<std::string>& topics,
-                                      std::string_view topic);
+std::optional<std::size_t> matched_prefix_length(const std::vector<std::string>& topics,
+                                                 std::string_view topic);
 
 class Sequencers {
  public:
   // How long a restarted sequencer may take to set its tag again.
-  static constexpr Duration tag_time = std::chrono::seconds(10);
+  static constexpr Duration tag_grace_time = std::chrono::seconds(10);
 
   struct Change {
-    bool is_one = false;                   // the member is alive and has the tag
+    bool is_sequencer = false;             // the member is alive and has the tag
     bool came = false;                     // the member has just become a live sequencer
     bool went = false;                     // the sequencer failed, left or lost the tag
     std::vector<std::string> topics = {};  // the member's topic prefixes
@@ -78,8 +78,8 @@ class Sequencers {
 
   // How long a peer's report of a failed sequencer stays valid. Reports also cover sequencers that
   // have restarted but not yet set their tag.
-  static constexpr Duration told_time = std::chrono::seconds(60);
-  static constexpr std::size_t told_max = 64;
+  static constexpr Duration report_ttl = std::chrono::seconds(60);
+  static constexpr std::size_t reports_max = 64;
   struct Failed {
     std::string name;
     std::string topics;  // the value of its tag
@@ -87,12 +87,12 @@ class Sequencers {
   };
   // Failed sequencers that this member has observed itself and that share a prefix with `topics`.
   std::vector<Failed> failed(const std::vector<std::string>& topics, Instant now) const;
-  void hear_of(const Failed& other, Instant now);
+  void add_failure_report(const Failed& other, Instant now);
   // Whether this member is alive and has a different list that shares a prefix with `topics`.
   bool overlaps(std::string_view name, const std::vector<std::string>& topics) const;
 
  private:
-  struct Able {
+  struct SequencerEntry {
     std::vector<std::string> topics;
     std::uint64_t since = 0;
     bool alive = false;
@@ -100,8 +100,8 @@ class Sequencers {
     Instant forget = Instant::max();
     bool failed() const { return !alive && (reported || forget == Instant::max()); }
   };
-  const Able* first_for(std::string_view topic, Instant now) const;
-  std::map<std::string, Able, std::less<>> all_;
+  const SequencerEntry* first_for(std::string_view topic, Instant now) const;
+  std::map<std::string, SequencerEntry, std::less<>> all_;
 };
 
 }  // namespace starling::agent

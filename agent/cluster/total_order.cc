@@ -20,7 +20,7 @@ constexpr Duration isolated_start_delay = std::chrono::seconds(2);
 // The delay after the first peer, by which time all members and sequencers are known.
 constexpr Duration peers_settle_time = std::chrono::milliseconds(500);
 // How long a sequencer that left or failed may take to return before its topics are reconsidered.
-constexpr Duration return_time = Sequencers::tag_time;
+constexpr Duration return_time = Sequencers::tag_grace_time;
 // How many failed-sequencer queries follow an isolated start, return_time apart. The first peers
 // may be new as well.
 constexpr int asks_alone = 6;
@@ -34,7 +34,7 @@ std::unique_ptr<order::Store> store_for(const Config& config, std::uint64_t seed
   }
   // Sequencers with the same topic list share a group and replace each other.
   return std::make_unique<order::EtcdStore>(
-      order::EtcdStore::Options{.servers = parts_of_list(journal.substr(etcd_prefix.size())),
+      order::EtcdStore::Options{.servers = split_comma_list(journal.substr(etcd_prefix.size())),
                                 .group = journal_group(topics_of_sequencer(config.sequencer)),
                                 .writer = config.node_name,
                                 .nonce = seed});
@@ -77,17 +77,17 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
       rng_(parts_.seed + 1) {
   parts_.notes.read(
       {DirectMessageKind::submit, DirectMessageKind::accepted, DirectMessageKind::refused,
-       DirectMessageKind::fetch_request, DirectMessageKind::events, DirectMessageKind::heads_wanted,
-       DirectMessageKind::heads, DirectMessageKind::optimistic, DirectMessageKind::withdrawn,
-       DirectMessageKind::failed_wanted, DirectMessageKind::failed},
-      [this](const order::ReplyTo& from, Bytes note) { read(from, note); });
-  parts_.ordering.set_total_side(
+       DirectMessageKind::fetch_request, DirectMessageKind::events,
+       DirectMessageKind::heads_request, DirectMessageKind::heads, DirectMessageKind::optimistic,
+       DirectMessageKind::withdrawn, DirectMessageKind::failed_request, DirectMessageKind::failed},
+      [this](const order::ReplyTo& from, Bytes message) { read(from, message); });
+  parts_.ordering.set_total_order_hooks(
       {.check = [this](const Stamp& stamp, std::string_view name,
                        Bytes payload) { return keys_.check(stamp, name, payload); },
        .on_missing = [this] { turn(); },
        .settle =
            [this](const Stamp& stamp) {
-             return optimistic_.settle(stamp.topic, stamp.sender, order::submitted_mark(stamp),
+             return optimistic_.settle(stamp.topic, stamp.sender, order::submitted_hlc(stamp),
                                        stamp.order == Order::total);
            },
        .sequencer_of = [this](std::string_view topic) { return sequencer_of(topic, 0); }});
@@ -127,7 +127,7 @@ void TotalOrder::step_down(const Sequencers::Competitor& other) {
   has_asked_ = false;
   const auto log = parts_.log.told("sequencer");
   const std::pair<std::string, bool> to(other.name, other.alive);
-  if (std::exchange(gave_way_to_, to) == to) {
+  if (std::exchange(stepped_down_for_, to) == to) {
     // Already logged.
   } else if (other.alive) {
     log.warn(
@@ -157,14 +157,14 @@ void TotalOrder::open_journal() {
     if (const auto other = competitor(); other && !other->reported) return step_down(*other);
     if (has_peers_ && !std::exchange(has_asked_, true)) {
       failed_sequencer_query_.ask(EventLoop::now());
-      return open_soon(FailedSequencerQuery::answer_time);
+      return open_soon(FailedSequencerQuery::response_timeout);
     }
     has_asked_ = false;
   }
   if (const auto other = competitor()) return step_down(*other);
   if (begins) {
     since_ = to_number(wall_clock());
-    gave_way_to_ = {};
+    stepped_down_for_ = {};
     if (claim_) claim_(since_);
     // Another member may claim the topics at the same time. Wait, so that only one becomes active.
     if (has_peers_) return open_soon(spread_time());
@@ -176,19 +176,19 @@ void TotalOrder::open_journal() {
                                                         turn();
                                                       });
                                                     });
-  order::Sequencer::Delegate& owner = *this;
+  order::Sequencer::Delegate& delegate = *this;
   sequencer_ = std::make_unique<order::Sequencer>(
       order::Sequencer::Options{.topics = topics_of_sequencer(parts_.config.sequencer)}, *journal_,
-      parts_.notes, owner, keys_, EventLoop::now());
-  level_with_younger();
+      parts_.notes, delegate, keys_, EventLoop::now());
+  recover_from_younger();
 }
 
 // ---- publishing ---------------------------------------------------------------------------------
 
 void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
                          Backend::PublishDone done) {
-  if (std::string problem = parts_.ordering.too_large(request); !problem.empty()) {
-    return done({}, problem);
+  if (std::string size_error = parts_.ordering.too_large(request); !size_error.empty()) {
+    return done({}, size_error);
   }
   if (request.early && parts_.ordering.only_verified(request.topic)) {
     return done({}, "topic " + go_quote(request.topic) +
@@ -200,7 +200,7 @@ void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
   }
   const std::string payload = request.payload.value_or("");
   const std::uint64_t token = ++last_token_;
-  const Hlc mark = parts_.ordering.next_mark(request.topic);
+  const Hlc mark = parts_.ordering.next_hlc(request.topic);
   const auto taken = publisher_.publish(
       EventLoop::now(),
       {.token = token,
@@ -270,10 +270,10 @@ void TotalOrder::on_member(const events::Member& member, std::size_t living) {
   const bool ourselves = member.name == parts_.config.node_name;
   const Sequencers::Change change = sequencers_.learn(member, EventLoop::now());
   living_ = living;
-  if (change.came) doubt_topics_of(member.name);
+  if (change.came) recheck_topics_of(member.name);
   if (!ourselves && !parts_.config.sequencer.empty()) {
     if (change.came) warn_of_overlap(member.name);
-    if (change.is_one) check_election();
+    if (change.is_sequencer) check_election();
     if (change.came && sequencer_ && since_ != 0 &&
         share_topics(change.topics, topics_of_sequencer(parts_.config.sequencer))) {
       sequencer_->recover_from(member.name, EventLoop::now());
@@ -284,7 +284,7 @@ void TotalOrder::on_member(const events::Member& member, std::size_t living) {
       open_soon(return_time);
     }
   }
-  if (change.is_one) turn();  // publishers may be waiting for a sequencer
+  if (change.is_sequencer) turn();  // publishers may be waiting for a sequencer
 }
 
 void TotalOrder::warn_of_overlap(std::string_view name) {
@@ -304,7 +304,7 @@ void TotalOrder::check_election() {
 
 // Continues after the last id of the sequencer that steps down. Members that have delivered its
 // events would drop events with lower ids.
-void TotalOrder::level_with_younger() {
+void TotalOrder::recover_from_younger() {
   if (!sequencer_ || since_ == 0) return;
   const auto younger = sequencers_.competitor(candidate(0), EventLoop::now());
   if (younger && younger->alive) sequencer_->recover_from(younger->name, EventLoop::now());
@@ -324,50 +324,51 @@ void TotalOrder::on_void(const order::OptimisticDelivery::Event& event) {
 
 // ---- direct messages ----------------------------------------------------------------------------
 
-void TotalOrder::read(const order::ReplyTo& from, Bytes note) {
+void TotalOrder::read(const order::ReplyTo& from, Bytes message) {
   const Instant now = EventLoop::now();
-  const auto decoded = order::decode_order_message(note);
+  const auto decoded = order::decode_order_message(message);
   if (!decoded) return;
   // Requests may come from any address. Responses must echo this node's cookie.
-  const bool question = std::holds_alternative<order::Submission>(*decoded) ||
-                        std::holds_alternative<order::FetchRequest>(*decoded) ||
-                        std::holds_alternative<order::HeadsRequest>(*decoded) ||
-                        std::holds_alternative<order::FailedWanted>(*decoded);
+  const bool is_request = std::holds_alternative<order::Submission>(*decoded) ||
+                          std::holds_alternative<order::FetchRequest>(*decoded) ||
+                          std::holds_alternative<order::HeadsRequest>(*decoded) ||
+                          std::holds_alternative<order::FailedSequencersRequest>(*decoded);
   if (const auto* const early = std::get_if<order::OptimisticMessage>(&*decoded)) {
     // Optimistic events have no token, which verified topics require.
     if (!parts_.ordering.only_verified(early->topic))
-      optimistic_.take(now, wall_clock(), *early, note);
+      optimistic_.take(now, wall_clock(), *early, message);
     return turn();
   }
-  if (!question && !from.proven) return;
+  if (!is_request && !from.proven) return;
   if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
     anti_entropy_.take(now, *heads, spread_time(), living_,
                        std::bind_front(&TotalOrder::has, this));
-    if (sequencer_) sequencer_->on_direct_message(now, from, note);
+    if (sequencer_) sequencer_->on_direct_message(now, from, message);
   } else if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
     take_missing(*events);
   } else if (const auto* const wanted = std::get_if<order::HeadsRequest>(&*decoded)) {
-    tell_heads(from, *wanted, note.size());
-  } else if (const auto* const asked = std::get_if<order::FailedWanted>(&*decoded)) {
-    failed_sequencer_query_.answer(from, *asked, note.size(), now);
+    send_heads(from, *wanted, message.size());
+  } else if (const auto* const asked = std::get_if<order::FailedSequencersRequest>(&*decoded)) {
+    failed_sequencer_query_.answer(from, *asked, message.size(), now);
   } else if (const auto* const failed = std::get_if<order::Failed>(&*decoded)) {
     failed_sequencer_query_.take(*failed, now);
     check_election();
-  } else if (!publisher_.on_direct_message(now, note)) {
+  } else if (!publisher_.on_direct_message(now, message)) {
     // The sender may have an outdated view of which sequencer owns the topic.
     const auto* const submission = std::get_if<order::Submission>(&*decoded);
     const bool ours =
         submission == nullptr ||
         sequencers_.may_order(topics_of_sequencer(parts_.config.sequencer), submission->topic, now);
-    if (!ours || !sequencer_ || !sequencer_->on_direct_message(now, from, note)) refuse(from, note);
+    if (!ours || !sequencer_ || !sequencer_->on_direct_message(now, from, message))
+      refuse(from, message);
   }
   turn();
 }
 
 // Rejects a submission that this agent cannot sequence. The response is never longer than the
 // request.
-void TotalOrder::refuse(const order::ReplyTo& from, Bytes note) {
-  const auto decoded = order::decode_order_message(note);
+void TotalOrder::refuse(const order::ReplyTo& from, Bytes message) {
+  const auto decoded = order::decode_order_message(message);
   const auto* const submission = std::get_if<order::Submission>(&*decoded);
   if (submission == nullptr || submission->events.empty()) return;
   std::array<std::byte, direct_message_bytes_max> buffer;
@@ -377,7 +378,7 @@ void TotalOrder::refuse(const order::ReplyTo& from, Bytes note) {
                       .why = order::Refusal::elsewhere,
                       .sequencer = {}},
                      out);
-  if (out.size() <= note.size()) parts_.notes.answer(from, out.written());
+  if (out.size() <= message.size()) parts_.notes.answer(from, out.written());
 }
 
 // ---- sequencer role -----------------------------------------------------------------------------
@@ -404,7 +405,7 @@ void TotalOrder::on_state(order::Sequencer::State state, std::string_view why) {
             order::to_text(state), why.empty() ? "" : " reason=", why);
 }
 
-void TotalOrder::add_numbers(Tags& numbers) const {
+void TotalOrder::add_stats(Tags& numbers) const {
   if (sequencer_) numbers["sequencer"] = order::to_text(sequencer_->state());
 }
 
@@ -414,11 +415,11 @@ void TotalOrder::turn() {
   doubt(now);
   if (!sequencers_.empty()) compare_heads(now);
   if (sequencer_) sequencer_->turn(now, wall_clock());
-  ask_for_missing(now);
+  fetch_missing(now);
   optimistic_.turn(now);
   Instant due = std::min(publisher_.next_due(), optimistic_.next_due());
   if (!sequencers_.empty()) due = std::min(due, anti_entropy_.next_due());
-  if (!doubts_.empty()) due = std::min(due, doubts_.begin()->first);
+  if (!rechecks_.empty()) due = std::min(due, rechecks_.begin()->first);
   if (sequencer_) due = std::min(due, sequencer_->next_due());
   due = std::min(due, questions_.next_due());
   EventLoop& loop = parts_.engine.loop();

@@ -58,7 +58,7 @@ class TotalOrder : private order::Publisher::Delegate,
   void on_claim(Claim claim) { claim_ = std::move(claim); }
   void rekey(const Keyring& keyring) { keys_.rekey(keyring); }
   // For `starling info`.
-  void add_numbers(Tags& numbers) const;
+  void add_stats(Tags& numbers) const;
 
  private:
   struct Request {
@@ -90,20 +90,20 @@ class TotalOrder : private order::Publisher::Delegate,
 
   Sequencers::Candidate candidate(std::uint64_t since) const;
   std::optional<Sequencers::Competitor> competitor() const;
-  void level_with_younger();
+  void recover_from_younger();
   void open_soon(Duration time);
   void open_journal();
   void step_down(const Sequencers::Competitor& other);
-  void doubt_topics_of(std::string_view name);
+  void recheck_topics_of(std::string_view name);
   void warn_of_overlap(std::string_view name);
   void check_election();
   void doubt(Instant now);
-  void read(const order::ReplyTo& from, Bytes note);
+  void read(const order::ReplyTo& from, Bytes message);
   void take_missing(const order::Events& events);
   void compare_heads(Instant now);
-  void tell_heads(const order::ReplyTo& from, const order::HeadsRequest& wanted, std::size_t came);
-  void refuse(const order::ReplyTo& from, Bytes note);
-  void ask_for_missing(Instant now);
+  void send_heads(const order::ReplyTo& from, const order::HeadsRequest& wanted, std::size_t came);
+  void refuse(const order::ReplyTo& from, Bytes message);
+  void fetch_missing(Instant now);
   void turn();
 
   const Parts parts_;
@@ -116,14 +116,14 @@ class TotalOrder : private order::Publisher::Delegate,
   FailedSequencerQuery failed_sequencer_query_;
   order::FetchScheduler questions_;
   order::AntiEntropy anti_entropy_;
-  std::multimap<Instant, Recheck> doubts_;
+  std::multimap<Instant, Recheck> rechecks_;
   std::map<std::string, std::string, std::less<>> asked_first_;  // sequencer, by topic
   std::size_t living_ = 0;                                       // live members
   Rng rng_;
   Claim claim_;
-  std::uint64_t since_ = 0;                   // the advertised start time
-  std::vector<std::string> predecessors_;     // previous writers of the local journal
-  std::pair<std::string, bool> gave_way_to_;  // competitor's name, and whether it was alive
+  std::uint64_t since_ = 0;                        // the advertised start time
+  std::vector<std::string> predecessors_;          // previous writers of the local journal
+  std::pair<std::string, bool> stepped_down_for_;  // competitor's name, and whether it was alive
   std::unique_ptr<order::Journal> journal_;
   std::unique_ptr<order::Sequencer> sequencer_;  // destroyed before its journal
   EventLoop::TimerId timer_ = 0;

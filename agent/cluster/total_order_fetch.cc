@@ -8,25 +8,25 @@ namespace starling::agent {
 namespace {
 
 // How long a recheck is postponed while a fetch for its topic is in progress.
-constexpr Duration doubt_time = std::chrono::seconds(1);
+constexpr Duration recheck_delay = std::chrono::seconds(1);
 
 }  // namespace
 
 // The sequencer is new or was partitioned, so it may have events that this agent missed. All
 // members recheck, so the requests are spread over time.
-void TotalOrder::doubt_topics_of(std::string_view name) {
+void TotalOrder::recheck_topics_of(std::string_view name) {
   std::vector<std::string> topics;
   for (auto& [topic, last] : parts_.ordering.positions()) {
     if (sequencers_.has(name, topic, EventLoop::now())) topics.push_back(topic);
   }
-  const double seconds = static_cast<double>(living_ * topics.size()) / order::doubts_a_second;
+  const double seconds = static_cast<double>(living_ * topics.size()) / order::rechecks_per_second;
   for (std::string& topic : topics) {
     const Duration later(static_cast<std::int64_t>(rng_.uniform() * seconds * 1e9));
-    doubts_.emplace(EventLoop::now() + later, Recheck{std::move(topic), std::string(name)});
+    rechecks_.emplace(EventLoop::now() + later, Recheck{std::move(topic), std::string(name)});
   }
 }
 
-void TotalOrder::ask_for_missing(Instant now) {
+void TotalOrder::fetch_missing(Instant now) {
   const auto ask = [this](const order::HoldbackQueue::Missing& lack, std::uint32_t attempt) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
@@ -39,18 +39,18 @@ void TotalOrder::ask_for_missing(Instant now) {
                       out.written());
   };
   questions_.turn(now, parts_.ordering.missing(), ask);
-  std::erase_if(asked_first_, [&](const auto& who) { return !questions_.is_open(who.first); });
+  std::erase_if(asked_first_, [&](const auto& entry) { return !questions_.is_open(entry.first); });
 }
 
 // Rechecks with one sequencer at a time: a deposed sequencer that has not noticed reports no new
 // events.
 void TotalOrder::doubt(Instant now) {
-  while (!doubts_.empty() && doubts_.begin()->first <= now) {
-    auto next = doubts_.extract(doubts_.begin());
+  while (!rechecks_.empty() && rechecks_.begin()->first <= now) {
+    auto next = rechecks_.extract(rechecks_.begin());
     Recheck& doubt = next.mapped();
     if (questions_.is_open(doubt.topic) || asked_first_.contains(doubt.topic)) {
-      next.key() = now + doubt_time;
-      doubts_.insert(std::move(next));
+      next.key() = now + recheck_delay;
+      rechecks_.insert(std::move(next));
       continue;
     }
     parts_.ordering.doubt(doubt.topic);
@@ -89,13 +89,13 @@ void TotalOrder::compare_heads(Instant now) {
 }
 
 // Responds with the heads of the topics in which this member is ahead of the requester.
-void TotalOrder::tell_heads(const order::ReplyTo& from, const order::HeadsRequest& wanted,
-                            std::size_t came) {
+void TotalOrder::send_heads(const order::ReplyTo& from, const order::HeadsRequest& request,
+                            std::size_t request_bytes) {
   std::array<std::byte, direct_message_bytes_max> buffer;
-  Writer out(
-      MutableBytes(buffer).first(from.proven ? buffer.size() : std::min(came, buffer.size())));
+  Writer out(MutableBytes(buffer).first(from.proven ? buffer.size()
+                                                    : std::min(request_bytes, buffer.size())));
   const auto heads = parts_.ordering.heads();
-  order::put_heads(wanted, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
+  order::put_heads(request, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
   if (!out.ok()) return;
   parts_.notes.answer(from, out.written());
 }

@@ -8,8 +8,8 @@
 namespace starling::agent {
 namespace {
 
-constexpr int hosted_per_poll = 64;
-constexpr Duration rest_interval = std::chrono::milliseconds(200);
+constexpr int accepts_per_iteration = 64;
+constexpr Duration accept_backoff = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -24,7 +24,7 @@ Acceptor::Acceptor(EventLoop& loop, Log& log, RpcListenSocket listen_socket, Nam
 }
 
 Acceptor::~Acceptor() {
-  loop_.cancel(rest_timer_);
+  loop_.cancel(backoff_timer_);
   loop_.forget(listen_socket_.descriptor());
 }
 
@@ -35,12 +35,13 @@ void Acceptor::set_full(bool full) {
 }
 
 void Acceptor::update_interest() {
-  loop_.change(listen_socket_.descriptor(), full_ || rest_timer_ != 0 ? short{0} : short{POLLIN});
+  loop_.change(listen_socket_.descriptor(),
+               full_ || backoff_timer_ != 0 ? short{0} : short{POLLIN});
 }
 
 void Acceptor::accept_pending() {
-  for (int i = 0; i < hosted_per_poll && !full_; ++i) {
-    auto connection = listen_socket_.let_in();
+  for (int i = 0; i < accepts_per_iteration && !full_; ++i) {
+    auto connection = listen_socket_.accept_connection();
     if (!connection) {
       const int error = connection.error();
       if (error != EAGAIN && error != EINTR && error != ECONNABORTED) back_off(error);
@@ -53,9 +54,9 @@ void Acceptor::accept_pending() {
 void Acceptor::back_off(int error) {
   log_.refused(names_.kind)
       .err("{}: Failed to accept client: {}", names_.server, io::errno_text(error));
-  loop_.cancel(rest_timer_);
-  rest_timer_ = loop_.after(rest_interval, [this] {
-    rest_timer_ = 0;
+  loop_.cancel(backoff_timer_);
+  backoff_timer_ = loop_.after(accept_backoff, [this] {
+    backoff_timer_ = 0;
     update_interest();
   });
   update_interest();

@@ -43,7 +43,7 @@ class Acceptor {
   const Names names_;
   const OnConnection on_connection_;
   bool full_ = false;
-  EventLoop::TimerId rest_timer_ = 0;
+  EventLoop::TimerId backoff_timer_ = 0;
 };
 
 }  // namespace starling::agent

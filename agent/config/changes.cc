@@ -34,12 +34,12 @@ std::vector<ConfigChange> config_changes(const Config& before, const Config& aft
   for (const Option& option : all_options) {
     const std::string old_text = shown(option, before), new_text = shown(option, after);
     if (new_text == old_text) continue;
-    const auto said = [&](const std::string& text) {
+    const auto redacted = [&](const std::string& text) {
       return option.traits.secret && !text.empty() ? "(hidden)" : text;
     };
     changes.push_back({.key = std::string(option.key.empty() ? option.flag.name : option.key),
-                       .before = said(old_text),
-                       .after = said(new_text),
+                       .before = redacted(old_text),
+                       .after = redacted(new_text),
                        .takes_effect = option.traits.takes_effect});
   }
   std::ranges::sort(changes, {}, &ConfigChange::key);

@@ -91,7 +91,7 @@ Tags own_tags(const Config& config) {
   return tags;
 }
 
-std::optional<std::string> node_name_problem(std::string_view name) {
+std::optional<std::string> validate_node_name(std::string_view name) {
   const auto fits = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '.'; };
   if (!std::ranges::all_of(name, fits)) {
     return fmt::format(
@@ -108,7 +108,7 @@ std::optional<std::string> node_name_problem(std::string_view name) {
 
 namespace {
 
-void correct(Config& config, std::vector<std::string>& warnings) {
+void normalize_and_warn(Config& config, std::vector<std::string>& warnings) {
   constexpr Duration shortest = std::chrono::seconds(1);
   if (!config.role.empty()) {
     warnings.push_back("Deprecation warning: 'Role' has been replaced with 'Tags'");
@@ -135,12 +135,12 @@ void correct(Config& config, std::vector<std::string>& warnings) {
 }
 
 // The length limit leaves space for the labels that precede the domain.
-std::optional<std::string> dns_problem(Config& config) {
+std::optional<std::string> validate_dns_options(Config& config) {
   constexpr std::size_t domain_bytes_max = 150;
   config.dns_domain = to_lower(config.dns_domain);
   bool valid = config.dns_domain.size() <= domain_bytes_max;
   for (const std::string& label : split(config.dns_domain, '.')) {
-    valid = valid && can_name_service(label);
+    valid = valid && is_valid_service_name(label);
   }
   if (!valid) return "dns_domain must be a name such as starling or cluster.example";
   if (config.dns_ttl > std::chrono::hours(24)) return "dns_ttl must be at most 24h";
@@ -148,7 +148,7 @@ std::optional<std::string> dns_problem(Config& config) {
 }
 
 // An out-of-range time in a peer's tag is clamped, but in the local configuration it is an error.
-std::optional<std::string> detect_problem(std::string_view flag, std::string& text) {
+std::optional<std::string> validate_detect_option(std::string_view flag, std::string& text) {
   if (text == "off") text.clear();  // an empty value would not override an earlier file
   if (text.empty()) return std::nullopt;
   const std::string time = text.substr(0, text.find(','));
@@ -172,9 +172,9 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     if (const auto rule = parse_event_rule(line); !rule) return rule.error();
   }
   if (const auto services = read_services(config.services); !services) return services.error();
-  if (auto problem = dns_problem(config)) return problem;
-  if (auto problem = detect_problem("-detect", config.detect)) return problem;
-  if (auto problem = detect_problem("-detect-others", config.detect_others)) return problem;
+  if (auto error = validate_dns_options(config)) return error;
+  if (auto error = validate_detect_option("-detect", config.detect)) return error;
+  if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
   if (!config.sequencer.empty() && config.journal.empty()) {
     return "-sequencer requires -journal: a directory, or etcd:http://HOST:PORT";
   }
@@ -187,7 +187,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     const auto raw = base64_decode(key);
     if (!raw || raw->size() != 32) return "A sequencer key must be 32 bytes, base64-encoded";
   }
-  correct(config, warnings);
+  normalize_and_warn(config, warnings);
   if (!log_level_from(config.log_level) && purpose == LoadFor::start) {
     return "Invalid log level: " + to_upper(config.log_level) +
            ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]";
@@ -198,7 +198,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     if (!config.keyring_file.empty()) return "Encryption key not allowed while using a keyring";
   }
   if (config.validate_node_names && !config.node_name.empty()) {
-    if (auto problem = node_name_problem(config.node_name)) return problem;
+    if (auto error = validate_node_name(config.node_name)) return error;
   }
   if (config.enable_syslog && !syslog_facility_from(config.syslog_facility)) {
     return "Syslog setup failed: invalid syslog facility: " + config.syslog_facility;
@@ -208,7 +208,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   }
   if (!profile_from(config.profile)) return "Unknown profile: " + config.profile;
   for (const Option& option : all_options) {
-    if (auto problem = out_of_bounds(option, config)) return problem;
+    if (auto error = out_of_bounds(option, config)) return error;
   }
   if (!shard_count(config.shards, 1)) {
     return "-shards must be a number from 1 to " + std::to_string(shards_max) +
@@ -259,7 +259,7 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   if (!positional) {
     const FlagError& error = positional.error();
     return fail(
-        ConfigError{.kind = error.help_wanted ? Kind::help : Kind::flags, .text = error.text});
+        ConfigError{.kind = error.help_requested ? Kind::help : Kind::flags, .text = error.text});
   }
 
   for (const std::string& fault : target.faults) {

@@ -19,9 +19,9 @@
 
 namespace starling::agent {
 
-// The values from one source, a file or the flags. Other options are as in nothing_said().
+// The values from one source, a file or the flags. Other options are as in unset_config().
 struct PartialConfig {
-  Config values = nothing_said();
+  Config values = unset_config();
   std::vector<std::string> warnings = {};  // about deprecated keys and values in a file
 };
 
@@ -76,7 +76,7 @@ std::expected<LoadedConfig, std::string> load_config_files(const std::vector<Con
 Tags own_tags(const Config& config);
 
 // Returns Serf's error for a name that fails validate_node_names, or nullopt.
-std::optional<std::string> node_name_problem(std::string_view name);
+std::optional<std::string> validate_node_name(std::string_view name);
 
 // Validates `config` and returns the first error, in Serf's wording where Serf has one. Raises
 // intervals that are too short and adds a warning for each.

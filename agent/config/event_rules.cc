@@ -2,7 +2,7 @@
 
 namespace starling::agent {
 
-bool EventRule::fits(std::string_view name) const {
+bool EventRule::matches(std::string_view name) const {
   if (!pattern.ends_with('*')) return name == pattern;
   return name.starts_with(pattern.substr(0, pattern.size() - 1));
 }
@@ -15,7 +15,7 @@ std::expected<StopRule, std::string> parse_gossip(std::string_view text) {
                            "to 32; auto and count take no number");
   }
   return std::unexpected("Unknown gossip rule: " + std::string(text) + ". It must be " +
-                         std::string(stop_rule_forms()));
+                         std::string(stop_rule_syntax()));
 }
 
 std::expected<EventRule, std::string> parse_event_rule(std::string_view line) {
@@ -38,7 +38,7 @@ std::expected<EventRule, std::string> parse_event_rule(std::string_view line) {
 StopRule rule_for_event(std::span<const std::string> lines, std::string_view name) {
   for (const std::string& line : lines) {
     const auto rule = parse_event_rule(line);
-    if (rule && rule->fits(name)) return rule->rule;
+    if (rule && rule->matches(name)) return rule->rule;
   }
   return {};
 }

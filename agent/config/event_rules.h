@@ -16,7 +16,7 @@ namespace starling::agent {
 struct EventRule {
   std::string_view pattern;
   StopRule rule;
-  bool fits(std::string_view name) const;
+  bool matches(std::string_view name) const;
 };
 // Parses "PATTERN=RULE". The error is a message for the user.
 std::expected<EventRule, std::string> parse_event_rule(std::string_view line);

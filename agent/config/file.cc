@@ -53,7 +53,7 @@ void read_deprecated_keys(const std::map<std::string, Json::const_iterator>& ite
           fmt::format("'{}' is a deprecated name for '{}', which is also set; remove '{}'",
                       renamed.old_name, renamed.new_name, renamed.old_name);
       faults.errors.push_back(error);
-      faults.places.emplace_back(renamed.old_name, error);
+      faults.locations.emplace_back(renamed.old_name, error);
       continue;
     }
     into.warnings.push_back(deprecation_warning("Key", renamed));
@@ -73,7 +73,7 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
   const auto items = by_key(object);
   std::set<std::string> unknown;
   for (const auto& [key, value] : object.items()) unknown.insert(key);
-  const auto place_of = [&](std::string_view key) {
+  const auto key_path_of = [&](std::string_view key) {
     return group.empty() ? std::string(key) : fmt::format("{}[{}]", group, key);
   };
   std::set<std::string_view> groups;
@@ -88,7 +88,7 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
     if (item == items.end()) continue;
     unknown.erase(item->second.key());
     const Json& value = *item->second;
-    if (!value.is_null()) read_json(option, place_of(key), value, into.values, faults);
+    if (!value.is_null()) read_json(option, key_path_of(key), value, into.values, faults);
   }
   if (group.empty()) read_deprecated_keys(items, unknown, into, faults);
   for (const std::string_view name : groups) {
@@ -98,17 +98,17 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
     const Json& value = *item->second;
     if (value.is_null()) continue;
     if (!value.is_object()) {
-      faults.places.emplace_back(name, fmt::format("{} must be an object", name));
+      faults.locations.emplace_back(name, fmt::format("{} must be an object", name));
       faults.errors.push_back(fmt::format("'{}' expected a map, got '{}'", name, go_type(value)));
       continue;
     }
-    const auto strangers = read_object(value, name, into, faults);
-    if (!strangers.empty()) faults.errors.push_back(invalid_keys(name, strangers));
+    const auto unknown_in_group = read_object(value, name, into, faults);
+    if (!unknown_in_group.empty()) faults.errors.push_back(invalid_keys(name, unknown_in_group));
   }
   for (const std::string& key : unknown) {
-    faults.places.emplace_back(group.empty() ? to_lower(key) : place_of(key),
-                               fmt::format("{} is not a key of {}", go_quote(key),
-                                           group.empty() ? "the configuration" : group));
+    faults.locations.emplace_back(group.empty() ? to_lower(key) : key_path_of(key),
+                                  fmt::format("{} is not a key of {}", go_quote(key),
+                                              group.empty() ? "the configuration" : group));
   }
   return {unknown.begin(), unknown.end()};
 }
@@ -174,14 +174,14 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
   if (file.empty()) return std::unexpected(text);
   // Serf's message comes first, followed by the locations.
   const JsonLines lines = json_lines(json);
-  std::vector<std::pair<std::size_t, std::string>> places;
-  for (const auto& [place, what] : faults.places) {
-    const auto at = lines.find(place);
-    places.emplace_back(at == lines.end() ? 1 : at->second, what);
+  std::vector<std::pair<std::size_t, std::string>> locations;
+  for (const auto& [key_path, what] : faults.locations) {
+    const auto at = lines.find(key_path);
+    locations.emplace_back(at == lines.end() ? 1 : at->second, what);
   }
-  std::ranges::sort(places);
+  std::ranges::sort(locations);
   text += "\n";
-  for (const auto& [line, what] : places) text += fmt::format("\n{}:{}: {}", file, line, what);
+  for (const auto& [line, what] : locations) text += fmt::format("\n{}:{}: {}", file, line, what);
   return std::unexpected(text);
 }
 

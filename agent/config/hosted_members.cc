@@ -18,7 +18,8 @@ namespace {
 using Json = nlohmann::json;
 
 // Expands PREFIX:COUNT. Returns nullopt if `text` has another form.
-std::optional<std::expected<std::vector<HostedSpec>, std::string>> counted(std::string_view text) {
+std::optional<std::expected<std::vector<HostedSpec>, std::string>> expand_prefix_count(
+    std::string_view text) {
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || text.contains('/')) return std::nullopt;
   const std::string_view prefix = text.substr(0, colon);
@@ -50,20 +51,20 @@ class Element {
   std::expected<HostedSpec, std::string> read() {
     if (!value_.is_object()) return std::unexpected("expected an object, got " + type(value_));
     HostedSpec spec;
-    std::string problem;
+    std::string error;
     for (const auto& [key, field] : value_.items()) {
       if (key == "name") {
-        problem = text("name", field, spec.name);
+        error = text("name", field, spec.name);
       } else if (key == "tags") {
-        problem = tags(field, spec.tags);
+        error = tags(field, spec.tags);
       } else if (key == "advertise") {
-        problem = text("advertise", field, spec.advertise);
+        error = text("advertise", field, spec.advertise);
       } else if (key == "pid_file") {
-        problem = text("pid_file", field, spec.pid_file);
+        error = text("pid_file", field, spec.pid_file);
       } else {
-        problem = named(key, "unknown field");
+        error = named(key, "unknown field");
       }
-      if (!problem.empty()) return std::unexpected(problem);
+      if (!error.empty()) return std::unexpected(error);
     }
     if (spec.name.empty()) return std::unexpected(named("name", "missing or empty"));
     const Endpoint anything{IpAddress::v4(127, 0, 0, 1), 1};
@@ -74,8 +75,8 @@ class Element {
   }
 
  private:
-  static std::string named(std::string_view field, std::string_view problem) {
-    return fmt::format("field {}: {}", go_quote(field), problem);
+  static std::string named(std::string_view field, std::string_view error) {
+    return fmt::format("field {}: {}", go_quote(field), error);
   }
   static std::string type(const Json& value) { return value.type_name(); }
   static std::string text(std::string_view field, const Json& value, std::string& target) {
@@ -86,7 +87,7 @@ class Element {
   static std::string tags(const Json& value, Tags& target) {
     if (!value.is_object()) return named("tags", "expected an object, got " + type(value));
     for (const auto& [key, tag] : value.items()) {
-      if (auto problem = text("tags." + key, tag, target[key]); !problem.empty()) return problem;
+      if (auto error = text("tags." + key, tag, target[key]); !error.empty()) return error;
     }
     return "";
   }
@@ -109,7 +110,7 @@ std::expected<Endpoint, std::string> hosted_endpoint(std::string_view advertise,
 }
 
 std::expected<std::vector<HostedSpec>, std::string> read_hosted_members(const std::string& text) {
-  if (auto members = counted(text)) return std::move(*members);
+  if (auto members = expand_prefix_count(text)) return std::move(*members);
   const auto content = read_text_file(text);
   if (!content) return std::unexpected(content.error());
   const Json array = Json::parse(*content, nullptr, false);

@@ -33,12 +33,12 @@ std::expected<Keyring, std::string> decode_keyring(std::string_view text, const 
   if (json.empty()) return std::unexpected("Keyring file contains no keys");
   Keyring keyring;
   for (std::size_t i = 0; i < json.size(); ++i) {
-    const std::string place = "key " + std::to_string(i + 1);
-    if (!json[i].is_string()) return wrong(place + " is not a string");
+    const std::string position = "key " + std::to_string(i + 1);
+    if (!json[i].is_string()) return wrong(position + " is not a string");
     const auto key = decode_key(json[i].get<std::string>());
-    if (!key) return wrong(place + ": " + key.error());
+    if (!key) return wrong(position + ": " + key.error());
     const auto added = keyring.add(*key);
-    if (!added) return wrong(place + ": " + std::string(to_text(added.error())));
+    if (!added) return wrong(position + ": " + std::string(to_text(added.error())));
   }
   return keyring;
 }

@@ -46,7 +46,7 @@ int connect_to(int socket, const sockaddr_un& address) {
 }
 
 // Returns true for a socket file without a listener, as left by a crashed agent.
-bool is_left_over(const std::string& path, const sockaddr_un& address) {
+bool is_stale_socket(const std::string& path, const sockaddr_un& address) {
   struct stat found {};
   if (lstat(path.c_str(), &found) != 0 || !S_ISSOCK(found.st_mode)) return false;
   const io::File probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
@@ -82,8 +82,8 @@ std::string_view unix_path_of(std::string_view address) {
 std::optional<mode_t> socket_mode_from(std::string_view text) {
   mode_t mode = 0;
   const char* const end = text.data() + text.size();
-  const auto [read_to, problem] = std::from_chars(text.data(), end, mode, 8);
-  if (problem != std::errc() || read_to != end || mode > 0777) return std::nullopt;
+  const auto [read_to, error] = std::from_chars(text.data(), end, mode, 8);
+  if (error != std::errc() || read_to != end || mode > 0777) return std::nullopt;
   return mode;
 }
 
@@ -95,13 +95,13 @@ std::expected<io::File, std::string> dial_unix(std::string_view path) {
   if (!address) return failed(address.error());
   io::File socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket.open()) return failed("socket: " + io::errno_text(errno));
-  int problem = connect_to(socket.descriptor(), *address);
+  int error = connect_to(socket.descriptor(), *address);
   // EAGAIN means that the backlog is full. That cannot be polled, so sleep and retry.
-  for (int i = 0; i < dial_tries_max && problem == EAGAIN; ++i) {
+  for (int i = 0; i < dial_tries_max && error == EAGAIN; ++i) {
     usleep(dial_pause_us);
-    problem = connect_to(socket.descriptor(), *address);
+    error = connect_to(socket.descriptor(), *address);
   }
-  if (problem != 0) return failed("connect: " + io::errno_text(problem));
+  if (error != 0) return failed("connect: " + io::errno_text(error));
   return socket;
 }
 
@@ -126,20 +126,20 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std:
   if (!port) return std::unexpected("listen tcp: " + port.error());
   const auto addresses = resolve(parts->host.empty() ? "0.0.0.0" : parts->host);
   if (!addresses) return std::unexpected("listen tcp: " + addresses.error());
-  const Endpoint wanted{addresses->front(), *port};
+  const Endpoint requested{addresses->front(), *port};
   const auto failed = [&](std::string_view call) {
-    return std::unexpected("listen tcp " + format_endpoint(wanted) + ": " + std::string(call) +
+    return std::unexpected("listen tcp " + format_endpoint(requested) + ": " + std::string(call) +
                            ": " + io::errno_text(errno));
   };
 
-  const int family = io::family_of(wanted.address);
+  const int family = io::family_of(requested.address);
   RpcListenSocket listen_socket;
   listen_socket.socket_ = io::File(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!listen_socket.is_open()) return failed("socket");
   const int on = 1;
   setsockopt(listen_socket.descriptor(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   io::SocketAddress here;
-  io::to_socket_address(wanted, family, io::Zone::none, here);
+  io::to_socket_address(requested, family, io::Zone::none, here);
   if (bind(listen_socket.descriptor(), here.get(), here.bytes) != 0) return failed("bind");
   if (listen(listen_socket.descriptor(), SOMAXCONN) != 0) return failed("listen");
   io::SocketAddress bound;
@@ -170,7 +170,7 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_unix(const std
   const io::File directory = locked_directory_of(path);
   if (bind(listen_socket.descriptor(), here, sizeof *address) != 0) {
     if (errno != EADDRINUSE) return failed_call("bind");
-    if (is_left_over(path, *address)) unlink(path.c_str());
+    if (is_stale_socket(path, *address)) unlink(path.c_str());
     if (bind(listen_socket.descriptor(), here, sizeof *address) != 0) return failed_call("bind");
   }
   listen_socket.path_ = path;
@@ -201,7 +201,7 @@ void RpcListenSocket::close() {
   socket_.close();
 }
 
-std::expected<RpcListenSocket::Connection, int> RpcListenSocket::let_in() {
+std::expected<RpcListenSocket::Connection, int> RpcListenSocket::accept_connection() {
   io::SocketAddress peer;
   peer.bytes = sizeof peer.storage;
   io::File socket(accept4(descriptor(), peer.get(), &peer.bytes, SOCK_CLOEXEC | SOCK_NONBLOCK));
@@ -211,12 +211,12 @@ std::expected<RpcListenSocket::Connection, int> RpcListenSocket::let_in() {
     const Endpoint from = io::to_endpoint(peer.storage);
     return Connection{.socket = std::move(socket), .from = from.address, .name = io::to_text(from)};
   }
-  ucred who{};
-  socklen_t size = sizeof who;
-  getsockopt(socket.descriptor(), SOL_SOCKET, SO_PEERCRED, &who, &size);
+  ucred credentials{};
+  socklen_t size = sizeof credentials;
+  getsockopt(socket.descriptor(), SOL_SOCKET, SO_PEERCRED, &credentials, &size);
   return Connection{.socket = std::move(socket),
-                    .from = address_of_user(who.uid),
-                    .name = fmt::format("process {} of user {}", who.pid, who.uid)};
+                    .from = address_of_user(credentials.uid),
+                    .name = fmt::format("process {} of user {}", credentials.pid, credentials.uid)};
 }
 
 }  // namespace starling::agent

@@ -49,7 +49,7 @@ class RpcListenSocket {
     std::string name;  // for the log
   };
   // The error is that of accept(2).
-  std::expected<Connection, int> let_in();
+  std::expected<Connection, int> accept_connection();
 
   int descriptor() const { return socket_.descriptor(); }
   // TCP only. Has the actual port even if port 0 was requested.

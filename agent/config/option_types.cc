@@ -60,16 +60,16 @@ std::string go_text(const Json& value) {
 
 // A value in a file, and the destination for its errors.
 struct FileValue {
-  std::string_view place;
+  std::string_view key_path;
   const Json& json;
   FileFaults& faults;
   const OptionTraits& traits;
 
-  void wrong_type(std::string_view expected) const { wrong_type(place, expected, json); }
+  void wrong_type(std::string_view expected) const { wrong_type(key_path, expected, json); }
   void wrong_type(std::string_view where, std::string_view expected, const Json& value) const {
-    faults.places.emplace_back(where,
-                               fmt::format("{} must be {}, not {}", where, plain_type(expected),
-                                           plain_type(go_type(value))));
+    faults.locations.emplace_back(where,
+                                  fmt::format("{} must be {}, not {}", where, plain_type(expected),
+                                              plain_type(go_type(value))));
     faults.errors.push_back(
         fmt::format("'{}' expected type '{}', got unconvertible type '{}', value: '{}'", where,
                     expected, go_type(value), go_text(value)));
@@ -146,7 +146,8 @@ void read(const FileValue& from, Duration& value) {
   if (const auto parsed = parse_duration(text)) {
     value = *parsed;
   } else {
-    from.faults.places.emplace_back(from.place, fmt::format("{}: {}", from.place, parsed.error()));
+    from.faults.locations.emplace_back(from.key_path,
+                                       fmt::format("{}: {}", from.key_path, parsed.error()));
     if (from.faults.duration_error.empty()) from.faults.duration_error = parsed.error();
   }
 }
@@ -215,11 +216,12 @@ void unset(std::vector<std::string>& value) {
   value.clear();
 }
 void read(const FileValue& from, std::vector<std::string>& value) {
-  const auto& [place, json, faults, traits] = from;
+  const auto& [key_path, json, faults, traits] = from;
   if (!json.is_array()) {
-    faults.places.emplace_back(place, fmt::format("{} must be an array of strings", place));
+    faults.locations.emplace_back(key_path,
+                                  fmt::format("{} must be an array of strings", key_path));
     faults.errors.push_back(fmt::format("'{}': source data must be an array or slice, got {}",
-                                        place, json.is_object() ? "map" : go_type(json)));
+                                        key_path, json.is_object() ? "map" : go_type(json)));
     return;
   }
   for (std::size_t i = 0; i < json.size(); ++i) {
@@ -228,7 +230,7 @@ void read(const FileValue& from, std::vector<std::string>& value) {
     } else if (traits.objects && json[i].is_object()) {
       value.push_back(json[i].dump(-1, ' ', false, Json::error_handler_t::replace));
     } else {
-      from.wrong_type(fmt::format("{}[{}]", place, i), "string", json[i]);
+      from.wrong_type(fmt::format("{}[{}]", key_path, i), "string", json[i]);
     }
   }
 }
@@ -252,10 +254,10 @@ void unset(Tags& value) {
   value.clear();
 }
 void read(const FileValue& from, Tags& value) {
-  const auto& [place, json, faults, traits] = from;
+  const auto& [key_path, json, faults, traits] = from;
   if (!json.is_object()) {
-    faults.places.emplace_back(place, fmt::format("{} must be an object", place));
-    faults.errors.push_back(fmt::format("'{}' expected a map, got '{}'", place,
+    faults.locations.emplace_back(key_path, fmt::format("{} must be an object", key_path));
+    faults.errors.push_back(fmt::format("'{}' expected a map, got '{}'", key_path,
                                         json.is_array() ? "slice" : go_type(json)));
     return;
   }
@@ -263,7 +265,7 @@ void read(const FileValue& from, Tags& value) {
     if (content.is_string()) {
       value[tag] = content.get<std::string>();
     } else {
-      from.wrong_type(fmt::format("{}[{}]", place, tag), "string", content);
+      from.wrong_type(fmt::format("{}[{}]", key_path, tag), "string", content);
     }
   }
 }
@@ -295,7 +297,7 @@ Fault fault_of(const Option&, const Tags&) {
 
 }  // namespace
 
-Config nothing_said() {
+Config unset_config() {
   Config config;
   for (const Option& option : all_options) {
     std::visit([&](auto member) { unset(config.*member); }, option.member);
@@ -303,9 +305,10 @@ Config nothing_said() {
   return config;
 }
 
-void read_json(const Option& option, std::string_view place, const Json& value, Config& into,
+void read_json(const Option& option, std::string_view key_path, const Json& value, Config& into,
                FileFaults& faults) {
-  const FileValue from{.place = place, .json = value, .faults = faults, .traits = option.traits};
+  const FileValue from{
+      .key_path = key_path, .json = value, .faults = faults, .traits = option.traits};
   std::visit([&](auto member) { read(from, into.*member); }, option.member);
 }
 

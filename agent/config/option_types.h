@@ -23,17 +23,17 @@ struct FileFaults {
   std::vector<std::string> errors;  // in the wording of Serf's decoder
   std::string duration_error;  // the first invalid duration; reported only if `errors` is empty
   // The same errors in readable form: the json_lines path and the message.
-  std::vector<std::pair<std::string, std::string>> places;
+  std::vector<std::pair<std::string, std::string>> locations;
 };
 
 // Returns the name that Go's errors use for the type of `value`.
 std::string_view go_type(const nlohmann::json& value);
 
 // Returns a Config with every option unset, to hold the values of one source.
-Config nothing_said();
+Config unset_config();
 
 // `key_path` is the key as errors name it: "tags" or "mdns[interface]".
-void read_json(const Option& option, std::string_view place, const nlohmann::json& value,
+void read_json(const Option& option, std::string_view key_path, const nlohmann::json& value,
                Config& into, FileFaults& faults);
 
 // `fault` receives an error that Serf reports only after parsing the whole command line. `into` and

@@ -16,26 +16,26 @@ namespace starling::agent {
 namespace {
 
 using Json = nlohmann::json;
-using Problem = std::string;  // empty on success
+using FieldError = std::string;  // empty on success
 
-constexpr int answers_alike_max = 100;
+constexpr int check_threshold_max = 100;
 constexpr Duration shortest_interval = std::chrono::milliseconds(100);
 
-Problem read_text(std::string_view field, const Json& value, std::string& into) {
+FieldError read_text(std::string_view field, const Json& value, std::string& into) {
   if (!value.is_string()) return fmt::format("{} must be a string", field);
   into = value.get<std::string>();
   return "";
 }
 
-Problem read_number(std::string_view field, const Json& value, int most, int& into) {
-  if (!value.is_number_integer() || value < 1 || value > most) {
-    return fmt::format("{} must be a number from 1 to {}", field, most);
+FieldError read_number(std::string_view field, const Json& value, int max_value, int& into) {
+  if (!value.is_number_integer() || value < 1 || value > max_value) {
+    return fmt::format("{} must be a number from 1 to {}", field, max_value);
   }
   into = value.get<int>();
   return "";
 }
 
-Problem read_time(std::string_view field, const Json& value, Duration& into) {
+FieldError read_time(std::string_view field, const Json& value, Duration& into) {
   const auto time =
       value.is_string() ? parse_duration(value.get<std::string>()) : std::unexpected(std::string());
   if (!time || *time < shortest_interval) {
@@ -46,60 +46,61 @@ Problem read_time(std::string_view field, const Json& value, Duration& into) {
   return "";
 }
 
-Problem read_check(const Json& value, CheckSpec& check) {
+FieldError read_check(const Json& value, CheckSpec& check) {
   using Kind = CheckSpec::Kind;
   constexpr std::array<std::pair<std::string_view, Kind>, 3> kinds{
       {{"http", Kind::http}, {"tcp", Kind::tcp}, {"script", Kind::script}}};
   if (!value.is_object()) return "check must be an object";
-  int ways = 0;
+  int kinds_given = 0;
   for (const auto& [key, field] : value.items()) {
-    Problem problem;
+    FieldError error;
     const auto kind = std::ranges::find(kinds, key, &std::pair<std::string_view, Kind>::first);
     if (kind != kinds.end()) {
-      ++ways;
+      ++kinds_given;
       check.kind = kind->second;
-      problem = read_text(key, field, check.what);
+      error = read_text(key, field, check.what);
     } else if (key == "interval") {
-      problem = read_time(key, field, check.interval);
+      error = read_time(key, field, check.interval);
     } else if (key == "timeout") {
-      problem = read_time(key, field, check.timeout);
+      error = read_time(key, field, check.timeout);
     } else if (key == "rise") {
-      problem = read_number(key, field, answers_alike_max, check.rise);
+      error = read_number(key, field, check_threshold_max, check.rise);
     } else if (key == "fall") {
-      problem = read_number(key, field, answers_alike_max, check.fall);
+      error = read_number(key, field, check_threshold_max, check.fall);
     } else {
-      problem = fmt::format("unknown check field {}", go_quote(key));
+      error = fmt::format("unknown check field {}", go_quote(key));
     }
-    if (!problem.empty()) return problem;
+    if (!error.empty()) return error;
   }
-  if (ways != 1 || check.what.empty()) return "a check needs exactly one of http, tcp and script";
+  if (kinds_given != 1 || check.what.empty())
+    return "a check needs exactly one of http, tcp and script";
   if (check.kind == Kind::http && !check.what.starts_with("http://") &&
       !check.what.starts_with("https://")) {
     return "http must begin with http:// or https://";
   }
   if (check.kind == Kind::tcp) {
-    const auto place = split_host_port(check.what);
-    if (!place || place->host.empty() || parse_port(place->port).value_or(0) == 0) {
+    const auto endpoint = split_host_port(check.what);
+    if (!endpoint || endpoint->host.empty() || parse_port(endpoint->port).value_or(0) == 0) {
       return "tcp must be host:port";
     }
   }
   return "";
 }
 
-Problem read_object(const Json& object, ServiceSpec& service) {
+FieldError read_object(const Json& object, ServiceSpec& service) {
   int port = 0;
   for (const auto& [key, field] : object.items()) {
-    Problem problem;
+    FieldError error;
     if (key == "name") {
-      problem = read_text(key, field, service.name);
+      error = read_text(key, field, service.name);
     } else if (key == "port") {
-      problem = read_number(key, field, 65'535, port);
+      error = read_number(key, field, 65'535, port);
     } else if (key == "check") {
-      problem = read_check(field, service.check.emplace());
+      error = read_check(field, service.check.emplace());
     } else {
-      problem = fmt::format("unknown field {}", go_quote(key));
+      error = fmt::format("unknown field {}", go_quote(key));
     }
-    if (!problem.empty()) return problem;
+    if (!error.empty()) return error;
   }
   service.port = static_cast<std::uint16_t>(port);
   return "";
@@ -109,21 +110,21 @@ Problem read_object(const Json& object, ServiceSpec& service) {
 
 std::expected<ServiceSpec, std::string> read_service(std::string_view text) {
   ServiceSpec service;
-  Problem problem;
+  FieldError error;
   if (text.starts_with('{')) {
     const Json object = Json::parse(text, nullptr, false);
-    problem = object.is_object() ? read_object(object, service) : "not JSON";
+    error = object.is_object() ? read_object(object, service) : "not JSON";
   } else {
     const std::size_t colon = std::min(text.rfind(':'), text.size());
     service.name = text.substr(0, colon);
     service.port = parse_port(text.substr(std::min(colon + 1, text.size()))).value_or(0);
   }
-  if (problem.empty() && !can_name_service(service.name)) {
-    problem = "the name may contain only letters, digits, '-' and '_'";
+  if (error.empty() && !is_valid_service_name(service.name)) {
+    error = "the name may contain only letters, digits, '-' and '_'";
   }
-  if (problem.empty() && service.port == 0) problem = "a port is required, as in web:8080";
-  if (!problem.empty()) {
-    return std::unexpected(fmt::format("Invalid service {}: {}", printable(text), problem));
+  if (error.empty() && service.port == 0) error = "a port is required, as in web:8080";
+  if (!error.empty()) {
+    return std::unexpected(fmt::format("Invalid service {}: {}", printable(text), error));
   }
   service.name = to_lower(service.name);
   return service;

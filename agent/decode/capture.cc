@@ -19,7 +19,7 @@ class Pcap {
  public:
   static std::expected<const Pcap*, std::string> load() {
     static const Pcap pcap;
-    if (!pcap.problem_.empty()) return std::unexpected(pcap.problem_);
+    if (!pcap.error_.empty()) return std::unexpected(pcap.error_);
     return &pcap;
   }
 
@@ -36,13 +36,13 @@ class Pcap {
     void* library = ::dlopen("libpcap.so.0.8", RTLD_NOW | RTLD_LOCAL);
     if (library == nullptr) library = ::dlopen("libpcap.so.1", RTLD_NOW | RTLD_LOCAL);
     if (library == nullptr) {
-      problem_ = std::string("reading captures requires libpcap: ") + ::dlerror();
+      error_ = std::string("reading captures requires libpcap: ") + ::dlerror();
       return;
     }
     const auto find = [&](auto& function, const char* name) {
       function =
           reinterpret_cast<std::remove_reference_t<decltype(function)>>(::dlsym(library, name));
-      if (function == nullptr) problem_ = std::string("libpcap lacks the symbol ") + name;
+      if (function == nullptr) error_ = std::string("libpcap lacks the symbol ") + name;
     };
     find(open_offline, "pcap_open_offline");
     find(datalink, "pcap_datalink");
@@ -52,7 +52,7 @@ class Pcap {
     find(close, "pcap_close");
   }
 
-  std::string problem_;
+  std::string error_;
 };
 
 struct CloseCapture {
@@ -92,12 +92,12 @@ class CaptureReader {
       line["error"] = fault_value(packet.error());
       return write(line);
     }
-    if (packet->kind < Packet::Kind::udp || !wanted(*packet)) {
-      ++counts_.passed_over;
+    if (packet->kind < Packet::Kind::udp || !matches_ports(*packet)) {
+      ++counts_.skipped;
       return;
     }
     if (packet->fragment) {
-      return refuse(*packet, time_us, {"ip", "fragment offset", WireFault::unsupported, 0});
+      return write_error(*packet, time_us, {"ip", "fragment offset", WireFault::unsupported, 0});
     }
     if (packet->kind == Packet::Kind::udp) return read_datagram(*packet, time_us);
     for (const TcpStream& stream : flows_.add(*packet, time_us)) write_stream(stream);
@@ -105,12 +105,12 @@ class CaptureReader {
 
   CaptureCounts finish() {
     for (const TcpStream& stream : flows_.finish()) write_stream(stream);
-    counts_.passed_over += flows_.refused();
+    counts_.skipped += flows_.refused();
     return counts_;
   }
 
  private:
-  bool wanted(const Packet& packet) const {
+  bool matches_ports(const Packet& packet) const {
     return options_.ports.empty() || std::ranges::any_of(options_.ports, [&](std::uint16_t port) {
              return port == packet.source.port || port == packet.destination.port;
            });
@@ -119,9 +119,9 @@ class CaptureReader {
   void read_datagram(const Packet& packet, std::int64_t time_us) {
     ++counts_.datagrams;
     if (packet.cut_short) {
-      return refuse(packet, time_us,
-                    {"capture", "length", WireFault::truncated,
-                     static_cast<std::uint32_t>(packet.payload.size())});
+      return write_error(packet, time_us,
+                         {"capture", "length", WireFault::truncated,
+                          static_cast<std::uint32_t>(packet.payload.size())});
     }
     write_decoded(packet.source, packet.destination, time_us, decoder_.datagram(packet.payload));
   }
@@ -142,7 +142,7 @@ class CaptureReader {
     write_decoded(stream.source, stream.destination, stream.time_us, decoded);
   }
 
-  void refuse(const Packet& packet, std::int64_t time_us, const WireError& fault) {
+  void write_error(const Packet& packet, std::int64_t time_us, const WireError& fault) {
     Json decoded{{"transport", packet.kind == Packet::Kind::udp ? "udp" : "tcp"}};
     decoded["error"] = fault_value(fault);
     write_decoded(packet.source, packet.destination, time_us, decoded);
@@ -176,10 +176,10 @@ std::expected<CaptureCounts, std::string> decode_capture(const CaptureOptions& o
   const auto pcap = Pcap::load();
   if (!pcap) return std::unexpected(pcap.error());
   const Pcap& library = **pcap;
-  std::array<char, PCAP_ERRBUF_SIZE> complaint{};
-  const CaptureFile file(library.open_offline(options.path.c_str(), complaint.data()),
+  std::array<char, PCAP_ERRBUF_SIZE> error_buffer{};
+  const CaptureFile file(library.open_offline(options.path.c_str(), error_buffer.data()),
                          {library.close});
-  if (!file) return std::unexpected(std::string(complaint.data()));
+  if (!file) return std::unexpected(std::string(error_buffer.data()));
   const int link_type = library.datalink(file.get());
   if (!is_known_link(link_type)) {
     const char* const name = library.datalink_name(link_type);

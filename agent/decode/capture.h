@@ -22,7 +22,7 @@ struct CaptureCounts {
   std::uint64_t datagrams = 0;
   std::uint64_t streams = 0;
   std::uint64_t bad = 0;
-  std::uint64_t passed_over = 0;  // other protocols and ports, later fragments
+  std::uint64_t skipped = 0;  // other protocols and ports, later fragments
 };
 
 // Returns an error if the file cannot be opened or read, or its link type is unknown. Lines before

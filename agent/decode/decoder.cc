@@ -9,7 +9,7 @@ namespace {
 constexpr std::size_t datagram_bytes_max = 65'536;
 constexpr std::size_t frame_bytes_max = 20u << 20;
 constexpr std::size_t stream_inflated_bytes_max = 40u << 20;
-constexpr std::size_t inflate_room_first = 4096;
+constexpr std::size_t inflate_buffer_initial = 4096;
 
 std::string part_path(const std::string& outer, std::size_t index) {
   return outer.empty() ? std::to_string(index) : outer + "." + std::to_string(index);
@@ -145,14 +145,14 @@ bool Decoder::take_frame(Pass& pass, Bytes& rest) {
   return true;
 }
 
-bool Decoder::inflate(Pass& pass, Bytes body, const Place& place,
+bool Decoder::inflate(Pass& pass, Bytes body, const Nesting& nesting,
                       std::vector<std::byte>& inflated) {
   const auto fail = [&](WireFault fault, const char* field) {
-    return pass.fail({"compress", field, fault, 0}, place.part);
+    return pass.fail({"compress", field, fault, 0}, nesting.part);
   };
   Scratch scratch;
   const auto compressed = decode_compressed(body, scratch);
-  if (!compressed) return pass.fail(compressed.error(), place.part);
+  if (!compressed) return pass.fail(compressed.error(), nesting.part);
   if (compressed->algorithm != Compressed::lzw) return fail(WireFault::unsupported, "Algo");
 
   lzw_->reset();
@@ -161,7 +161,7 @@ bool Decoder::inflate(Pass& pass, Bytes body, const Place& place,
   for (bool done = false; !done;) {
     // Allow one byte beyond the limit to detect oversized output.
     if (size == inflated.size()) {
-      inflated.resize(std::min(std::max(2 * size, inflate_room_first), pass.inflate_left + 1));
+      inflated.resize(std::min(std::max(2 * size, inflate_buffer_initial), pass.inflate_left + 1));
     }
     const auto step = lzw_->decode(input, MutableBytes(inflated).subspan(size));
     if (!step) return fail(step.error().fault, "Buf");
@@ -174,53 +174,53 @@ bool Decoder::inflate(Pass& pass, Bytes body, const Place& place,
   pass.inflate_left -= size;
   inflated.resize(size);
   pass.add_layer(Json{{"layer", "compress"}, {"algorithm", "lzw"}, {"inflated_bytes", size}},
-                 place.part);
+                 nesting.part);
   return size > 0 || fail(WireFault::malformed, "Buf");
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): bounded by nesting_max
-void Decoder::unfold(Pass& pass, Bytes message, const Place& place) {
+void Decoder::unfold(Pass& pass, Bytes message, const Nesting& nesting) {
   const bool wrapped =
       !message.empty() && (message[0] == static_cast<std::byte>(MessageType::compound) ||
                            message[0] == static_cast<std::byte>(MessageType::compress));
   if (pass.parts_left == 0) {
-    pass.fail({"envelope", "parts", WireFault::too_large, 0}, place.part);
+    pass.fail({"envelope", "parts", WireFault::too_large, 0}, nesting.part);
     return;
   }
   --pass.parts_left;
   if (!wrapped) {
-    pass.add_message(datagram_message_json(message), place.part);
+    pass.add_message(datagram_message_json(message), nesting.part);
     return;
   }
-  if (place.depth == EnvelopeLimits{}.nesting_max) {
-    pass.fail({"envelope", "", WireFault::too_deep, 0}, place.part);
+  if (nesting.depth == EnvelopeLimits{}.nesting_max) {
+    pass.fail({"envelope", "", WireFault::too_deep, 0}, nesting.part);
     return;
   }
   const Bytes body = message.subspan(1);
   if (message[0] == static_cast<std::byte>(MessageType::compound)) {
-    return unfold_compound(pass, body, place);
+    return unfold_compound(pass, body, nesting);
   }
   std::vector<std::byte> inflated;
-  if (inflate(pass, body, place, inflated)) {
-    unfold(pass, inflated, {place.part, place.depth + 1});
+  if (inflate(pass, body, nesting, inflated)) {
+    unfold(pass, inflated, {nesting.part, nesting.depth + 1});
   }
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): bounded by nesting_max
-void Decoder::unfold_compound(Pass& pass, Bytes body, const Place& place) {
+void Decoder::unfold_compound(Pass& pass, Bytes body, const Nesting& nesting) {
   auto parts = CompoundReader::open(body);
   if (!parts) {
-    pass.fail(parts.error(), place.part);
+    pass.fail(parts.error(), nesting.part);
     return;
   }
-  pass.add_layer(Json{{"layer", "compound"}, {"parts", parts->announced()}}, place.part);
+  pass.add_layer(Json{{"layer", "compound"}, {"parts", parts->announced()}}, nesting.part);
   Bytes part;
   for (std::size_t index = 0; !pass.failed && parts->next(part); ++index) {
-    unfold(pass, part, {part_path(place.part, index), place.depth + 1});
+    unfold(pass, part, {part_path(nesting.part, index), nesting.depth + 1});
   }
   if (parts->cut_short()) {
     pass.fail({"compound", "part", WireFault::truncated, static_cast<std::uint32_t>(body.size())},
-              place.part);
+              nesting.part);
   }
 }
 

@@ -34,7 +34,7 @@ class Decoder {
 
  private:
   struct Pass;
-  struct Place {
+  struct Nesting {
     std::string part;
     std::size_t depth = 0;
   };
@@ -43,9 +43,9 @@ class Decoder {
   bool take_label(Pass& pass, Bytes& rest, bool required) const;
   bool open(Pass& pass, Bytes& rest, Bytes associated);
   bool take_frame(Pass& pass, Bytes& rest);
-  bool inflate(Pass& pass, Bytes body, const Place& place, std::vector<std::byte>& inflated);
-  void unfold(Pass& pass, Bytes message, const Place& place);
-  void unfold_compound(Pass& pass, Bytes body, const Place& place);
+  bool inflate(Pass& pass, Bytes body, const Nesting& nesting, std::vector<std::byte>& inflated);
+  void unfold(Pass& pass, Bytes message, const Nesting& nesting);
+  void unfold_compound(Pass& pass, Bytes body, const Nesting& nesting);
 
   Options options_;
   std::vector<Cipher> ciphers_;  // one per key, to report which key matched

@@ -97,10 +97,10 @@ void read_ipv6(Reader& in, Packet& packet) {
     if (header == 44) {
       next = in.u8();
       in.skip(1);
-      const std::uint16_t place = in.u16();
+      const std::uint16_t fragment_field = in.u16();
       in.skip(4);
-      packet.fragment = (place & 1) != 0;
-      if ((place & 0xfff8) != 0) {
+      packet.fragment = (fragment_field & 1) != 0;
+      if ((fragment_field & 0xfff8) != 0) {
         packet.kind = Packet::Kind::later_fragment;
         return;
       }

@@ -233,7 +233,7 @@ void add_counts(Json& shown, const SyncDigest& digest) {
   shown["fold"] = digest.fold_log2;
   shown["first_bucket"] = digest.first_bucket;
   shown["sums"] = digest.sums.size();
-  shown["coded_symbols"] = digest.cells.size();
+  shown["coded_symbols"] = digest.coded_symbols.size();
 }
 
 void add_counts(Json& shown, const SyncDiffering& differing) {
@@ -241,23 +241,23 @@ void add_counts(Json& shown, const SyncDiffering& differing) {
   for (std::size_t i = 0; i < differing.buckets; ++i) differ += differing.differs(i) ? 1 : 0;
   shown["root"] = root_text(differing.root);
   shown["rows"] = differing.count;
-  shown["coded_symbols_held"] = differing.cells_held;
+  shown["coded_symbols_held"] = differing.coded_symbols_held;
   shown["fold"] = differing.fold_log2;
   shown["first_bucket"] = differing.first_bucket;
   shown["buckets"] = differing.buckets;
   shown["differing"] = differ;
-  shown["coded_symbols"] = differing.cells.size();
+  shown["coded_symbols"] = differing.coded_symbols.size();
 }
 
-void add_counts(Json& shown, const SyncCellsWanted& wanted) {
-  shown["first"] = wanted.first;
-  shown["count"] = wanted.count;
+void add_counts(Json& shown, const SyncCodedSymbolsRequest& request) {
+  shown["first"] = request.first;
+  shown["count"] = request.count;
 }
 
-void add_counts(Json& shown, const SyncCellsPart& part) {
+void add_counts(Json& shown, const SyncCodedSymbolsPart& part) {
   shown["root"] = root_text(part.root);
   shown["first"] = part.first;
-  shown["coded_symbols"] = part.cells.size();
+  shown["coded_symbols"] = part.coded_symbols.size();
 }
 
 void add_counts(Json& shown, const SyncWant& want) {
@@ -265,11 +265,11 @@ void add_counts(Json& shown, const SyncWant& want) {
   shown["symbols"] = want.symbols.size();
 }
 
-void add_counts(Json& shown, const SyncRangeWanted& wanted) {
-  shown["first_bucket"] = wanted.first_bucket;
-  shown["buckets"] = wanted.buckets;
-  shown["page"] = wanted.page;
-  shown["sum"] = root_text(wanted.sum);
+void add_counts(Json& shown, const SyncRangeRequest& request) {
+  shown["first_bucket"] = request.first_bucket;
+  shown["buckets"] = request.buckets;
+  shown["page"] = request.page;
+  shown["sum"] = root_text(request.sum);
 }
 
 void add_counts(Json& shown, const SyncRecords& records) {
@@ -353,7 +353,7 @@ struct ExtensionShown {
     return {{"kind", "event_id_list"},
             {"from", to_number(message.from)},
             {"to", to_number(message.to)},
-            {"events", message.marks.size()}};
+            {"events", message.refs.size()}};
   }
   Json operator()(const EventChecksum& message) const {
     return {{"kind", "event_checksum"}, {"sum", message.sum}};
@@ -377,14 +377,14 @@ struct ExtensionShown {
     Json shown{
         {"kind", "trace_response"}, {"event", shown_id(message.id)}, {"received", message.has}};
     if (!message.has) return shown;
-    const DeliveryStats& account = message.account;
+    const DeliveryStats& stats = message.delivery_stats;
     shown.update({{"age_us", message.age},
-                  {"source", static_cast<unsigned>(account.source)},
-                  {"hops", account.hops},
-                  {"copies", account.copies},
-                  {"ids", account.ids},
-                  {"served", account.answers},
-                  {"sent", account.sent}});
+                  {"source", static_cast<unsigned>(stats.source)},
+                  {"hops", stats.hops},
+                  {"copies", stats.copies},
+                  {"ids", stats.ids},
+                  {"served", stats.answers},
+                  {"sent", stats.sent}});
     return shown;
   }
 };

@@ -61,11 +61,12 @@ TcpFlows::Flow* TcpFlows::find_or_open(const Key& key, const TcpHeader& header) 
 void TcpFlows::take_bytes(Flow& flow, std::uint32_t sequence, Bytes payload) {
   const std::int64_t distance = static_cast<std::int32_t>(sequence - flow.next);
   if (distance > 0) {
-    std::vector<std::byte>& place =
+    std::vector<std::byte>& buffered =
         flow.waiting[flow.bytes.size() + static_cast<std::uint64_t>(distance)];
-    if (place.size() >= payload.size()) return;
-    bytes_held_ += payload.size() - place.size() + (place.empty() ? waiting_overhead_bytes : 0);
-    place.assign(payload.begin(), payload.end());
+    if (buffered.size() >= payload.size()) return;
+    bytes_held_ +=
+        payload.size() - buffered.size() + (buffered.empty() ? waiting_overhead_bytes : 0);
+    buffered.assign(payload.begin(), payload.end());
   } else {
     const auto known = static_cast<std::size_t>(-distance);
     if (known >= payload.size()) return;
@@ -96,7 +97,7 @@ void TcpFlows::join_waiting(Flow& flow) {
 
 void TcpFlows::give_up(Flow& flow) {
   bytes_held_ -= flow.bytes.size();
-  for (const auto& [place, waited] : flow.waiting) {
+  for (const auto& [buffered, waited] : flow.waiting) {
     bytes_held_ -= waited.size() + waiting_overhead_bytes;
   }
   flow.bytes = {};

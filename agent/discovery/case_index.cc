@@ -8,12 +8,12 @@ namespace starling::agent {
 
 CaseIndex::CaseIndex(MembersMirror& members) : members_(members) {
   MembersMirror::Walk walk(0);
-  members.visit_more(walk, members.rows(), [&](const MemberView& member) { look_at(member.name); });
-  seat_ = members.changes().add(
-      [this](const MembersMirror::Change& change) { look_at(change.event.name); });
+  members.visit_more(walk, members.rows(), [&](const MemberView& member) { update(member.name); });
+  subscription_ = members.changes().add(
+      [this](const MembersMirror::Change& change) { update(change.event.name); });
 }
 
-void CaseIndex::look_at(std::string_view name) {
+void CaseIndex::update(std::string_view name) {
   if (std::ranges::none_of(name, [](char c) { return c >= 'A' && c <= 'Z'; })) return;
   std::pair both(to_lower(name), std::string(name));
   if (members_.row_of(name)) {

@@ -25,11 +25,11 @@ class CaseIndex {
   std::optional<MemberView> find(std::string_view lower_case) const;
 
  private:
-  void look_at(std::string_view name);
+  void update(std::string_view name);
 
   const MembersMirror& members_;
   std::set<std::pair<std::string, std::string>> names_;  // (lower-case name, original name)
-  CallbackHandle seat_;
+  CallbackHandle subscription_;
 };
 
 }  // namespace starling::agent

@@ -16,7 +16,7 @@ std::size_t drop_body(char*, std::size_t size, std::size_t count, void*) {
 ScriptLimits limits_of(const CheckSpec& check) {
   ScriptLimits limits;
   limits.time_limit = check.timeout;
-  limits.ends_with_runner = true;
+  limits.kill_with_runner = true;
   return limits;
 }
 
@@ -56,7 +56,7 @@ void CheckProbe::answer(Answer answer) {
 
 void CheckProbe::run_script() {
   scripts_.run({.command = check_.what, .environment = environment_, .input = {}},
-               {.on_slow = {}, .on_fed = {}, .on_end = [this](const ScriptResult& result) {
+               {.on_slow = {}, .on_input_done = {}, .on_end = [this](const ScriptResult& result) {
                   answer({.healthy = result.succeeded(), .text = to_text(result)});
                 }});
 }
@@ -91,9 +91,9 @@ int CheckProbe::on_socket(CURL*, curl_socket_t socket, int what, void* self, voi
   const int events =
       ((what & CURL_POLL_IN) != 0 ? POLLIN : 0) | ((what & CURL_POLL_OUT) != 0 ? POLLOUT : 0);
   probe.loop_.watch(socket, static_cast<short>(events), [&probe, socket](short ready) {
-    probe.go_on(socket, ((ready & POLLIN) != 0 ? CURL_CSELECT_IN : 0) |
-                            ((ready & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0) |
-                            ((ready & (POLLERR | POLLHUP)) != 0 ? CURL_CSELECT_ERR : 0));
+    probe.drive_transfer(socket, ((ready & POLLIN) != 0 ? CURL_CSELECT_IN : 0) |
+                                     ((ready & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0) |
+                                     ((ready & (POLLERR | POLLHUP)) != 0 ? CURL_CSELECT_ERR : 0));
   });
   return 0;
 }
@@ -105,12 +105,12 @@ int CheckProbe::on_timer(CURLM*, long milliseconds, void* self) {
   if (milliseconds < 0) return 0;
   probe.timer_ = probe.loop_.after(std::chrono::milliseconds(milliseconds), [&probe] {
     probe.timer_ = 0;
-    probe.go_on(CURL_SOCKET_TIMEOUT, 0);
+    probe.drive_transfer(CURL_SOCKET_TIMEOUT, 0);
   });
   return 0;
 }
 
-void CheckProbe::go_on(curl_socket_t socket, int events) {
+void CheckProbe::drive_transfer(curl_socket_t socket, int events) {
   int running = 0, left = 0;
   curl_multi_socket_action(multi_, socket, events, &running);
   const CURLMsg* const message = curl_multi_info_read(multi_, &left);

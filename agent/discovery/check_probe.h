@@ -39,7 +39,7 @@ class CheckProbe {
  private:
   void run_script();
   void transfer();
-  void go_on(curl_socket_t socket, int events);
+  void drive_transfer(curl_socket_t socket, int events);
   void end(CURLcode result);
   void answer(Answer answer);
   static int on_socket(CURL* easy, curl_socket_t socket, int what, void* self, void* unused);

@@ -78,7 +78,7 @@ void Discovery::reload() {
   MembersMirror& members = parts_.backend.members();
   const auto pass_tags_on = [this, &members] {
     if (const auto self = members.find(parts_.config.node_name))
-      checks_.hear_tags(decode_tags(self->tags));
+      checks_.on_tags_changed(decode_tags(self->tags));
   };
   pass_tags_on();
   checks_.set(*services);

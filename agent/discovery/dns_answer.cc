@@ -24,11 +24,11 @@ std::optional<std::string_view> before(std::string_view name, std::string_view e
   return name.substr(0, name.size() - 1);
 }
 
-void add_if_wanted(const DnsQuestion& question, const IpAddress& address, DnsAnswer& answer) {
+void add_if_requested(const DnsQuestion& question, const IpAddress& address, DnsAnswer& answer) {
   if (address.empty()) return;
   const bool v4 = address.bytes().size() == 4;
-  const bool wanted = question.type == (v4 ? DnsType::a : DnsType::aaaa);
-  if (wanted && answer.space() >= DnsAnswer::address_bytes(v4)) answer.add_address(address);
+  const bool requested = question.type == (v4 ? DnsType::a : DnsType::aaaa);
+  if (requested && answer.space() >= DnsAnswer::address_bytes(v4)) answer.add_address(address);
 }
 
 }  // namespace
@@ -104,7 +104,7 @@ DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question, 
   const auto word = before(name, "addr");
   const auto address = word ? address_in(*word) : std::nullopt;
   if (!address) return DnsOutcome::no_such_name;
-  add_if_wanted(question, *address, answer);
+  add_if_requested(question, *address, answer);
   return DnsOutcome::fine;
 }
 
@@ -116,7 +116,8 @@ DnsOutcome DnsAnswers::node(std::string_view name, const DnsQuestion& question,
   if (!member) member = members_.find(name);
   if (!member) member = capitals_.find(name);
   if (!member) return DnsOutcome::no_such_name;
-  if (lives(member->status)) add_if_wanted(question, unmapped(member->endpoint.address), answer);
+  if (is_live_status(member->status))
+    add_if_requested(question, unmapped(member->endpoint.address), answer);
   return DnsOutcome::fine;
 }
 
@@ -124,50 +125,51 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
                                const Asker& asker, DnsAnswer& answer) {
   const ServiceIndex::Service* const service = services_.find(name);
   if (service == nullptr) return DnsOutcome::no_such_name;
-  const bool places = question.type == DnsType::srv;
-  if (!places && question.type != DnsType::a && question.type != DnsType::aaaa) {
+  const bool is_srv = question.type == DnsType::srv;
+  if (!is_srv && question.type != DnsType::a && question.type != DnsType::aaaa) {
     return DnsOutcome::fine;
   }
-  const std::string behind_label = ".addr." + options_.domain;
+  const std::string target_suffix = ".addr." + options_.domain;
   const auto bytes_of = [&](const IpAddress& address) {
     const bool v4 = address.bytes().size() == 4;
-    return places ? answer.place_bytes(v4, 2 * address.bytes().size() + behind_label.size())
+    return is_srv ? answer.srv_record_bytes(v4, 2 * address.bytes().size() + target_suffix.size())
                   : DnsAnswer::address_bytes(v4);
   };
   std::size_t space = answer.space();
   // Pick twice as many as fit, because some may be of the other address family.
-  const std::size_t looked_at_max = 2 * (space / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
+  const std::size_t candidates_max = 2 * (space / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
   const std::string asked =
       fmt::format("{} {} {}", options_.own_name, address_label(asker.address), service->name);
   const std::vector<RowSet::Row> rows =
-      service->up.choose(looked_at_max, hash_bytes(as_bytes(asked), 0));
+      service->up.choose(candidates_max, hash_bytes(as_bytes(asked), 0));
   bool all = rows.size() == service->up.size();
   std::vector<Endpoint> chosen;  // hosted members may share an address
   for (const RowSet::Row row : rows) {
     const auto instance = services_.instance(*service, row);
     if (!instance) continue;
-    const Endpoint place{unmapped(instance->member.endpoint.address),
-                         places ? instance->port : std::uint16_t{0}};
-    if (place.address.empty() || (places && place.port == 0)) continue;
-    const bool v4 = place.address.bytes().size() == 4;
-    if (!places && question.type != (v4 ? DnsType::a : DnsType::aaaa)) continue;
-    if (bytes_of(place.address) > space) {
+    const Endpoint endpoint{unmapped(instance->member.endpoint.address),
+                            is_srv ? instance->port : std::uint16_t{0}};
+    if (endpoint.address.empty() || (is_srv && endpoint.port == 0)) continue;
+    const bool v4 = endpoint.address.bytes().size() == 4;
+    if (!is_srv && question.type != (v4 ? DnsType::a : DnsType::aaaa)) continue;
+    if (bytes_of(endpoint.address) > space) {
       all = false;
       break;
     }
-    space -= bytes_of(place.address);
-    chosen.push_back(place);
+    space -= bytes_of(endpoint.address);
+    chosen.push_back(endpoint);
   }
   // a TCP client has no larger transport to retry with
   if (!all && !asker.stream) answer.truncate();
   std::ranges::sort(chosen);
   chosen.erase(std::ranges::unique(chosen).begin(), chosen.end());
   rng_.shuffle(std::span(chosen));
-  for (const Endpoint& place : chosen) {
-    if (places) {
-      answer.add_place(place.port, address_label(place.address) + behind_label, place.address);
+  for (const Endpoint& endpoint : chosen) {
+    if (is_srv) {
+      answer.add_srv(endpoint.port, address_label(endpoint.address) + target_suffix,
+                     endpoint.address);
     } else {
-      answer.add_address(place.address);
+      answer.add_address(endpoint.address);
     }
   }
   return DnsOutcome::fine;

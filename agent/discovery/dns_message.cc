@@ -7,7 +7,7 @@ namespace {
 
 constexpr std::size_t header_bytes = 12;
 constexpr std::uint16_t is_answer = 0x8000, operation_bits = 0x7800, authoritative = 0x0400,
-                        truncated = 0x0200, recursion_wanted = 0x0100;
+                        truncated = 0x0200, recursion_desired = 0x0100;
 constexpr std::size_t records_max = 16;  // a question has one, or two with a signature
 // The UDP payload size that this server advertises in EDNS.
 constexpr std::uint16_t own_bytes_max = 1232;
@@ -73,7 +73,7 @@ DnsAnswer::DnsAnswer(const DnsQuestion& question, std::size_t bytes_max, std::ui
       outcome_(question.outcome) {
   out_.header(question.id, 0, question.section.empty() ? 0 : 1, 0);
   out_.raw(question.section);
-  if (question.answer_bytes_max) owed_ = edns_bytes;
+  if (question.answer_bytes_max) reserved_ = edns_bytes;
 }
 
 std::size_t DnsAnswer::address_bytes(bool v4) {
@@ -81,7 +81,7 @@ std::size_t DnsAnswer::address_bytes(bool v4) {
 }
 
 // Clients need not support compression in SRV data, so the target name is written in full.
-std::size_t DnsAnswer::place_bytes(bool v4, std::size_t host_bytes) const {
+std::size_t DnsAnswer::srv_record_bytes(bool v4, std::size_t host_bytes) const {
   const std::size_t host_again = bytes_max_ > pointed_at_max ? host_bytes : 0;
   return pointer_bytes + record_bytes + srv_bytes + host_bytes + 2 + host_again + address_bytes(v4);
 }
@@ -98,7 +98,7 @@ void DnsAnswer::add_address(const IpAddress& address) {
   ++answers_;
 }
 
-void DnsAnswer::add_place(std::uint16_t port, const std::string& host, const IpAddress& address) {
+void DnsAnswer::add_srv(std::uint16_t port, const std::string& host, const IpAddress& address) {
   const std::size_t before = out_.bytes.size();
   out_.name({}, header_bytes);
   out_.begin_data(DnsType::srv, ttl_seconds_);
@@ -109,7 +109,8 @@ void DnsAnswer::add_place(std::uint16_t port, const std::string& host, const IpA
   out_.name(host);
   out_.end_data();
   ++answers_;
-  owed_ += place_bytes(address.bytes().size() == 4, host.size()) - (out_.bytes.size() - before);
+  reserved_ +=
+      srv_record_bytes(address.bytes().size() == 4, host.size()) - (out_.bytes.size() - before);
 }
 
 void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
@@ -146,7 +147,7 @@ std::vector<std::byte> DnsAnswer::finish() && {
     out_.u16(0);
   }
   const bool ours = outcome_ == DnsOutcome::fine || outcome_ == DnsOutcome::no_such_name;
-  out_.set_u16(2, is_answer | (question_.flags & (operation_bits | recursion_wanted)) |
+  out_.set_u16(2, is_answer | (question_.flags & (operation_bits | recursion_desired)) |
                       (ours ? authoritative : 0U) | (truncated_ ? truncated : 0U) | (outcome & 15));
   out_.set_u16(6, answers_);
   out_.set_u16(8, authorities_);

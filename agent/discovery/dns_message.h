@@ -51,14 +51,16 @@ class DnsAnswer {
 
   // The remaining space, and the size of an address record or of an SRV record whose target name
   // has `host_bytes` bytes. `v4` is the address family.
-  std::size_t space() const { return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + owed_); }
+  std::size_t space() const {
+    return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + reserved_);
+  }
   static std::size_t address_bytes(bool v4);
-  std::size_t place_bytes(bool v4, std::size_t host_bytes) const;
+  std::size_t srv_record_bytes(bool v4, std::size_t host_bytes) const;
   bool empty() const { return answers_ == 0; }
   // The add functions require enough space. Adds an A or AAAA record for the question's name.
   void add_address(const IpAddress& address);
   // Adds an SRV record, and the target's address to the additional section.
-  void add_place(std::uint16_t port, const std::string& host, const IpAddress& address);
+  void add_srv(std::uint16_t port, const std::string& host, const IpAddress& address);
   // Adds the SOA record of `domain`, a suffix of the question's name: as the answer, or as the
   // authority record that sets the negative-caching TTL. Omitted if it does not fit.
   void add_authority(std::string_view domain, bool as_answer);
@@ -81,7 +83,7 @@ class DnsAnswer {
   bool truncated_ = false;
   unsigned answers_ = 0, authorities_ = 0;
   std::vector<Host> hosts_;
-  std::size_t owed_ = 0;  // bytes reserved for records that finish() writes
+  std::size_t reserved_ = 0;  // bytes reserved for records that finish() writes
 };
 
 }  // namespace starling::agent

@@ -21,7 +21,7 @@ constexpr std::size_t packets_per_poll = 64;
 // Time budget per poll; a long answer takes two milliseconds.
 constexpr Duration packets_time_max = std::chrono::milliseconds(2);
 // A size that avoids fragmentation on any network, and the maximum UDP payload.
-constexpr std::size_t far_bytes_max = 1232, near_bytes_max = 65'507;
+constexpr std::size_t remote_bytes_max = 1232, loopback_bytes_max = 65'507;
 constexpr Duration check_interval = std::chrono::seconds(1);
 
 bool is_this_machine(const IpAddress& address) {
@@ -33,12 +33,12 @@ bool is_this_machine(const IpAddress& address) {
   return equal(raw, one);
 }
 
-std::expected<io::File, std::string> open_packets(const Endpoint& wanted) {
+std::expected<io::File, std::string> open_packets(const Endpoint& endpoint) {
   const auto failed = [&](std::string_view call) {
-    return std::unexpected("listen udp " + format_endpoint(wanted) + ": " + std::string(call) +
+    return std::unexpected("listen udp " + format_endpoint(endpoint) + ": " + std::string(call) +
                            ": " + io::errno_text(errno));
   };
-  const int family = io::family_of(wanted.address);
+  const int family = io::family_of(endpoint.address);
   io::File socket(::socket(family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket.open()) return failed("socket");
   // On a multihomed machine, the answer must come from the address that received the question.
@@ -49,7 +49,7 @@ std::expected<io::File, std::string> open_packets(const Endpoint& wanted) {
     setsockopt(socket.descriptor(), IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
   }
   io::SocketAddress here;
-  io::to_socket_address(wanted, family, io::Zone::none, here);
+  io::to_socket_address(endpoint, family, io::Zone::none, here);
   if (bind(socket.descriptor(), here.get(), here.bytes) != 0) return failed("bind");
   return socket;
 }
@@ -60,20 +60,20 @@ class Packet {
   // Returns 0 or an errno.
   int receive(int socket) {
     sender_.bytes = sizeof sender_.storage;
-    part_ = {.iov_base = room_.data(), .iov_len = room_.size()};
+    part_ = {.iov_base = buffer_.data(), .iov_len = buffer_.size()};
     message_ = {};
     message_.msg_name = sender_.get();
     message_.msg_namelen = sender_.bytes;
     message_.msg_iov = &part_;
     message_.msg_iovlen = 1;
-    message_.msg_control = way_.data();
-    message_.msg_controllen = way_.size();
+    message_.msg_control = control_.data();
+    message_.msg_controllen = control_.size();
     const ssize_t count = recvmsg(socket, &message_, 0);
     if (count < 0) return errno;
     bytes_ = (message_.msg_flags & MSG_TRUNC) != 0 ? 0 : static_cast<std::size_t>(count);
     return 0;
   }
-  Bytes bytes() const { return Bytes(room_).first(bytes_); }
+  Bytes bytes() const { return Bytes(buffer_).first(bytes_); }
   IpAddress from() const { return io::to_endpoint(sender_.storage).address; }
   void answer(int socket, std::vector<std::byte>& bytes) {
     part_ = {.iov_base = bytes.data(), .iov_len = bytes.size()};
@@ -88,12 +88,12 @@ class Packet {
   }
 
  private:
-  std::array<std::byte, question_bytes_max> room_;
+  std::array<std::byte, question_bytes_max> buffer_;
   std::size_t bytes_ = 0;
   io::SocketAddress sender_;
   iovec part_{};
   msghdr message_{};
-  alignas(cmsghdr) std::array<std::byte, 128> way_;
+  alignas(cmsghdr) std::array<std::byte, 128> control_;
 };
 
 // Returns the announced length of the next TCP question, or 0 if the prefix is incomplete.
@@ -130,8 +130,9 @@ DnsServer::DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Optio
     : loop_(loop),
       answers_(answers),
       options_(options),
-      acceptor_(loop, log, std::move(listen_socket), {"agent.dns", "dns-accept-failed"},
-                [this](RpcListenSocket::Connection connection) { welcome(std::move(connection)); }),
+      acceptor_(
+          loop, log, std::move(listen_socket), {"agent.dns", "dns-accept-failed"},
+          [this](RpcListenSocket::Connection connection) { on_accept(std::move(connection)); }),
       packets_(std::move(packets)) {
   loop_.watch(packets_.descriptor(), POLLIN, [this](short) { on_packets(); });
 }
@@ -142,12 +143,12 @@ DnsServer::~DnsServer() {
   for (const auto& [descriptor, stream] : streams_) loop_.forget(descriptor);
 }
 
-bool DnsServer::is_near(const IpAddress& from) const {
-  return options_.trusts_this_machine && is_this_machine(from);
+bool DnsServer::is_trusted(const IpAddress& from) const {
+  return options_.trust_loopback && is_this_machine(from);
 }
 
-bool DnsServer::is_flood(const IpAddress& from) {
-  if (is_near(from)) return false;
+bool DnsServer::is_rate_limited(const IpAddress& from) {
+  if (is_trusted(from)) return false;
   const Instant now = EventLoop::now();
   if (now - second_ >= std::chrono::seconds(1)) {
     second_ = now;
@@ -156,7 +157,7 @@ bool DnsServer::is_flood(const IpAddress& from) {
   // An IPv6 /64 counts as one source.
   const Bytes raw = from.bytes();
   const std::string_view source = as_text(raw.first(std::min<std::size_t>(raw.size(), 8)));
-  return ++answered_[key_.of(source) % answered_.size()] > options_.answers_a_second;
+  return ++answered_[key_.of(source) % answered_.size()] > options_.answers_per_second;
 }
 
 void DnsServer::on_packets() {
@@ -167,13 +168,13 @@ void DnsServer::on_packets() {
     const IpAddress from = packet.from();
     std::vector<std::byte> answer = answers_.answer(
         packet.bytes(), {.address = from,
-                         .bytes_max = is_near(from) ? near_bytes_max : far_bytes_max,
-                         .refer_to_stream = is_flood(from)});
+                         .bytes_max = is_trusted(from) ? loopback_bytes_max : remote_bytes_max,
+                         .refer_to_stream = is_rate_limited(from)});
     if (!answer.empty()) packet.answer(packets_.descriptor(), answer);
   }
 }
 
-void DnsServer::welcome(RpcListenSocket::Connection connection) {
+void DnsServer::on_accept(RpcListenSocket::Connection connection) {
   if (streams_.size() >= options_.streams_max) {
     const auto quietest = std::ranges::min_element(
         streams_, {}, [](const auto& stream) { return stream.second.since; });

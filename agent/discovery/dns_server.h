@@ -29,8 +29,8 @@ class DnsServer {
     std::size_t streams_max = 64;
     // TCP idle timeout since the last complete question; checked once per second.
     Duration quiet_time_max = std::chrono::seconds(30);
-    unsigned answers_a_second = 1000;  // rate limit per remote source
-    bool trusts_this_machine = true;   // false applies the remote limits to loopback too
+    unsigned answers_per_second = 1000;  // rate limit per remote source
+    bool trust_loopback = true;          // false applies the remote limits to loopback too
   };
 
   // `address` is host:port; `answers` must outlive the server. The error is Go's, e.g.
@@ -60,10 +60,10 @@ class DnsServer {
             RpcListenSocket listen_socket, io::File packets);
 
   void on_packets();
-  bool is_near(const IpAddress& from) const;  // loopback, so answers cannot harm third parties
-  bool is_flood(const IpAddress& from);
+  bool is_trusted(const IpAddress& from) const;  // loopback, so answers cannot harm third parties
+  bool is_rate_limited(const IpAddress& from);
 
-  void welcome(RpcListenSocket::Connection connection);
+  void on_accept(RpcListenSocket::Connection connection);
   void on_stream(int descriptor, short events);
   bool read_from(Stream& stream);  // returns false if the connection must be closed
   bool write_to(Stream& stream);
@@ -82,7 +82,7 @@ class DnsServer {
   // Answers in the current second, by hash of the source. Colliding sources share the limit.
   std::array<unsigned, 1024> answered_{};
   Instant second_{};
-  const HashKey key_ = random_place_key();
+  const HashKey key_ = random_hash_key();
 };
 
 }  // namespace starling::agent

@@ -74,7 +74,7 @@ RowSet::Row RowSet::rows_end() const {
 }
 
 // The range rarely changes, which keeps each key's samples stable.
-std::uint64_t RowSet::places() const {
+std::uint64_t RowSet::sample_range() const {
   return std::bit_ceil(std::uint64_t{rows_end()});
 }
 
@@ -100,17 +100,17 @@ std::vector<RowSet::Row> RowSet::all() const {
   return rows;
 }
 
-std::vector<RowSet::Row> RowSet::choose(std::size_t most, std::uint64_t key) const {
-  if (size_ <= ranked_max || size_ / 2 <= most) return ranked(most, key);
-  return most * places() / size_ < size_ ? sampled(most, key) : ranked(most, key);
+std::vector<RowSet::Row> RowSet::choose(std::size_t limit, std::uint64_t key) const {
+  if (size_ <= ranked_max || size_ / 2 <= limit) return ranked(limit, key);
+  return limit * sample_range() / size_ < size_ ? sampled(limit, key) : ranked(limit, key);
 }
 
 // Rendezvous hashing: a row's rank for a key does not depend on the other rows.
-std::vector<RowSet::Row> RowSet::ranked(std::size_t most, std::uint64_t key) const {
+std::vector<RowSet::Row> RowSet::ranked(std::size_t limit, std::uint64_t key) const {
   std::vector<std::pair<std::uint64_t, Row>> ranks;
   ranks.reserve(size_);
   for (const Row row : all()) ranks.emplace_back(rank_of(row, key), row);
-  const std::size_t chosen = std::min(most, ranks.size());
+  const std::size_t chosen = std::min(limit, ranks.size());
   std::ranges::partial_sort(ranks, ranks.begin() + static_cast<std::ptrdiff_t>(chosen));
   std::vector<Row> rows;
   rows.reserve(chosen);
@@ -120,12 +120,12 @@ std::vector<RowSet::Row> RowSet::ranked(std::size_t most, std::uint64_t key) con
 
 // Rejection sampling: the key generates row numbers, and those in the set are kept. Advancing to
 // the next row instead would give that row the weight of the whole gap before it.
-std::vector<RowSet::Row> RowSet::sampled(std::size_t most, std::uint64_t key) const {
+std::vector<RowSet::Row> RowSet::sampled(std::size_t limit, std::uint64_t key) const {
   constexpr std::uint64_t spare = 16;  // multiple of the expected number of samples
-  const std::uint64_t span = places(), draws = spare * most * span / size_;
+  const std::uint64_t span = sample_range(), samples = spare * limit * span / size_;
   std::vector<Row> rows;
   std::unordered_set<Row> seen;
-  for (std::uint32_t i = 0; i < draws && rows.size() < most; ++i) {
+  for (std::uint32_t i = 0; i < samples && rows.size() < limit; ++i) {
     const auto row = static_cast<Row>(rank_of(i, key) % span);
     if (contains(row) && seen.insert(row).second) rows.push_back(row);
   }

@@ -28,15 +28,15 @@ class RowSet {
   // Returns up to `limit` rows in an order that depends only on `key`. A key keeps selecting the
   // same rows while they remain in the set, and each removed row is replaced by one other.
   // Different keys select different rows.
-  std::vector<Row> choose(std::size_t most, std::uint64_t key) const;
+  std::vector<Row> choose(std::size_t limit, std::uint64_t key) const;
 
  private:
-  std::vector<Row> ranked(std::size_t most, std::uint64_t key) const;
-  std::vector<Row> sampled(std::size_t most, std::uint64_t key) const;
+  std::vector<Row> ranked(std::size_t limit, std::uint64_t key) const;
+  std::vector<Row> sampled(std::size_t limit, std::uint64_t key) const;
   void convert_if_smaller();  // switches to the smaller representation
   Row rows_end() const;       // an upper bound of all rows in the set
   // The range that sampled() picks from: rows_end() rounded up to a power of two.
-  std::uint64_t places() const;
+  std::uint64_t sample_range() const;
   std::vector<Row> all() const;
 
   std::vector<Row> list_;

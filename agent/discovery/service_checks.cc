@@ -20,17 +20,17 @@ std::string_view value_in(const Tags& tags, const ServiceSpec& service) {
 }
 
 bool is_up_in(const Tags& tags, const ServiceSpec& service) {
-  const auto said = service_of(service_key(service), value_in(tags, service));
-  return said && said->up;
+  const auto parsed = service_of(service_key(service), value_in(tags, service));
+  return parsed && parsed->up;
 }
 
 }  // namespace
 
 bool CheckedState::take(bool healthy, const CheckSpec& check) {
-  against_ = healthy == up_ ? 0 : against_ + 1;
-  if (against_ < (up_ ? check.fall : check.rise)) return false;
+  contradictions_ = healthy == up_ ? 0 : contradictions_ + 1;
+  if (contradictions_ < (up_ ? check.fall : check.rise)) return false;
   up_ = healthy;
-  against_ = 0;
+  contradictions_ = 0;
   return true;
 }
 
@@ -128,14 +128,14 @@ void ServiceChecks::ask(const std::string& name) {
 void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer& answer) {
   Checked& checked = *checked_.at(name);
   if (checked.state.take(answer.healthy, checked.check)) {
-    loop_.post([this, here = std::weak_ptr(here_), name, round = worker_round_,
+    loop_.post([this, here = std::weak_ptr(lifetime_), name, round = worker_round_,
                 up = checked.state.up(), text = answer.text] {
       if (here.expired() || round != round_) return;
       on_change(services_.at(name).service, up, text);
     });
   }
-  const Duration pause = checked.state.doubted()
-                             ? std::min(checked.check.interval, options_.doubt_interval)
+  const Duration pause = checked.state.is_contradicted()
+                             ? std::min(checked.check.interval, options_.recheck_interval)
                              : checked.check.interval;
   checked.timer = worker_loop_.after(pause, [this, name] { ask(name); });
 }
@@ -146,10 +146,10 @@ void ServiceChecks::on_change(const ServiceSpec& service, bool up, const std::st
   Verdict& verdict = services_.at(service.name);
   verdict.up = up;
   verdict.pending = true;
-  tell_soon();
+  schedule_publish();
 }
 
-void ServiceChecks::hear_tags(const Tags& tags) {
+void ServiceChecks::on_tags_changed(const Tags& tags) {
   const Tags before = std::exchange(tags_, tags);
   std::vector<std::string> put_back;
   for (auto& [name, verdict] : services_) {
@@ -168,24 +168,24 @@ void ServiceChecks::hear_tags(const Tags& tags) {
   publish(put_back);
 }
 
-void ServiceChecks::tell_soon() {
+void ServiceChecks::schedule_publish() {
   if (timer_ != 0) return;
-  const Instant due = told_ + options_.tags_interval;
+  const Instant due = last_published_ + options_.tags_interval;
   timer_ = loop_.at(std::max(due, EventLoop::now()), [this] {
     timer_ = 0;
-    tell_pending();
+    publish_pending();
   });
 }
 
-void ServiceChecks::tell_pending() {
+void ServiceChecks::publish_pending() {
   std::vector<std::string> names;
   for (auto& [name, verdict] : services_) {
     if (!std::exchange(verdict.pending, false)) continue;
-    const bool shown = unanswered_ == 0 && value_in(tags_, verdict.service) ==
-                                               service_value(verdict.service, verdict.up);
+    const bool shown = changes_in_flight_ == 0 && value_in(tags_, verdict.service) ==
+                                                      service_value(verdict.service, verdict.up);
     if (!shown) names.push_back(name);
   }
-  if (!names.empty()) told_ = EventLoop::now();
+  if (!names.empty()) last_published_ = EventLoop::now();
   publish(names);
 }
 
@@ -196,10 +196,10 @@ void ServiceChecks::publish(const std::vector<std::string>& names) {
     change.tags[service_key(verdict.service)] = service_value(verdict.service, verdict.up);
   }
   if (change.tags.empty()) return;
-  ++unanswered_;
-  change_tags_(change, [this, here = std::weak_ptr(here_), names](const std::string& error) {
+  ++changes_in_flight_;
+  change_tags_(change, [this, here = std::weak_ptr(lifetime_), names](const std::string& error) {
     if (here.expired()) return;
-    --unanswered_;
+    --changes_in_flight_;
     if (error.empty()) return;
     const bool refused = !is_broadcast_timeout(error);
     if (refused && names.size() > 1) {
@@ -210,7 +210,7 @@ void ServiceChecks::publish(const std::vector<std::string>& names) {
     log_.refused("service-tags").err("agent: Failed to update service tags: {}", error);
     if (!refused || !services_.contains(names.front())) return;
     services_.at(names.front()).pending = true;
-    tell_soon();
+    schedule_publish();
   });
 }
 

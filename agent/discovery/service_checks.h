@@ -30,18 +30,18 @@ class CheckedState {
   // Records a check result. Returns whether the state changed.
   bool take(bool healthy, const CheckSpec& check);
   bool up() const { return up_; }
-  bool doubted() const { return against_ > 0; }
+  bool is_contradicted() const { return contradictions_ > 0; }
 
  private:
   bool up_;
-  int against_ = 0;  // consecutive results that contradict the state
+  int contradictions_ = 0;  // consecutive results that contradict the state
 };
 
 class ServiceChecks {
  public:
   struct Options {
     Duration tags_interval = std::chrono::seconds(10);
-    Duration doubt_interval = std::chrono::seconds(1);
+    Duration recheck_interval = std::chrono::seconds(1);
   };
   // Changes the agent's tags. The callback receives an error, or an empty string on success.
   using ChangeTags =
@@ -57,7 +57,7 @@ class ServiceChecks {
   void set(const std::vector<ServiceSpec>& services);
   // Call with the agent's current tags. A service that was manually set to up while its check fails
   // is set to down again immediately.
-  void hear_tags(const Tags& tags);
+  void on_tags_changed(const Tags& tags);
   // Returns the state of a checked service. The tags may lag behind it.
   bool is_up(const std::string& name) const {
     const auto service = services_.find(name);
@@ -82,8 +82,8 @@ class ServiceChecks {
   void on_answer(const std::string& name, const CheckProbe::Answer& answer);
 
   void on_change(const ServiceSpec& service, bool up, const std::string& text);
-  void tell_soon();
-  void tell_pending();
+  void schedule_publish();
+  void publish_pending();
   void publish(const std::vector<std::string>& names);
 
   EventLoop& loop_;
@@ -91,13 +91,13 @@ class ServiceChecks {
   const ChangeTags change_tags_;
   const Options options_;
   std::map<std::string, Verdict> services_;
-  Tags tags_;                // the agent's last known tags
-  int unanswered_ = 0;       // tag changes in flight, which `tags_` may not show yet
-  std::uint64_t round_ = 0;  // incremented by set(); results of earlier rounds are ignored
-  Instant told_{};           // when pending states were last published
+  Tags tags_;                  // the agent's last known tags
+  int changes_in_flight_ = 0;  // tag changes in flight, which `tags_` may not show yet
+  std::uint64_t round_ = 0;    // incremented by set(); results of earlier rounds are ignored
+  Instant last_published_{};   // when pending states were last published
   EventLoop::TimerId timer_ = 0;
   // lifetime token for callbacks that the worker posts
-  std::shared_ptr<int> here_ = std::make_shared<int>();
+  std::shared_ptr<int> lifetime_ = std::make_shared<int>();
 
   EventLoop worker_loop_;  // worker thread only, except post()
   // worker thread only, like worker_round_

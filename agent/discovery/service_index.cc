@@ -6,9 +6,9 @@ namespace starling::agent {
 
 ServiceIndex::ServiceIndex(MembersMirror& members, Options options)
     : members_(members), options_(std::move(options)) {
-  for (RowSet::Row row = 0; row < members.rows(); ++row) look_at(row);
-  seat_ =
-      members.changes().add([this](const MembersMirror::Change& change) { look_at(change.row); });
+  for (RowSet::Row row = 0; row < members.rows(); ++row) update(row);
+  subscription_ =
+      members.changes().add([this](const MembersMirror::Change& change) { update(change.row); });
 }
 
 const ServiceIndex::Service* ServiceIndex::find(std::string_view name) const {
@@ -36,7 +36,7 @@ std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& serv
 }
 
 // A reaped member's row is free, which clears its offer.
-void ServiceIndex::look_at(RowSet::Row row) {
+void ServiceIndex::update(RowSet::Row row) {
   const std::size_t before =
       row < of_row_.size() && of_row_[row] != nullptr ? of_row_[row]->first.size() : 0;
   const auto member = member_at(row);
@@ -47,7 +47,7 @@ ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, std::size_t
   Offer offer;
   if (member.status == MemberStatus::left || member.status == MemberStatus::none) return offer;
   const std::vector<ServiceTag> tags = services_of(member.tags, options_.value_tags);
-  if (entries_ - entries_before + tags.size() > entries_a_member * options_.members_max) {
+  if (entries_ - entries_before + tags.size() > entries_per_member * options_.members_max) {
     ++left_out_;
     return offer;
   }

@@ -23,7 +23,7 @@ namespace starling::agent {
 class ServiceIndex {
  public:
   static constexpr std::size_t services_max = 1024;
-  static constexpr std::size_t entries_a_member = 4;
+  static constexpr std::size_t entries_per_member = 4;
 
   struct Options {
     std::vector<std::string> value_tags = {"role"};  // see services_of()
@@ -59,7 +59,7 @@ class ServiceIndex {
   using HeldOffer = std::pair<const Offer, std::uint32_t>;
 
   std::optional<MemberView> member_at(RowSet::Row row) const;
-  void look_at(RowSet::Row row);
+  void update(RowSet::Row row);
   Offer offer_of(const MemberView& member, std::size_t entries_before);
   void replace(RowSet::Row row, Offer offer);
 
@@ -70,7 +70,7 @@ class ServiceIndex {
   std::vector<HeldOffer*> of_row_;  // nullptr: the member offers no service
   std::size_t entries_ = 0;
   std::uint64_t left_out_ = 0;
-  CallbackHandle seat_;
+  CallbackHandle subscription_;
 };
 
 }  // namespace starling::agent

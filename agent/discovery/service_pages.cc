@@ -29,11 +29,11 @@ class InstancesWalk {
   // Calls visit(const ServiceIndex::Instance&), which returns whether to continue. Returns false at
   // the end.
   template <class Visit>
-  bool visit_portion(Visit&& visit) {
+  bool visit_batch(Visit&& visit) {
     const ServiceIndex::Service* const service = services_.find(name_);
     if (service == nullptr) return false;
-    const Instant until = EventLoop::now() + MemberCursor::portion_time;
-    for (std::size_t i = 0; i < MemberCursor::portion_rows; ++i) {
+    const Instant until = EventLoop::now() + MemberCursor::batch_time;
+    for (std::size_t i = 0; i < MemberCursor::batch_rows; ++i) {
       if (i > 0 && EventLoop::now() > until) break;
       const auto row = service->rows.next(row_);
       if (!row) return false;
@@ -56,7 +56,7 @@ class InstancesBody : public HttpBody {
  public:
   InstancesBody(InstancesWalk walk, std::size_t limit) : walk_(std::move(walk)), left_(limit) {}
   Then read(std::string& out) override {
-    const bool more = walk_.visit_portion([&](const ServiceIndex::Instance& instance) {
+    const bool more = walk_.visit_batch([&](const ServiceIndex::Instance& instance) {
       const MemberView& member = instance.member;
       out += std::exchange(first_, false) ? "\n{\"name\": " : ",\n{\"name\": ";
       append_json(out, member.name);
@@ -109,24 +109,24 @@ std::string target_json(const MemberView& member, std::uint16_t port, std::strin
 class TargetsBody : public HttpBody {
  public:
   using OnTarget = std::function<void(const MemberView& member, std::uint16_t port)>;
-  using Portion = std::function<bool(const OnTarget&)>;  // returns false after the last batch
+  using Batch = std::function<bool(const OnTarget&)>;  // returns false after the last batch
 
-  TargetsBody(Portion portion, std::string service, std::size_t sample)
-      : portion_(std::move(portion)), service_(std::move(service)), sample_(sample) {}
+  TargetsBody(Batch batch, std::string service, std::size_t sample)
+      : batch_(std::move(batch)), service_(std::move(service)), sample_(sample) {}
   Then read(std::string& out) override {
-    const bool more = portion_([&](const MemberView& member, std::uint16_t port) {
+    const bool more = batch_([&](const MemberView& member, std::uint16_t port) {
       if (member.status == MemberStatus::left || port == 0) return;
       if (sample_ == 0) return append(out, target_json(member, port, service_));
       const std::uint64_t rank = to_number(hash_name(member.name));
-      if (least_.size() == sample_ && rank >= least_.front().first) return;
-      least_.emplace_back(rank, target_json(member, port, service_));
-      std::ranges::push_heap(least_);
-      if (least_.size() <= sample_) return;
-      std::ranges::pop_heap(least_);
-      least_.pop_back();
+      if (smallest_.size() == sample_ && rank >= smallest_.front().first) return;
+      smallest_.emplace_back(rank, target_json(member, port, service_));
+      std::ranges::push_heap(smallest_);
+      if (smallest_.size() <= sample_) return;
+      std::ranges::pop_heap(smallest_);
+      smallest_.pop_back();
     });
     if (more) return Then::more;
-    for (const auto& [rank, target] : least_) append(out, target);
+    for (const auto& [rank, target] : smallest_) append(out, target);
     out += first_ ? "[]\n" : "\n]\n";
     return Then::end;
   }
@@ -137,10 +137,10 @@ class TargetsBody : public HttpBody {
     out += target;
   }
 
-  const Portion portion_;
+  const Batch batch_;
   const std::string service_;
-  const std::size_t sample_;                                  // 0: all
-  std::vector<std::pair<std::uint64_t, std::string>> least_;  // a max-heap
+  const std::size_t sample_;                                     // 0: all
+  std::vector<std::pair<std::uint64_t, std::string>> smallest_;  // a max-heap
   bool first_ = true;
 };
 
@@ -149,21 +149,21 @@ class TargetsBody : public HttpBody {
 void ServicePages::add_to(HttpRoutes& routes) {
   routes.add({.method = "GET",
               .path = "/v1/services",
-              .sentence = "Lists services and how many instances of each are up.",
+              .description = "Lists services and how many instances of each are up.",
               .handler = [this](const HttpRequest&, const HttpDone& done) { services(done); }});
   routes.add({.method = "GET",
               .path = "/v1/services/NAME",
-              .sentence = "Lists the instances of a service, paginated.",
+              .description = "Lists the instances of a service, paginated.",
               .handler = [this](const HttpRequest& request, const HttpDone& done) {
                 instances(request, done);
               }});
-  routes.add(
-      {.method = "GET",
-       .path = "/v1/sd/prometheus",
-       .sentence = "Lists http_sd_configs targets: instances of ?service=, or members at ?port=.",
-       .handler = [this](const HttpRequest& request, const HttpDone& done) {
-         targets(request, done);
-       }});
+  routes.add({.method = "GET",
+              .path = "/v1/sd/prometheus",
+              .description =
+                  "Lists http_sd_configs targets: instances of ?service=, or members at ?port=.",
+              .handler = [this](const HttpRequest& request, const HttpDone& done) {
+                targets(request, done);
+              }});
 }
 
 void ServicePages::services(const HttpDone& done) const {
@@ -190,35 +190,35 @@ void ServicePages::instances(const HttpRequest& request, const HttpDone& done) c
 }
 
 void ServicePages::targets(const HttpRequest& request, const HttpDone& done) const {
-  auto wanted = MemberCursor::from(request, members_);
-  if (!wanted) return done(http_error(400, wanted.error()));
+  auto cursor = MemberCursor::from(request, members_);
+  if (!cursor) return done(http_error(400, cursor.error()));
   const std::string service = to_lower(request.argument("service"));
   const auto port = static_cast<std::uint16_t>(request.number("port", 0, UINT16_MAX));
   if (service.empty() == (port == 0)) {
     return done(http_error(400, "exactly one of service=NAME and port=NUMBER is required"));
   }
-  TargetsBody::Portion portion;
+  TargetsBody::Batch batch;
   if (service.empty()) {
-    portion = [members = std::make_shared<MemberCursor>(std::move(*wanted)),
-               port](const TargetsBody::OnTarget& on_target) {
-      return members->visit_portion([&](const MemberView& member) {
+    batch = [members = std::make_shared<MemberCursor>(std::move(*cursor)),
+             port](const TargetsBody::OnTarget& on_target) {
+      return members->visit_batch([&](const MemberView& member) {
         on_target(member, port);
         return true;
       });
     };
   } else {
-    portion = [members = std::make_shared<MemberCursor>(std::move(*wanted)),
-               walk = std::make_shared<InstancesWalk>(services_, service, 0)](
-                  const TargetsBody::OnTarget& on_target) {
-      return walk->visit_portion([&](const ServiceIndex::Instance& instance) {
-        if (members->wants(instance.member)) on_target(instance.member, instance.port);
+    batch = [members = std::make_shared<MemberCursor>(std::move(*cursor)),
+             walk = std::make_shared<InstancesWalk>(services_, service, 0)](
+                const TargetsBody::OnTarget& on_target) {
+      return walk->visit_batch([&](const ServiceIndex::Instance& instance) {
+        if (members->accepts(instance.member)) on_target(instance.member, instance.port);
         return true;
       });
     };
   }
   const std::size_t sample =
       std::min<std::uint64_t>(sample_max, request.number("sample", 0, UINT32_MAX));
-  done({.rest = std::make_unique<TargetsBody>(std::move(portion), service, sample)});
+  done({.rest = std::make_unique<TargetsBody>(std::move(batch), service, sample)});
 }
 
 }  // namespace starling::agent

@@ -92,13 +92,13 @@ std::expected<std::vector<IpAddress>, std::string> resolve(std::string_view host
   hints.ai_flags = AI_ADDRCONFIG;
   addrinfo* found = nullptr;
   const std::string name(host);
-  const int problem = name.empty() || is_address_shorthand(name)
+  const int failure = name.empty() || is_address_shorthand(name)
                           ? EAI_NONAME
                           : getaddrinfo(name.c_str(), nullptr, &hints, &found);
-  if (problem != 0) {
-    const bool unknown = problem == EAI_NONAME || problem == EAI_NODATA;
+  if (failure != 0) {
+    const bool unknown = failure == EAI_NONAME || failure == EAI_NODATA;
     return std::unexpected("lookup " + name + ": " +
-                           (unknown ? "no such host" : gai_strerror(problem)));
+                           (unknown ? "no such host" : gai_strerror(failure)));
   }
   std::vector<IpAddress> addresses;
   for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
@@ -116,28 +116,28 @@ std::expected<std::vector<IpAddress>, std::string> resolve(std::string_view host
 std::expected<JoinTarget, std::string> resolve_join_target(std::string_view text,
                                                            std::uint16_t default_port) {
   JoinTarget target{.text = std::string(text), .node_name = {}, .endpoints = {}};
-  std::string_view place = text;
+  std::string_view host_port = text;
   if (const std::size_t slash = text.find('/'); slash != std::string_view::npos) {
     target.node_name = text.substr(0, slash);
-    place = text.substr(slash + 1);
+    host_port = text.substr(slash + 1);
     if (target.node_name.empty()) return std::unexpected("empty node name provided");
   }
-  const auto parts = split_with_default(place, default_port);
+  const auto parts = split_with_default(host_port, default_port);
   if (!parts) return std::unexpected(parts.error());
   const auto port = parse_port(parts->port);
   if (!port) return std::unexpected(port.error());
   if (is_service_name(parts->host)) {
-    const auto places = look_up_service(parts->host);
-    if (!places) return std::unexpected(places.error());
-    std::string problem;
-    for (const ServiceEndpoint& each : *places) {
+    const auto records = look_up_service(parts->host);
+    if (!records) return std::unexpected(records.error());
+    std::string failure;
+    for (const ServiceEndpoint& each : *records) {
       const auto found = resolve(each.host);
-      if (!found) problem = found.error();
+      if (!found) failure = found.error();
       for (const IpAddress& address : found.value_or(std::vector<IpAddress>{})) {
         target.endpoints.push_back({address, each.port});
       }
     }
-    if (target.endpoints.empty()) return std::unexpected(problem);
+    if (target.endpoints.empty()) return std::unexpected(failure);
     return target;
   }
   const auto addresses = resolve(parts->host);

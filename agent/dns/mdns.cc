@@ -80,9 +80,9 @@ Mdns::Mdns(EventLoop& loop, Log& log, Join join, Options options)
 Mdns::~Mdns() {
   loop_.cancel(poll_timer_);
   loop_.cancel(quiet_timer_);
-  for (const Wire& wire : wires_) {
-    loop_.forget(wire.responder.descriptor());
-    loop_.forget(wire.asker.descriptor());
+  for (const SocketPair& sockets : sockets_) {
+    loop_.forget(sockets.responder.descriptor());
+    loop_.forget(sockets.querier.descriptor());
   }
 }
 
@@ -99,31 +99,31 @@ std::expected<std::unique_ptr<Mdns>, std::string> Mdns::start(EventLoop& loop, L
     return std::unexpected("node name or cluster name is too long for DNS");
   }
   std::unique_ptr<Mdns> mdns(new Mdns(loop, log, std::move(join), std::move(options)));
-  std::string problem;
+  std::string last_error;
   for (const int family : {AF_INET, AF_INET6}) {
-    auto wire = mdns->open(family, interface);
-    if (wire) {
-      mdns->wires_.push_back(std::move(*wire));
+    auto sockets = mdns->open(family, interface);
+    if (sockets) {
+      mdns->sockets_.push_back(std::move(*sockets));
     } else {
-      problem = wire.error();
+      last_error = sockets.error();
     }
   }
-  if (mdns->wires_.empty()) return std::unexpected(problem);
-  for (Wire& wire : mdns->wires_) mdns->watch(wire);
+  if (mdns->sockets_.empty()) return std::unexpected(last_error);
+  for (SocketPair& sockets : mdns->sockets_) mdns->watch(sockets);
   mdns->ask();
   return mdns;
 }
 
-std::expected<Mdns::Wire, std::string> Mdns::open(int family, unsigned interface) {
+std::expected<Mdns::SocketPair, std::string> Mdns::open(int family, unsigned interface) {
   const auto failed = [](std::string_view what) {
     return std::unexpected(std::string(what) + ": " + io::errno_text(errno));
   };
   constexpr int kind = SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK;
-  Wire wire{.family = family,
-            .responder = io::File(socket(family, kind, 0)),
-            .asker = io::File(socket(family, kind, 0))};
-  const int responder = wire.responder.descriptor();
-  if (!wire.responder.open() || !wire.asker.open()) return failed("socket");
+  SocketPair sockets{.family = family,
+                     .responder = io::File(socket(family, kind, 0)),
+                     .querier = io::File(socket(family, kind, 0))};
+  const int responder = sockets.responder.descriptor();
+  if (!sockets.responder.open() || !sockets.querier.open()) return failed("socket");
   // Other processes on this host listen on the same port.
   if (!set(responder, SOL_SOCKET, SO_REUSEADDR, 1)) return failed("SO_REUSEADDR");
   if (family == AF_INET6 && !set(responder, IPPROTO_IPV6, IPV6_V6ONLY, 1)) {
@@ -132,14 +132,14 @@ std::expected<Mdns::Wire, std::string> Mdns::open(int family, unsigned interface
   const io::SocketAddress group = group_address(family, interface);
   if (bind(responder, group.get(), group.bytes) != 0) return failed("bind to the mDNS group");
   if (!join_group(responder, family, interface)) return failed("join the mDNS group");
-  if (!send_through(wire.asker.descriptor(), family, interface))
+  if (!send_through(sockets.querier.descriptor(), family, interface))
     return failed("multicast interface");
-  return wire;
+  return sockets;
 }
 
-void Mdns::watch(Wire& wire) {
+void Mdns::watch(SocketPair& sockets) {
   for (const bool asked : {false, true}) {
-    const io::File& socket = asked ? wire.asker : wire.responder;
+    const io::File& socket = asked ? sockets.querier : sockets.responder;
     loop_.watch(socket.descriptor(), POLLIN,
                 [this, &socket, asked](short) { on_packets(socket, asked); });
   }
@@ -162,14 +162,14 @@ void Mdns::on_packets(const io::File& socket, bool asked) {
     }
     if (asked) continue;
     for (const MdnsQuestion& question : message->questions) {
-      const bool wanted = question.type == DnsType::ptr || question.type == DnsType::any;
-      if (!wanted || question.name != to_lower(options_.instance.service)) continue;
+      const bool relevant = question.type == DnsType::ptr || question.type == DnsType::any;
+      if (!relevant || question.name != to_lower(options_.instance.service)) continue;
       const std::vector<std::byte> answer = encode_mdns_answer(options_.instance);
       // Send the answer by unicast to the querier.
       const auto* const to = from.get();
-      for (const Wire& wire : wires_) {
-        if (wire.family != to->sa_family) continue;
-        sendto(wire.responder.descriptor(), answer.data(), answer.size(), MSG_NOSIGNAL, to,
+      for (const SocketPair& sockets : sockets_) {
+        if (sockets.family != to->sa_family) continue;
+        sendto(sockets.responder.descriptor(), answer.data(), answer.size(), MSG_NOSIGNAL, to,
                from.bytes);
       }
       break;
@@ -185,11 +185,11 @@ void Mdns::ask() {
   bool sent = false;
   const unsigned interface =
       options_.interface.empty() ? 0 : if_nametoindex(options_.interface.c_str());
-  for (const Wire& wire : wires_) {
-    if (!(wire.family == AF_INET ? options_.ipv4 : options_.ipv6)) continue;
-    const io::SocketAddress group = group_address(wire.family, interface);
-    sent |= sendto(wire.asker.descriptor(), query.data(), query.size(), MSG_NOSIGNAL, group.get(),
-                   group.bytes) >= 0;
+  for (const SocketPair& sockets : sockets_) {
+    if (!(sockets.family == AF_INET ? options_.ipv4 : options_.ipv6)) continue;
+    const io::SocketAddress group = group_address(sockets.family, interface);
+    sent |= sendto(sockets.querier.descriptor(), query.data(), query.size(), MSG_NOSIGNAL,
+                   group.get(), group.bytes) >= 0;
   }
   if (!sent) log_.err("agent.mdns: Failed to poll for new hosts: {}", io::errno_text(errno));
 }
@@ -219,9 +219,9 @@ void Mdns::take(const MdnsMessage& message) {
   }
   for (const auto& [name, entry] : entries_) {
     if (entry.port == 0 || !entry.text || entry.address.empty()) continue;
-    std::string place = format_endpoint({entry.address, entry.port});
-    if (seen_.size() >= places_max || !seen_.insert(place).second) continue;
-    to_join_.push_back(std::move(place));
+    std::string endpoint = format_endpoint({entry.address, entry.port});
+    if (seen_.size() >= endpoints_max || !seen_.insert(endpoint).second) continue;
+    to_join_.push_back(std::move(endpoint));
     loop_.cancel(quiet_timer_);
     quiet_timer_ = loop_.after(options_.quiet_interval, [this] { quiet(); });
   }

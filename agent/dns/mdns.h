@@ -24,7 +24,7 @@ namespace starling::agent {
 
 class Mdns {
  public:
-  static constexpr std::size_t places_max = 65'536;
+  static constexpr std::size_t endpoints_max = 65'536;
   struct Options {
     MdnsInstance instance;
     std::string interface;  // empty: the system's choice
@@ -35,7 +35,7 @@ class Mdns {
     Duration quiet_interval = std::chrono::milliseconds(100);
   };
   // Receives the new endpoints as "ip:port".
-  using Join = std::function<void(std::vector<std::string> places)>;
+  using Join = std::function<void(std::vector<std::string> endpoints)>;
 
   // Returns an error if multicast is unavailable on this host.
   static std::expected<std::unique_ptr<Mdns>, std::string> start(EventLoop& loop, Log& log,
@@ -51,15 +51,15 @@ class Mdns {
     std::uint16_t port = 0;
     bool text = false;
   };
-  struct Wire {
+  struct SocketPair {
     int family = 0;
     io::File responder;  // bound to the group
-    io::File asker;      // bound to an ephemeral port
+    io::File querier;    // bound to an ephemeral port
   };
 
   Mdns(EventLoop& loop, Log& log, Join join, Options options);
-  std::expected<Wire, std::string> open(int family, unsigned interface);
-  void watch(Wire& wire);
+  std::expected<SocketPair, std::string> open(int family, unsigned interface);
+  void watch(SocketPair& sockets);
   void on_packets(const io::File& socket, bool asked);
   void ask();
   void take(const MdnsMessage& message);
@@ -70,7 +70,7 @@ class Mdns {
   Join join_;
   Options options_;
   Rng rng_;
-  std::vector<Wire> wires_;
+  std::vector<SocketPair> sockets_;
   std::map<std::string, Entry> entries_;  // by instance
   std::set<std::string> seen_;
   std::vector<std::string> to_join_;

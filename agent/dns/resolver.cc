@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t abandoned_max = 64;
 // Interval for checking running lookups against the timeout.
-constexpr Duration slow_look_interval = std::chrono::seconds(1);
+constexpr Duration lookup_check_interval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -78,7 +78,7 @@ void Resolver::work(const std::shared_ptr<Shared>& shared) {
   }
 }
 
-void Resolver::refuse_last(const std::string& why) {
+void Resolver::fail_newest_job(const std::string& why) {
   const Shared::Job job = std::move(shared_->jobs.back());
   shared_->jobs.pop_back();
   shared_->loop->post([on_answer = job.on_answer, error = "lookup " + job.text + ": " + why] {
@@ -93,11 +93,11 @@ void Resolver::start_thread() {
     thread->detach();
     ++shared_->threads;
   } else if (shared_->threads == 0) {
-    refuse_last(thread.error());
+    fail_newest_job(thread.error());
   }
 }
 
-void Resolver::abandon_the_slow() {
+void Resolver::abandon_timed_out() {
   timer_ = 0;
   const std::lock_guard lock(shared_->mutex);
   for (auto at = shared_->running.begin(); at != shared_->running.end();) {
@@ -113,7 +113,7 @@ void Resolver::abandon_the_slow() {
     start_thread();
   }
   if (shared_->running.empty() && shared_->jobs.empty()) return;
-  timer_ = loop_.after(slow_look_interval, [this] { abandon_the_slow(); });
+  timer_ = loop_.after(lookup_check_interval, [this] { abandon_timed_out(); });
 }
 
 void Resolver::resolve(std::string text, std::uint16_t default_port,
@@ -122,7 +122,7 @@ void Resolver::resolve(std::string text, std::uint16_t default_port,
   shared_->jobs.push_back({std::move(text), default_port, std::move(on_answer)});
   start_thread();
   shared_->changed.notify_one();
-  if (timer_ == 0) timer_ = loop_.after(slow_look_interval, [this] { abandon_the_slow(); });
+  if (timer_ == 0) timer_ = loop_.after(lookup_check_interval, [this] { abandon_timed_out(); });
 }
 
 }  // namespace starling::agent

@@ -39,8 +39,8 @@ class Resolver {
   // This and the next function require the lock. Starts another thread if one is needed.
   void start_thread();
   // Fails the newest job because no thread could be started. The next job tries again.
-  void refuse_last(const std::string& why);
-  void abandon_the_slow();
+  void fail_newest_job(const std::string& why);
+  void abandon_timed_out();
 
   EventLoop& loop_;
   const Duration time_max_;

@@ -38,7 +38,7 @@ class Query {
     return res_nquery(&state_, name, ns_c_in, ns_t_srv, buffer.data(),
                       static_cast<int>(buffer.size()));
   }
-  int problem() const { return state_.res_h_errno; }
+  int error_code() const { return state_.res_h_errno; }
 
  private:
   struct __res_state state_ {};
@@ -57,9 +57,9 @@ std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer) {
   ns_msg message;
   const auto* const bytes = reinterpret_cast<const unsigned char*>(answer.data());
   if (ns_initparse(bytes, static_cast<int>(answer.size()), &message) != 0) return std::nullopt;
-  std::vector<ServiceEndpoint> places;
+  std::vector<ServiceEndpoint> endpoints;
   const int count = ns_msg_count(message, ns_s_an);
-  for (int i = 0; i < count && places.size() < service_places_max; ++i) {
+  for (int i = 0; i < count && endpoints.size() < srv_endpoints_max; ++i) {
     ns_rr record;
     if (ns_parserr(&message, ns_s_an, i, &record) != 0) return std::nullopt;
     if (ns_rr_type(record) != ns_t_srv || ns_rr_rdlen(record) < 7) continue;
@@ -69,17 +69,17 @@ std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer) {
                   static_cast<int>(host.size())) < 0) {
       return std::nullopt;
     }
-    places.push_back({.host = host.data(),
-                      .port = static_cast<std::uint16_t>(ns_get16(data + 4)),
-                      .priority = static_cast<std::uint16_t>(ns_get16(data)),
-                      .weight = static_cast<std::uint16_t>(ns_get16(data + 2))});
+    endpoints.push_back({.host = host.data(),
+                         .port = static_cast<std::uint16_t>(ns_get16(data + 4)),
+                         .priority = static_cast<std::uint16_t>(ns_get16(data)),
+                         .weight = static_cast<std::uint16_t>(ns_get16(data + 2))});
   }
   // Break ties by host and port, so that the order is deterministic.
-  std::ranges::sort(places, {}, [](const ServiceEndpoint& place) {
-    return std::tuple(place.priority, -static_cast<int>(place.weight), std::string_view(place.host),
-                      place.port);
+  std::ranges::sort(endpoints, {}, [](const ServiceEndpoint& endpoint) {
+    return std::tuple(endpoint.priority, -static_cast<int>(endpoint.weight),
+                      std::string_view(endpoint.host), endpoint.port);
   });
-  return places;
+  return endpoints;
 }
 
 std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
@@ -93,17 +93,17 @@ std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
   std::vector<unsigned char> buffer(NS_MAXMSG);
   const int size = query.run(name.c_str(), buffer);
   if (size < 0) {
-    const int problem = query.problem();
-    return failed(problem == HOST_NOT_FOUND || problem == NO_DATA ? "no such host"
-                                                                  : hstrerror(problem));
+    const int error_code = query.error_code();
+    return failed(error_code == HOST_NOT_FOUND || error_code == NO_DATA ? "no such host"
+                                                                        : hstrerror(error_code));
   }
   const auto length = std::min(buffer.size(), static_cast<std::size_t>(size));
-  auto places = read_service_answer(std::as_bytes(std::span(buffer).first(length)));
-  if (!places) return failed("cannot unmarshal DNS message");
+  auto endpoints = read_service_answer(std::as_bytes(std::span(buffer).first(length)));
+  if (!endpoints) return failed("cannot unmarshal DNS message");
   // A target of "." means that the service is unavailable.
-  std::erase_if(*places, [](const ServiceEndpoint& place) { return place.host.empty(); });
-  if (places->empty()) return failed("no such host");
-  return std::move(*places);
+  std::erase_if(*endpoints, [](const ServiceEndpoint& endpoint) { return endpoint.host.empty(); });
+  if (endpoints->empty()) return failed("no such host");
+  return std::move(*endpoints);
 }
 
 }  // namespace starling::agent

@@ -21,7 +21,7 @@ struct ServiceEndpoint {
   std::uint16_t priority = 0;
   std::uint16_t weight = 0;
 };
-inline constexpr std::size_t service_places_max = 64;
+inline constexpr std::size_t srv_endpoints_max = 64;
 
 // "_service._proto.domain".
 bool is_service_name(std::string_view host);

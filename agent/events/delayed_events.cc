@@ -9,7 +9,7 @@ namespace {
 
 // Interval for rechecking a member whose change has not been delivered yet. Coalescing takes at
 // most three seconds.
-constexpr Duration look_again = std::chrono::seconds(1);
+constexpr Duration recheck_interval = std::chrono::seconds(1);
 
 std::optional<MemberEventKind> kind_named(std::string_view text) {
   for (std::size_t kind = 0; kind < member_event_kinds; ++kind) {
@@ -46,20 +46,20 @@ void DelayedEvents::set_scripts(std::span<const EventScript> scripts) {
 std::size_t DelayedEvents::on_delivered(const HandlerEvent& event) {
   if (rules_.empty() || event.kind != HandlerEvent::Kind::member) return 0;
   const Instant now = EventLoop::now();
-  std::size_t left_out = 0;
+  std::size_t dropped = 0;
   for (const MemberInfo& member : event.members) {
-    end_older(member, event.change);
+    cancel_superseded(member, event.change);
     for (const Rule& rule : rules_) {
       if (rule.change != event.change) continue;
       if (waits_.size() < waits_max_) {
         begin(rule, now + rule.delay, member);
       } else {
-        ++left_out;
+        ++dropped;
       }
     }
   }
   schedule();
-  return left_out;
+  return dropped;
 }
 
 void DelayedEvents::begin(const Rule& rule, Instant due, MemberInfo member) {
@@ -73,7 +73,7 @@ DelayedEvents::Waits::iterator DelayedEvents::end(Waits::iterator wait) {
   return waits_.erase(wait);
 }
 
-void DelayedEvents::end_older(const MemberInfo& member, MemberEventKind change) {
+void DelayedEvents::cancel_superseded(const MemberInfo& member, MemberEventKind change) {
   auto wait = waits_.lower_bound({.name = member.name, .rule = {}});
   while (wait != waits_.end() && wait->first.name == member.name) {
     const bool stays =
@@ -87,10 +87,10 @@ void DelayedEvents::schedule() {
   loop_.cancel(timer_);
   timer_ = 0;
   if (due_.empty()) return;
-  timer_ = loop_.at(due_.begin()->at, [this] { fall_due(); });
+  timer_ = loop_.at(due_.begin()->at, [this] { deliver_due(); });
 }
 
-void DelayedEvents::fall_due() {
+void DelayedEvents::deliver_due() {
   timer_ = 0;
   const Instant now = EventLoop::now();
   std::vector<HandlerEvent> events;
@@ -106,7 +106,7 @@ void DelayedEvents::fall_due() {
       if (callbacks_.is_still(first.rule.change, member.name)) {
         event.members.push_back(std::move(member));
       } else {
-        begin(first.rule, now + look_again, std::move(member));
+        begin(first.rule, now + recheck_interval, std::move(member));
       }
     }
     if (!event.members.empty()) events.push_back(std::move(event));

@@ -71,9 +71,9 @@ class DelayedEvents {
 
   void begin(const Rule& rule, Instant due, MemberInfo member);
   Waits::iterator end(Waits::iterator wait);
-  void end_older(const MemberInfo& member, MemberEventKind change);
+  void cancel_superseded(const MemberInfo& member, MemberEventKind change);
   void schedule();
-  void fall_due();
+  void deliver_due();
 
   EventLoop& loop_;
   const Callbacks callbacks_;

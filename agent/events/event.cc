@@ -86,7 +86,7 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
   variables.push_back("SERF_SELF_ROLE=" + tag_or_empty(self.tags, "role"));
   for (const auto& [key, value] : self.tags) variables.push_back(tag_variable(key) + "=" + value);
   const std::string time = std::to_string(to_number(event.time));
-  if (event.kind == HandlerEvent::Kind::user || event.is_early()) {
+  if (event.kind == HandlerEvent::Kind::user || event.is_optimistic()) {
     variables.push_back("SERF_USER_EVENT=" + event.name);
     variables.push_back("SERF_USER_LTIME=" + time);
   } else if (event.kind == HandlerEvent::Kind::query) {

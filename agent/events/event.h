@@ -62,7 +62,7 @@ struct HandlerEvent {
 
   // Returns Serf's name ("member-join", "user", "query", ...), or "gap", "tentative" or "void".
   std::string_view kind_text() const;
-  bool is_early() const { return kind == Kind::tentative || kind == Kind::voided; }
+  bool is_optimistic() const { return kind == Kind::tentative || kind == Kind::voided; }
 };
 
 // Returns the NAME=VALUE entries to add to the agent's environment.

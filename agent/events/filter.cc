@@ -47,10 +47,10 @@ bool EventFilter::valid() const {
 bool EventFilter::matches(const HandlerEvent& event) const {
   if (delay != event.delay) return false;
   if (kind == "ordered" || kind == "optimistic") {
-    return event.place && event.is_early() == (kind == "optimistic") &&
+    return event.place && event.is_optimistic() == (kind == "optimistic") &&
            (name.empty() || name == event.place->topic);
   }
-  if (event.is_early() || (event.place && event.place->already_delivered)) return false;
+  if (event.is_optimistic() || (event.place && event.place->already_delivered)) return false;
   if (event.kind == HandlerEvent::Kind::gap) return false;
   if (kind == "*") return true;
   const bool named = event.kind != HandlerEvent::Kind::member;
@@ -78,10 +78,10 @@ std::expected<std::vector<EventScript>, std::string> parse_event_script(std::str
   const std::string command(filtered ? text.substr(equals + 1) : text);
   std::vector<EventScript> scripts;
   for (EventFilter& filter : parse_event_filters(filtered ? text.substr(0, equals) : "")) {
-    const auto problem = take_delay(filter);
-    if (problem || !filter.valid()) {
+    const auto error = take_delay(filter);
+    if (error || !filter.valid()) {
       return std::unexpected("Invalid event script: Event '" + filter.kind + "' invoking '" +
-                             command + "'" + (problem ? ": " + *problem : ""));
+                             command + "'" + (error ? ": " + *error : ""));
     }
     scripts.push_back({std::move(filter), command});
   }

@@ -24,7 +24,7 @@ struct EventFilter {
   Duration delay{};  // member events: the time for which the change must persist
 
   bool valid() const;  // whether a handler may use this filter
-  bool wants_key(std::string_view key) const { return kind == "kv" && key.starts_with(name); }
+  bool matches_key(std::string_view key) const { return kind == "kv" && key.starts_with(name); }
   bool matches(const HandlerEvent& event) const;
   friend bool operator==(const EventFilter&, const EventFilter&) = default;
 };

@@ -74,9 +74,9 @@ void EventHandlers::run() {
 
 void EventHandlers::take(std::shared_ptr<Work> work) {
   work->since = EventLoop::now();
-  line_.push_back(std::move(work));
+  queue_.push_back(std::move(work));
   start_due();
-  if (line_.back()->next == 0) loop_.after(options_.patience, [this] { start_due(); });
+  if (queue_.back()->next == 0) loop_.after(options_.query_wait_max, [this] { start_due(); });
 }
 
 void EventHandlers::start_due() {
@@ -84,15 +84,15 @@ void EventHandlers::start_due() {
   std::vector<std::shared_ptr<Work>> due;
   bool after_event = false, after_query = false;
   std::size_t queries = 0;
-  for (const auto& work : line_) {
+  for (const auto& work : queue_) {
     queries += work->is_query() && work->next > 0 ? 1 : 0;
   }
-  for (const auto& work : line_) {
-    const bool patient = now - work->since < options_.patience;
-    const bool in_line = work->is_query() ? after_event || after_query : after_query;
-    const bool held_up = (in_line && patient) || (!work->is_query() && after_event);
-    const bool crowded = work->is_query() && queries >= options_.queries_at_once;
-    if (work->next == 0 && !held_up && !crowded) {
+  for (const auto& work : queue_) {
+    const bool within_wait_limit = now - work->since < options_.query_wait_max;
+    const bool queued_behind = work->is_query() ? after_event || after_query : after_query;
+    const bool blocked = (queued_behind && within_wait_limit) || (!work->is_query() && after_event);
+    const bool at_query_limit = work->is_query() && queries >= options_.concurrent_queries_max;
+    if (work->next == 0 && !blocked && !at_query_limit) {
       due.push_back(work);
       queries += work->is_query() ? 1 : 0;
     }
@@ -108,7 +108,7 @@ void EventHandlers::run_next(const std::shared_ptr<Work>& work) {
     on_end(work, command, std::move(result));
   };
   if (options_.on_slow) callbacks.on_slow = [this, command] { options_.on_slow(command); };
-  if (work->next == work->commands.size()) callbacks.on_fed = [this] { --unstarted_; };
+  if (work->next == work->commands.size()) callbacks.on_input_done = [this] { --unstarted_; };
   runner_->run(
       {.command = command, .environment = work->environment, .input = handler_input(*work->event)},
       std::move(callbacks));
@@ -117,12 +117,12 @@ void EventHandlers::run_next(const std::shared_ptr<Work>& work) {
 void EventHandlers::on_end(const std::shared_ptr<Work>& work, const std::string& command,
                            ScriptResult result) {
   HandlerReport report{.event = work->event, .command = command, .result = std::move(result)};
-  report.responds = work->is_query() && !work->answered && report.result.succeeded() &&
+  report.responds = work->is_query() && !work->responded && report.result.succeeded() &&
                     !report.result.output.empty();
-  work->answered = work->answered || report.responds;
+  work->responded = work->responded || report.responds;
   if (options_.on_report) options_.on_report(report);
   if (work->next < work->commands.size()) return run_next(work);
-  line_.remove(work);
+  queue_.remove(work);
   --pending_;
   start_due();
 }

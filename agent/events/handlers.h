@@ -41,8 +41,8 @@ class EventHandlers {
  public:
   struct Options {
     std::size_t events_max = 1024;
-    std::size_t queries_at_once = 16;
-    Duration patience = std::chrono::milliseconds(500);
+    std::size_t concurrent_queries_max = 16;
+    Duration query_wait_max = std::chrono::milliseconds(500);
     bool adopt_orphans = false;  // see ScriptRunner::adopt_orphans
     ScriptLimits limits;
     std::function<void(const HandlerReport&)> on_report;
@@ -78,7 +78,7 @@ class EventHandlers {
     std::vector<std::string> commands;
     Instant since{};
     std::size_t next = 0;  // index of the next command; 0 while queued
-    bool answered = false;
+    bool responded = false;
 
     bool is_query() const { return event->kind == HandlerEvent::Kind::query; }
   };
@@ -102,7 +102,7 @@ class EventHandlers {
   EventLoop loop_;                        // worker thread only, except post()
   std::unique_ptr<ScriptRunner> runner_;  // worker thread only
   // queued and running work, in arrival order; worker thread only
-  std::list<std::shared_ptr<Work>> line_;
+  std::list<std::shared_ptr<Work>> queue_;
   io::Thread worker_;
 };
 

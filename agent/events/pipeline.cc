@@ -36,7 +36,7 @@ void EventPipeline::user(HandlerEvent event, bool coalesce) {
   schedule();
 }
 
-void EventPipeline::tell_members(MemberEventKind change, std::vector<MemberInfo>&& members) {
+void EventPipeline::deliver_members(MemberEventKind change, std::vector<MemberInfo>&& members) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::member;
   event.change = change;
@@ -45,7 +45,7 @@ void EventPipeline::tell_members(MemberEventKind change, std::vector<MemberInfo>
 }
 
 void EventPipeline::flush_members() {
-  members_.flush(std::bind_front(&EventPipeline::tell_members, this));
+  members_.flush(std::bind_front(&EventPipeline::deliver_members, this));
 }
 
 void EventPipeline::flush_users() {
@@ -69,7 +69,7 @@ void EventPipeline::schedule() {
   timer_ = loop_.at(due, [this] {
     timer_ = 0;
     const Instant now = EventLoop::now();
-    members_.flush_due(now, std::bind_front(&EventPipeline::tell_members, this));
+    members_.flush_due(now, std::bind_front(&EventPipeline::deliver_members, this));
     if (const auto at = users_.due(); at && *at <= now) flush_users();
     schedule();
   });

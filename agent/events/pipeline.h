@@ -40,7 +40,7 @@ class EventPipeline {
       return a.tags == b.tags && a.address == b.address && a.port == b.port;
     }
   };
-  void tell_members(MemberEventKind change, std::vector<MemberInfo>&& members);
+  void deliver_members(MemberEventKind change, std::vector<MemberInfo>&& members);
   void flush_members();
   void flush_users();
   void schedule();

@@ -23,9 +23,9 @@ namespace starling::agent {
 namespace {
 
 constexpr Duration orphans_interval = std::chrono::seconds(1);
-constexpr int orphans_at_once = 1024;
+constexpr int orphans_per_tick = 1024;
 // Interval for polling a child's exit when pidfd is unavailable.
-constexpr Duration look_interval = std::chrono::milliseconds(20);
+constexpr Duration exit_poll_interval = std::chrono::milliseconds(20);
 
 // The children that any runner on any thread waits for. Children belong to the process, so the
 // runner that reaps orphans must not consume another runner's exit status.
@@ -50,8 +50,9 @@ class ScriptRunner::Run {
         script_(std::move(script)),
         callbacks_(std::move(callbacks)) {}
   ~Run() {
-    if (!ended_) await_no_more();
-    for (const EventLoop::TimerId timer : {slow_, deadline_, linger_, look_}) loop_.cancel(timer);
+    if (!ended_) unregister_child();
+    for (const EventLoop::TimerId timer : {slow_, deadline_, linger_, exit_poll_})
+      loop_.cancel(timer);
     for (io::File* file : {&input_, &output_, &end_}) close(*file);
   }
   Run(const Run&) = delete;
@@ -77,22 +78,22 @@ class ScriptRunner::Run {
     // The libc wrapper lacks C linkage in the headers of Debian 12.
     end_ = io::File(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
     if (end_.open()) {
-      loop_.watch(end_.descriptor(), POLLIN, [this](short) { look_for_end(); });
+      loop_.watch(end_.descriptor(), POLLIN, [this](short) { check_exit(); });
     } else {
-      look_later();
+      schedule_exit_poll();
     }
     slow_ = loop_.after(limits_.slow_after, [this] {
       if (callbacks_.on_slow) callbacks_.on_slow();
     });
     if (limits_.time_limit > Duration::zero()) {
-      deadline_ = loop_.after(limits_.time_limit, [this] { press(); });
+      deadline_ = loop_.after(limits_.time_limit, [this] { escalate(); });
     }
   }
 
   pid_t pid() const { return pid_; }
   bool ended() const { return ended_; }
   // True if only the output of background processes remains to be drained.
-  bool is_left() const { return reported_ && ended_; }
+  bool is_detached() const { return reported_ && ended_; }
   io::File take_output() {
     loop_.forget(output_.descriptor());
     return std::move(output_);
@@ -100,34 +101,35 @@ class ScriptRunner::Run {
 
   // Kills the script without calling callbacks. Does not wait for a process stuck in the kernel.
   void kill() {
-    constexpr int patience_ms = 100;
+    constexpr int timeout_ms = 100;
     if (ended_) return;
     ::kill(-pid_, SIGKILL);
     pollfd end{.fd = end_.descriptor(), .events = POLLIN, .revents = 0};
-    ::poll(&end, 1, patience_ms);
+    ::poll(&end, 1, timeout_ms);
     ::waitpid(pid_, nullptr, WNOHANG);
   }
 
-  void look_for_end() {
+  void check_exit() {
     if (ended_) return;
     siginfo_t info{};
     const int got = ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT);
     if (got == 0 && info.si_pid == 0) return;
     // The process group id cannot be reused until the shell is reaped.
-    if (pressed_ > 0) ::kill(-pid_, SIGKILL);  // kills the shell's remaining children
+    if (signals_sent_ > 0) ::kill(-pid_, SIGKILL);  // kills the shell's remaining children
     int status = 0;
     const bool reaped = ::waitpid(pid_, &status, WNOHANG) == pid_;
-    await_no_more();
+    unregister_child();
     ended_ = true;
-    loop_.cancel(look_);
+    loop_.cancel(exit_poll_);
     loop_.cancel(deadline_);  // the limit applies to the shell, not to background processes
     close(end_);
-    if (reported_) return gone_if_silent();
-    note_end(reaped, status);
-    fed();
+    if (reported_) return release_if_drained();
+    record_exit(reaped, status);
+    finish_input();
     if (!output_.open()) return report();
     // Wait at least one loop iteration, which reads the output written before the exit.
-    linger_ = loop_.after(pressed_ > 0 ? Duration::zero() : limits_.linger, [this] { report(); });
+    linger_ =
+        loop_.after(signals_sent_ > 0 ? Duration::zero() : limits_.linger, [this] { report(); });
   }
 
  private:
@@ -136,15 +138,15 @@ class ScriptRunner::Run {
     file.close();
   }
 
-  void await_no_more() {
+  void unregister_child() {
     const std::lock_guard held(awaited_children().lock);
     awaited_children().pids.extract(pid_);
   }
 
-  void look_later() {
-    look_ = loop_.after(look_interval, [this] {
-      look_later();
-      look_for_end();
+  void schedule_exit_poll() {
+    exit_poll_ = loop_.after(exit_poll_interval, [this] {
+      schedule_exit_poll();
+      check_exit();
     });
   }
 
@@ -155,12 +157,12 @@ class ScriptRunner::Run {
     if (written < 0 && (errno == EAGAIN || errno == EINTR)) return;
     // A write error means that the script closed its input, which is allowed.
     if (written >= 0) fed_bytes_ += static_cast<std::size_t>(written);
-    if (written < 0 || fed_bytes_ == script_.input.size()) fed();
+    if (written < 0 || fed_bytes_ == script_.input.size()) finish_input();
   }
 
-  void fed() {
+  void finish_input() {
     close(input_);
-    if (const auto on_fed = std::exchange(callbacks_.on_fed, {})) on_fed();
+    if (const auto on_input_done = std::exchange(callbacks_.on_input_done, {})) on_input_done();
   }
 
   void listen() {
@@ -172,7 +174,7 @@ class ScriptRunner::Run {
       if (got <= 0) {
         close(output_);
         if (!ended_) return;
-        return reported_ ? gone_if_silent() : report();
+        return reported_ ? release_if_drained() : report();
       }
       if (reported_) continue;
       result_.output_bytes += static_cast<std::uint64_t>(got);
@@ -187,16 +189,16 @@ class ScriptRunner::Run {
   }
 
   // Sends SIGTERM, then SIGKILL, then reports the timeout without waiting for the exit.
-  void press() {
+  void escalate() {
     result_.end = ScriptResult::End::timed_out;
-    if (pressed_ == 2) return report();
-    ::kill(-pid_, pressed_ == 0 ? SIGTERM : SIGKILL);
-    ++pressed_;
-    deadline_ = loop_.after(limits_.term_grace, [this] { press(); });
+    if (signals_sent_ == 2) return report();
+    ::kill(-pid_, signals_sent_ == 0 ? SIGTERM : SIGKILL);
+    ++signals_sent_;
+    deadline_ = loop_.after(limits_.term_grace, [this] { escalate(); });
   }
 
-  void note_end(bool reaped, int status) {
-    if (pressed_ > 0) return;
+  void record_exit(bool reaped, int status) {
+    if (signals_sent_ > 0) return;
     const bool signalled = reaped && WIFSIGNALED(status);
     result_.end = signalled ? ScriptResult::End::signalled : ScriptResult::End::exited;
     result_.status = signalled ? WTERMSIG(status) : reaped ? WEXITSTATUS(status) : -1;
@@ -205,18 +207,18 @@ class ScriptRunner::Run {
   void report() {
     for (const EventLoop::TimerId timer : {slow_, deadline_, linger_}) loop_.cancel(timer);
     reported_ = true;
-    fed();
+    finish_input();
     keep_last_output();
     result_.elapsed = EventLoop::now() - started_at_;
     const auto on_end = std::move(callbacks_.on_end);
     ScriptResult result = std::move(result_);
-    gone_if_silent();  // may destroy this object
+    release_if_drained();  // may destroy this object
     on_end(std::move(result));
   }
 
-  void gone_if_silent() {
+  void release_if_drained() {
     if (ended_ && !output_.open()) return runner_.forget(*this);
-    runner_.make_space_for_left();
+    runner_.limit_detached();
   }
 
   ScriptRunner& runner_;
@@ -230,8 +232,8 @@ class ScriptRunner::Run {
   io::File end_;  // pidfd, readable once the process has exited
   std::size_t fed_bytes_ = 0;
   Instant started_at_{};
-  EventLoop::TimerId slow_ = 0, deadline_ = 0, linger_ = 0, look_ = 0;
-  int pressed_ = 0;  // signals sent at the time limit
+  EventLoop::TimerId slow_ = 0, deadline_ = 0, linger_ = 0, exit_poll_ = 0;
+  int signals_sent_ = 0;  // signals sent at the time limit
   bool ended_ = false, reported_ = false;
 };
 
@@ -241,8 +243,8 @@ ScriptRunner::ScriptRunner(EventLoop& loop, const ScriptLimits& limits)
 ScriptRunner::~ScriptRunner() {
   loop_.cancel(orphans_timer_);
   for (const auto& run : runs_) {
-    if (limits_.ends_with_runner) run->kill();
-    if (io::File output = run->take_output(); output.open()) keep_reading(std::move(output));
+    if (limits_.kill_with_runner) run->kill();
+    if (io::File output = run->take_output(); output.open()) drain_in_background(std::move(output));
   }
 }
 
@@ -255,11 +257,11 @@ void ScriptRunner::forget(const Run& run) {
   std::erase_if(runs_, [&](const auto& each) { return each.get() == &run; });
 }
 
-void ScriptRunner::make_space_for_left() {
-  const auto left = [](const auto& run) { return run->is_left(); };
-  if (static_cast<std::size_t>(std::ranges::count_if(runs_, left)) <= limits_.left_max) return;
+void ScriptRunner::limit_detached() {
+  const auto left = [](const auto& run) { return run->is_detached(); };
+  if (static_cast<std::size_t>(std::ranges::count_if(runs_, left)) <= limits_.detached_max) return;
   const auto oldest = std::ranges::find_if(runs_, left);
-  keep_reading((*oldest)->take_output());
+  drain_in_background((*oldest)->take_output());
   runs_.erase(oldest);
 }
 
@@ -271,13 +273,13 @@ void ScriptRunner::adopt_orphans() {
 }
 
 void ScriptRunner::reap_orphans() {
-  for (int i = 0; i < orphans_at_once; ++i) {
+  for (int i = 0; i < orphans_per_tick; ++i) {
     siginfo_t info{};
     if (::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0) return;
     const auto own = std::ranges::find_if(
         runs_, [&](const auto& run) { return run->pid() == info.si_pid && !run->ended(); });
     if (own != runs_.end()) {
-      (*own)->look_for_end();
+      (*own)->check_exit();
       continue;
     }
     const std::lock_guard held(awaited_children().lock);

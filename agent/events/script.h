@@ -33,13 +33,13 @@ struct ScriptLimits {
   Duration slow_after = std::chrono::seconds(1);
   Duration time_limit{};  // zero: none
   // Kill running scripts when the runner is destroyed, waiting up to 100 ms for each.
-  bool ends_with_runner = false;
+  bool kill_with_runner = false;
   // Delay from SIGTERM to SIGKILL of the process group, and from SIGKILL to giving up.
   Duration term_grace = std::chrono::seconds(2);
   // Time after the shell's exit during which output of background processes is still collected.
   Duration linger = std::chrono::milliseconds(250);
   std::size_t output_bytes_max = 8192;
-  std::size_t left_max = 64;
+  std::size_t detached_max = 64;
 };
 
 struct ScriptResult {
@@ -65,8 +65,8 @@ class ScriptRunner {
  public:
   // The loop calls each at most once, never from within run(). Only on_end is required.
   struct Callbacks {
-    std::function<void()> on_slow;  // the script exceeded `slow_after`
-    std::function<void()> on_fed;   // the input was fully written, or the script closed it
+    std::function<void()> on_slow;        // the script exceeded `slow_after`
+    std::function<void()> on_input_done;  // the input was fully written, or the script closed it
     std::function<void(ScriptResult)> on_end;
   };
 
@@ -84,7 +84,7 @@ class ScriptRunner {
  private:
   class Run;
   void forget(const Run& run);
-  void make_space_for_left();
+  void limit_detached();
   void reap_orphans();
 
   EventLoop& loop_;

@@ -35,7 +35,7 @@ std::expected<Pipe, int> make_pipe() {
   return pipe;
 }
 
-void do_not_block(const io::File& file) {
+void set_nonblocking(const io::File& file) {
   ::fcntl(file.descriptor(), F_SETFL, ::fcntl(file.descriptor(), F_GETFL) | O_NONBLOCK);
 }
 
@@ -104,8 +104,8 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
   auto output = make_pipe();
   if (!output) return std::unexpected(output.error());
   ShellProcess process{.input = std::move(input->write_end), .output = std::move(output->read_end)};
-  do_not_block(process.input);
-  do_not_block(process.output);
+  set_nonblocking(process.input);
+  set_nonblocking(process.output);
   const std::vector<char*> pointers = environment_pointers(environment);
   if (const int error = spawn_shell(command, pointers.data(), input->read_end.descriptor(),
                                     output->write_end.descriptor(), process.pid)) {
@@ -114,16 +114,16 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
   return process;
 }
 
-void keep_reading(io::File output) {
+void drain_in_background(io::File output) {
   // The reader shares the pipe's flags and needs blocking reads.
   ::fcntl(output.descriptor(), F_SETFL, ::fcntl(output.descriptor(), F_GETFL) & ~O_NONBLOCK);
-  const io::File nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
-  if (!nowhere.open()) return;
+  const io::File dev_null(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  if (!dev_null.open()) return;
   pid_t pid = -1;
   // The shell exits immediately, so the reader is not a child that this process must reap. `&`
   // redirects standard input, so the pipe is passed as descriptor 3.
   const std::string command = "exec 3<&0; trap '' HUP INT TERM; cat <&3 3<&- &";
-  if (spawn_shell(command, environ, output.descriptor(), nowhere.descriptor(), pid) != 0) return;
+  if (spawn_shell(command, environ, output.descriptor(), dev_null.descriptor(), pid) != 0) return;
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }
 }

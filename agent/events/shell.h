@@ -30,6 +30,6 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
 
 // Hands the read end of a pipe to a process that drains it until all writers have closed it, even
 // after this process exits. Without a reader, SIGPIPE would kill the writers.
-void keep_reading(io::File output);
+void drain_in_background(io::File output);
 
 }  // namespace starling::agent

@@ -24,40 +24,41 @@ bool is_of_layer(const events::Trace& trace, std::string_view layer) {
 }
 
 // Uses memberlist's wording for packets with the wrong label or encryption.
-std::string refused_packet_text(const events::Trace& trace, const std::string& place) {
+std::string rejected_packet_text(const events::Trace& trace, const std::string& remote) {
   if (is_of_layer(trace, "label")) {
     return fmt::format("memberlist: discarding packet with unacceptable label {}: from={}",
-                       go_quote(trace.name), place);
+                       go_quote(trace.name), remote);
   }
   if (is_of_layer(trace, "encryption")) {
     const bool plain = trace.error.fault != WireFault::mismatch;
     return fmt::format("memberlist: Decrypt packet failed: {}{} from={}", error_text(trace.error),
-                       plain ? " (packet appears to be unencrypted)" : "", place);
+                       plain ? " (packet appears to be unencrypted)" : "", remote);
   }
-  return fmt::format("memberlist: Packet rejected: {} from={}", error_text(trace.error), place);
+  return fmt::format("memberlist: Packet rejected: {} from={}", error_text(trace.error), remote);
 }
 
-std::string refused_message_text(const events::Trace& trace, const std::string& place) {
+std::string rejected_message_text(const events::Trace& trace, const std::string& remote) {
   const bool for_another = is_of_layer(trace, "ping") && trace.error.fault == WireFault::mismatch;
   if (!for_another) {
-    return fmt::format("memberlist: Message rejected: {} from={}", error_text(trace.error), place);
+    return fmt::format("memberlist: Message rejected: {} from={}", error_text(trace.error), remote);
   }
   return fmt::format(
       "memberlist: Got ping for unexpected node '{}' from={}: peers expect that member at this "
       "address; check for a duplicate or reused address",
-      trace.name, place);
+      trace.name, remote);
 }
 
-std::string failed_stream_text(const events::Trace& trace, const std::string& place,
+std::string failed_stream_text(const events::Trace& trace, const std::string& remote,
                                const std::string& error) {
   if (is_of_layer(trace, "label")) {
     return fmt::format("memberlist: discarding stream with unacceptable label {}: from={}",
-                       go_quote(trace.name), place);
+                       go_quote(trace.name), remote);
   }
   if (is_of_layer(trace, "encryption")) {
-    return fmt::format("memberlist: failed to receive: {} from={}", error_text(trace.error), place);
+    return fmt::format("memberlist: failed to receive: {} from={}", error_text(trace.error),
+                       remote);
   }
-  return fmt::format("memberlist: Stream with {} failed: {}", place, error);
+  return fmt::format("memberlist: Stream with {} failed: {}", remote, error);
 }
 
 // Returns the errno or decoding error of a failed stream.
@@ -68,11 +69,11 @@ std::string stream_error(const events::Trace& trace) {
   return std::string(trace.text) + (error.empty() ? "" : " (" + error + ")");
 }
 
-bool is_refused_input(TraceKind kind) {
+bool is_rejected_input(TraceKind kind) {
   return kind == TraceKind::packet_dropped || kind == TraceKind::message_dropped ||
          kind == TraceKind::stream_failed || kind == TraceKind::alive_ignored ||
          kind == TraceKind::push_pull_refused || kind == TraceKind::conflict ||
-         kind == TraceKind::answer_stray || kind == TraceKind::event_dropped ||
+         kind == TraceKind::reply_unmatched || kind == TraceKind::event_dropped ||
          kind == TraceKind::queue_warning;
 }
 
@@ -83,7 +84,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
   constexpr LogLevel info = LogLevel::info;
   constexpr LogLevel warn = LogLevel::warn;
   constexpr LogLevel err = LogLevel::err;
-  const std::string place = format_endpoint(trace.endpoint);
+  const std::string remote = format_endpoint(trace.endpoint);
   switch (trace.kind) {
     case TraceKind::probe:
       return {LogLevel::trace, fmt::format("memberlist: Ping {}", trace.name)};
@@ -112,7 +113,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::quorum_result:
       return {debug, fmt::format("memberlist: Quorum probe: responded={} member={} result={}",
                                  trace.number, trace.name, trace.text)};
-    case TraceKind::silence_failed:
+    case TraceKind::heartbeat_failed:
       return {info,
               fmt::format(
                   "memberlist: Marking {} as failed: heartbeat timeout, unreachable from {} peers",
@@ -121,7 +122,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       return {info, fmt::format("memberlist: Marking {} as failed: host unreachable", trace.name)};
     case TraceKind::process_ended:
       return {info, fmt::format("memberlist: Marking {} as failed: process exited", trace.name)};
-    case TraceKind::silence_ended:
+    case TraceKind::heartbeat_resumed:
       return {debug,
               fmt::format("memberlist: Heartbeats resumed: member={} gap={}", trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
@@ -130,7 +131,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
               fmt::format("memberlist: Dry run: would mark {} as failed, no heartbeat ack for {}",
                           trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
-    case TraceKind::too_far:
+    case TraceKind::rtt_too_long:
       return {warn,
               fmt::format(
                   "memberlist: Detection time of {} too short for RTT {}; falling back to SWIM",
@@ -157,30 +158,30 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       if (trace.name == own_name) {
         return {err, fmt::format("serf: Node name conflicts with another node at {}. Names must be "
                                  "unique!",
-                                 place)};
+                                 remote)};
       }
       return {warn, fmt::format("serf: Name conflict for '{}', also claimed at {}{}{}", trace.name,
-                                place, trace.text.empty() ? "" : ": ", trace.text)};
+                                remote, trace.text.empty() ? "" : ": ", trace.text)};
     case TraceKind::alive_ignored:
       return {warn, fmt::format("memberlist: Ignoring an alive message for '{}': {}", trace.name,
                                 trace.text)};
     case TraceKind::packet_dropped:
-      return {err, refused_packet_text(trace, place)};
+      return {err, rejected_packet_text(trace, remote)};
     case TraceKind::message_dropped:
-      return {err, refused_message_text(trace, place)};
+      return {err, rejected_message_text(trace, remote)};
     case TraceKind::stream_failed:
-      return {warn, failed_stream_text(trace, place, stream_error(trace))};
+      return {warn, failed_stream_text(trace, remote, stream_error(trace))};
     case TraceKind::sync_ended:
-      return {debug, fmt::format("memberlist: Digest sync with {}: {} rows differed, {}", place,
+      return {debug, fmt::format("memberlist: Digest sync with {}: {} rows differed, {}", remote,
                                  trace.number, trace.text)};
     case TraceKind::push_pull_sent:
       return {debug,
-              fmt::format("memberlist: Push/pull sync with: {}, {} nodes", place, trace.number)};
+              fmt::format("memberlist: Push/pull sync with: {}, {} nodes", remote, trace.number)};
     case TraceKind::push_pull_served:
       return {debug,
-              fmt::format("memberlist: Push/pull served from={}, {} nodes", place, trace.number)};
+              fmt::format("memberlist: Push/pull served from={}, {} nodes", remote, trace.number)};
     case TraceKind::push_pull_refused:
-      return {err, fmt::format("memberlist: Push/pull with {} rejected: {}", place,
+      return {err, fmt::format("memberlist: Push/pull with {} rejected: {}", remote,
                                stream_error(trace))};
     case TraceKind::health_changed:
       return {debug, fmt::format("memberlist: Health score is now {}", trace.number)};
@@ -193,18 +194,18 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
               fmt::format("serf: received old event {} from time {}", trace.name, trace.number)};
     case TraceKind::query_seen:
       return {debug, fmt::format("serf: messageQueryType: {}", trace.name)};
-    case TraceKind::answer_seen:
+    case TraceKind::reply_received:
       return {debug, fmt::format("serf: messageQueryResponseType: {}", trace.from)};
-    case TraceKind::answer_stray:
+    case TraceKind::reply_unmatched:
       return {warn,
               fmt::format("serf: {} (LTime: {}, From: {})", trace.text, trace.number, trace.from)};
-    case TraceKind::answer_relayed:
-      return {debug, fmt::format("serf: Relaying response to addr: {}", place)};
+    case TraceKind::reply_relayed:
+      return {debug, fmt::format("serf: Relaying response to addr: {}", remote)};
     case TraceKind::flap:
       return {debug,
               fmt::format("serf: Member flapped (rejoined shortly after failing): {}", trace.name)};
     case TraceKind::reconnect:
-      return {info, fmt::format("serf: attempting reconnect to {} {}", trace.name, place)};
+      return {info, fmt::format("serf: attempting reconnect to {} {}", trace.name, remote)};
     case TraceKind::query_for_others:
       break;
   }
@@ -213,18 +214,18 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
 
 std::optional<TraceLine> member_line(const events::Member& event, bool was_failed) {
   if (!event.change) return std::nullopt;
-  const std::string place = format_address(event.endpoint.address);
+  const std::string remote = format_address(event.endpoint.address);
   switch (*event.change) {
     case MemberEventKind::join:
       return TraceLine{LogLevel::info,
-                       fmt::format("serf: EventMemberJoin: {} {}", event.name, place)};
+                       fmt::format("serf: EventMemberJoin: {} {}", event.name, remote)};
     case MemberEventKind::leave:
       return TraceLine{LogLevel::info,
                        fmt::format("serf: EventMemberLeave{}: {} {}", was_failed ? " (forced)" : "",
-                                   event.name, place)};
+                                   event.name, remote)};
     case MemberEventKind::failed:
       return TraceLine{LogLevel::info,
-                       fmt::format("serf: EventMemberFailed: {} {}", event.name, place)};
+                       fmt::format("serf: EventMemberFailed: {} {}", event.name, remote)};
     case MemberEventKind::update:
       return TraceLine{LogLevel::info, fmt::format("serf: EventMemberUpdate: {}", event.name)};
     case MemberEventKind::reap:
@@ -234,7 +235,7 @@ std::optional<TraceLine> member_line(const events::Member& event, bool was_faile
 }
 
 unsigned lines_per_second(TraceKind kind) {
-  return is_refused_input(kind) ? LogLimiter::refused_lines_max : LogLimiter::told_lines_max;
+  return is_rejected_input(kind) ? LogLimiter::refused_lines_max : LogLimiter::routine_lines_max;
 }
 
 }  // namespace starling::agent

@@ -12,14 +12,14 @@ namespace {
 
 constexpr std::string_view scheme = "bearer ";
 
-HttpAnswer token_wanted(std::string_view text) {
-  HttpAnswer answer = http_error(401, text);
-  answer.headers.emplace_back("WWW-Authenticate", "Bearer");
-  return answer;
+HttpResponse unauthorized(std::string_view text) {
+  HttpResponse response = http_error(401, text);
+  response.headers.emplace_back("WWW-Authenticate", "Bearer");
+  return response;
 }
 
 // Returns the lowercase name in a Host header, without the port and without IPv6 brackets.
-std::string name_in(std::string_view host) {
+std::string host_header_name(std::string_view host) {
   const auto parts = split_with_default(host, 0);
   return to_lower(parts ? parts->host : std::string(host));
 }
@@ -34,9 +34,9 @@ bool is_loopback(const IpAddress& address) {
          std::ranges::all_of(bytes.first(15), [](std::byte octet) { return octet == std::byte{}; });
 }
 
-bool HttpAccess::is_own_name(std::string_view host) const {
+bool HttpAccess::is_allowed_host(std::string_view host) const {
   if (host.empty()) return true;  // not a browser: browsers always send Host
-  const std::string name = name_in(host);
+  const std::string name = host_header_name(host);
   if (name == "localhost") return true;
   const auto is_this = [&](const std::string& other) { return to_lower(other) == name; };
   if (std::ranges::any_of(rules_.hosts, is_this)) return true;
@@ -44,31 +44,34 @@ bool HttpAccess::is_own_name(std::string_view host) const {
   return address && is_loopback(*address);
 }
 
-HttpAccess::Judgement HttpAccess::judge(HttpRight right, const Visitor& visitor) const {
-  const auto refused = [](HttpAnswer answer) {
-    return Judgement{.refusal = std::move(answer), .token = std::nullopt};
+HttpAccess::Decision HttpAccess::authorize(HttpPermission right,
+                                           const ClientHeaders& client) const {
+  const auto refused = [](HttpResponse response) {
+    return Decision{.refusal = std::move(response), .token = std::nullopt};
   };
-  if (loopback_ && !is_own_name(visitor.host)) {
+  if (loopback_ && !is_allowed_host(client.host)) {
     return refused(http_error(403, "Host header not allowed: add the name to http_hosts"));
   }
-  const bool free = right == HttpRight::open || (right == HttpRight::reader && loopback_);
-  if (free) return {};
+  const bool no_token_needed =
+      right == HttpPermission::open || (right == HttpPermission::reader && loopback_);
+  if (no_token_needed) return {};
   if (rules_.token.empty()) {
     return refused(http_error(403, "token required, but the agent has no http_auth_file"));
   }
-  const std::string_view shown = visitor.authorization;
-  if (shown.size() <= scheme.size() || to_lower(shown.substr(0, scheme.size())) != scheme) {
-    return refused(token_wanted("token required: send 'Authorization: Bearer TOKEN'"));
+  const std::string_view presented = client.authorization;
+  if (presented.size() <= scheme.size() || to_lower(presented.substr(0, scheme.size())) != scheme) {
+    return refused(unauthorized("token required: send 'Authorization: Bearer TOKEN'"));
   }
-  return {.refusal = std::nullopt, .token = std::string(trim_space(shown.substr(scheme.size())))};
+  return {.refusal = std::nullopt,
+          .token = std::string(trim_space(presented.substr(scheme.size())))};
 }
 
-bool HttpAccess::is_token(std::string_view shown) const {
-  return !rules_.token.empty() && same_token(shown, rules_.token);
+bool HttpAccess::is_token(std::string_view presented) const {
+  return !rules_.token.empty() && same_token(presented, rules_.token);
 }
 
-HttpAnswer HttpAccess::wrong_token() {
-  return token_wanted("invalid token");
+HttpResponse HttpAccess::wrong_token() {
+  return unauthorized("invalid token");
 }
 
 }  // namespace starling::agent

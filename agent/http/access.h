@@ -18,7 +18,7 @@
 
 namespace starling::agent {
 
-enum class HttpRight : std::uint8_t {
+enum class HttpPermission : std::uint8_t {
   open,    // needs no token
   reader,  // needs the token, except on a loopback listener
   actor,   // always needs the token
@@ -38,21 +38,21 @@ class HttpAccess {
   void set_listen_address(const IpAddress& address) { loopback_ = is_loopback(address); }
   void set_token(std::string token) { rules_.token = std::move(token); }
 
-  struct Visitor {
+  struct ClientHeaders {
     std::string_view host, authorization;  // header values; empty if absent
   };
-  struct Judgement {
-    std::optional<HttpAnswer> refusal;
+  struct Decision {
+    std::optional<HttpResponse> refusal;
     // If set, the caller must apply the authentication throttle and then verify this token with
     // is_token() before it serves the request.
     std::optional<std::string> token;
   };
-  Judgement judge(HttpRight right, const Visitor& visitor) const;
-  bool is_token(std::string_view shown) const;
-  static HttpAnswer wrong_token();
+  Decision authorize(HttpPermission right, const ClientHeaders& client) const;
+  bool is_token(std::string_view presented) const;
+  static HttpResponse wrong_token();
 
  private:
-  bool is_own_name(std::string_view host) const;
+  bool is_allowed_host(std::string_view host) const;
 
   Rules rules_;
   bool loopback_ = false;

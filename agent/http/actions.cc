@@ -28,13 +28,13 @@ class Fields {
       json_ = Value::object();
     }
   }
-  std::string text(const char* key, bool wanted = false) {
+  std::string text(const char* key, bool required = false) {
     const std::optional<Value> value = take(key);
-    if (!value && wanted) fail(fmt::format("'{}' is missing", key));
+    if (!value && required) fail(fmt::format("'{}' is missing", key));
     if (value && !value->is_string()) fail(fmt::format("'{}' is not a string", key));
     return value && value->is_string() ? value->get<std::string>() : std::string();
   }
-  bool truth(const char* key) {
+  bool boolean(const char* key) {
     const std::optional<Value> value = take(key);
     if (value && !value->is_boolean()) fail(fmt::format("'{}' is not a boolean", key));
     return value && value->is_boolean() && value->get<bool>();
@@ -92,22 +92,22 @@ class Fields {
   std::string error_;
 };
 
-HttpAnswer refusal(const std::string& error) {
+HttpResponse command_failure(const std::string& error) {
   // Errors contain host and member names, so searching for "timeout" alone is not enough.
-  const bool late = is_broadcast_timeout(error) || error.contains(": i/o timeout");
-  return http_error(late ? 504 : 409, error);
+  const bool timed_out = is_broadcast_timeout(error) || error.contains(": i/o timeout");
+  return http_error(timed_out ? 504 : 409, error);
 }
 
 // If the request is invalid, responds with 400 and returns true.
-bool is_faulty(Fields& fields, const HttpDone& done) {
+bool reject_if_invalid(Fields& fields, const HttpDone& done) {
   const std::string error = fields.first_error();
   if (!error.empty()) done(http_error(400, error));
   return !error.empty();
 }
 
-Backend::Done told(const HttpDone& done) {
+Backend::Done respond_when_done(const HttpDone& done) {
   return [done](const std::string& error) {
-    done(error.empty() ? HttpAnswer{.body = "{}\n"} : refusal(error));
+    done(error.empty() ? HttpResponse{.body = "{}\n"} : command_failure(error));
   };
 }
 
@@ -143,14 +143,14 @@ class QueryBody : public HttpBody {
   struct Parts {
     Backend& backend;
     EventLoop& loop;
-    Duration blank_interval;
+    Duration keepalive_interval;
   };
   QueryBody(const Parts& parts, std::shared_ptr<Lines> lines)
       : parts_(parts), lines_(std::move(lines)) {
-    send_tx_buffers();
+    schedule_keepalive();
   }
   ~QueryBody() override {
-    parts_.loop.cancel(blank_timer_);
+    parts_.loop.cancel(keepalive_timer_);
     lines_->wake = nullptr;
     if (!lines_->finished && lines_->ticket != 0) parts_.backend.forget_query(lines_->ticket);
   }
@@ -164,16 +164,16 @@ class QueryBody : public HttpBody {
   void on_wake(std::function<void()> wake) override { lines_->wake = std::move(wake); }
 
  private:
-  void send_tx_buffers() {
-    blank_timer_ = parts_.loop.after(parts_.blank_interval, [this] {
+  void schedule_keepalive() {
+    keepalive_timer_ = parts_.loop.after(parts_.keepalive_interval, [this] {
       if (lines_->waiting.empty()) lines_->waiting = " ";
       if (lines_->wake) lines_->wake();
-      send_tx_buffers();
+      schedule_keepalive();
     });
   }
 
   const Parts parts_;
-  EventLoop::TimerId blank_timer_ = 0;
+  EventLoop::TimerId keepalive_timer_ = 0;
   const std::shared_ptr<Lines> lines_;
 };
 
@@ -194,7 +194,7 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
   callbacks.on_done = [=] { lines->end(); };
   const QueryTicket ticket = parts.backend.ask(
       query, std::move(callbacks), [parts, lines, done](const std::string& error) {
-        if (!error.empty()) return done(refusal(error));
+        if (!error.empty()) return done(command_failure(error));
         done({.type = "application/x-ndjson", .rest = std::make_unique<QueryBody>(parts, lines)});
       });
   lines->ticket = ticket;
@@ -202,66 +202,67 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
 
 }  // namespace
 
-void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop, Duration blank_interval) {
-  using ScenarioStep = std::function<void(Fields&, const HttpDone&)>;
-  const auto add = [&](std::string_view path, std::string_view sentence, ScenarioStep act) {
+void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
+                 Duration keepalive_interval) {
+  using Action = std::function<void(Fields&, const HttpDone&)>;
+  const auto add = [&](std::string_view path, std::string_view description, Action action) {
     routes.add(
         {.method = "POST",
          .path = path,
-         .sentence = sentence,
-         .right = HttpRight::actor,
-         .handler = [act = std::move(act)](const HttpRequest& request, const HttpDone& done) {
+         .description = description,
+         .right = HttpPermission::actor,
+         .handler = [action = std::move(action)](const HttpRequest& request, const HttpDone& done) {
            Fields fields(request.body);
-           act(fields, done);
+           action(fields, done);
          }});
   };
   add("/v1/event", "Sends a user event.", [&backend](Fields& fields, const HttpDone& done) {
     const EventRequest event{.name = fields.text("name", true),
                              .payload = fields.text("payload"),
-                             .coalesce = fields.truth("coalesce"),
+                             .coalesce = fields.boolean("coalesce"),
                              .gossip = fields.text("gossip")};
-    if (is_faulty(fields, done)) return;
-    backend.send_event(event, told(done));
+    if (reject_if_invalid(fields, done)) return;
+    backend.send_event(event, respond_when_done(done));
   });
   add("/v1/query", "Sends a query and streams acks and responses until it times out.",
-      [parts = QueryBody::Parts{backend, loop, blank_interval}](Fields& fields,
-                                                                const HttpDone& done) {
+      [parts = QueryBody::Parts{backend, loop, keepalive_interval}](Fields& fields,
+                                                                    const HttpDone& done) {
         const QueryRequest query{.name = fields.text("name", true),
                                  .payload = fields.text("payload"),
                                  .nodes = fields.list("nodes"),
                                  .tags = fields.tags("tags"),
                                  .timeout_ns = fields.duration("timeout").count(),
                                  .want_acks = true};
-        if (is_faulty(fields, done)) return;
+        if (reject_if_invalid(fields, done)) return;
         ask(parts, query, done);
       });
   add("/v1/tags", "Sets and deletes tags of the local member.",
       [&backend](Fields& fields, const HttpDone& done) {
         const TagsRequest tags{.tags = fields.tags("set"), .delete_tags = fields.list("delete")};
-        if (is_faulty(fields, done)) return;
-        backend.change_tags(tags, told(done));
+        if (reject_if_invalid(fields, done)) return;
+        backend.change_tags(tags, respond_when_done(done));
       });
   add("/v1/join", "Joins a cluster through the given addresses.",
       [&backend](Fields& fields, const HttpDone& done) {
         const JoinRequest join{.existing = fields.list("addresses"),
-                               .replay = fields.truth("replay")};
-        if (is_faulty(fields, done)) return;
+                               .replay = fields.boolean("replay")};
+        if (reject_if_invalid(fields, done)) return;
         backend.join(join, [done](std::size_t reached, const std::string& error) {
-          if (!error.empty()) return done(refusal(error));
+          if (!error.empty()) return done(command_failure(error));
           done({.body = fmt::format("{{\"reached\": {}}}\n", reached)});
         });
       });
   add("/v1/leave", "Leaves the cluster and stops the agent.",
       [&backend](Fields& fields, const HttpDone& done) {
-        if (is_faulty(fields, done)) return;
-        backend.leave(told(done));
+        if (reject_if_invalid(fields, done)) return;
+        backend.leave(respond_when_done(done));
       });
   add("/v1/force-leave", "Marks a failed member as left.",
       [&backend](Fields& fields, const HttpDone& done) {
         const ForceLeaveRequest leave{.node = fields.text("node", true),
-                                      .prune = fields.truth("prune")};
-        if (is_faulty(fields, done)) return;
-        backend.force_leave(leave, told(done));
+                                      .prune = fields.boolean("prune")};
+        if (reject_if_invalid(fields, done)) return;
+        backend.force_leave(leave, respond_when_done(done));
       });
 }
 

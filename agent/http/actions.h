@@ -14,6 +14,6 @@ namespace starling::agent {
 // `backend` and `loop` must outlive the routes. A client that disconnects while it waits for query
 // responses is detected within twice `keepalive_interval`.
 void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
-                 Duration blank_interval = std::chrono::seconds(15));
+                 Duration keepalive_interval = std::chrono::seconds(15));
 
 }  // namespace starling::agent

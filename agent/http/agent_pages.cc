@@ -21,7 +21,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 // Returns the counters from which top_stats() computes rates.
-Stats counted_then(const Counters& counters) {
+Stats rate_counters(const Counters& counters) {
   const auto text = [](std::uint64_t number) { return std::to_string(number); };
   return {{"starling",
            {{"probes_sent", text(counters.probes_sent)},
@@ -33,12 +33,12 @@ Stats counted_then(const Counters& counters) {
 }
 
 // Collects coordinate lookups and responds when the last one completes.
-struct Gathering {
+struct CoordinateCollector {
   Json found = Json::array();
   std::size_t open = 0;
   HttpDone done;
 
-  void one_less() {
+  void complete_one() {
     if (--open == 0) done({.body = line_of({{"coordinates", std::move(found)}}) + "\n"});
   }
 };
@@ -46,11 +46,11 @@ struct Gathering {
 }  // namespace
 
 void AgentPages::add_to(HttpRoutes& routes) {
-  const auto add = [&](std::string_view path, std::string_view sentence,
+  const auto add = [&](std::string_view path, std::string_view description,
                        void (AgentPages::*handler)(const HttpRequest&, const HttpDone&) const) {
     routes.add({.method = "GET",
                 .path = path,
-                .sentence = sentence,
+                .description = description,
                 .handler = [this, handler](const HttpRequest& request, const HttpDone& done) {
                   (this->*handler)(request, done);
                 }});
@@ -58,7 +58,7 @@ void AgentPages::add_to(HttpRoutes& routes) {
   add("/v1/agent", "Returns the agent's name, addresses, version and tags.", &AgentPages::agent);
   routes.add({.method = "GET",
               .path = "/v1/stats",
-              .sentence = "Returns the output of `starling top -count 1 -format json`.",
+              .description = "Returns the output of `starling top -count 1 -format json`.",
               .handler = [this](const HttpRequest&, const HttpDone& done) {
                 stats([done](const std::string& json) { done({.body = json + "\n"}); });
               }});
@@ -75,7 +75,7 @@ void AgentPages::stats(std::function<void(const std::string& json)> done) const 
     const auto& before = parts_.readings.before();
     const Duration elapsed = before ? EventLoop::now() - before->at : Duration{};
     const std::optional<Stats> then =
-        before ? std::optional(counted_then(before->stats.counters)) : std::nullopt;
+        before ? std::optional(rate_counters(before->stats.counters)) : std::nullopt;
     done(line_of(top_json(top_stats(stats, then, elapsed))));
   });
 }
@@ -149,17 +149,17 @@ void AgentPages::coordinates(const HttpRequest& request, const HttpDone& done) c
       std::min<std::uint64_t>(coordinates_max, request.number("sample", 0, UINT64_MAX));
   std::vector<std::string> names{parts_.config.node_name};
   // Each sample is the first live member at or after a random row, so duplicates are possible.
-  constexpr std::size_t rows_looked_at_max = 64;
+  constexpr std::size_t rows_scanned_max = 64;
   Rng rng(random_seed());
   for (std::uint64_t i = 0; i < sample && members.rows() > 0; ++i) {
     MembersMirror::Walk walk(static_cast<std::uint32_t>(rng.below(members.rows())));
     bool found = false;
     const auto take = [&](const MemberView& member) {
-      if (found || !lives(member.status)) return;
+      if (found || !is_live_status(member.status)) return;
       found = true;
       names.emplace_back(member.name);
     };
-    for (std::size_t rows = 0; rows < rows_looked_at_max && !found; ++rows) {
+    for (std::size_t rows = 0; rows < rows_scanned_max && !found; ++rows) {
       if (!members.visit_more(walk, 1, take)) break;
     }
   }
@@ -169,22 +169,22 @@ void AgentPages::coordinates(const HttpRequest& request, const HttpDone& done) c
     return !std::exchange(first, false) && name == parts_.config.node_name;
   });
 
-  const auto gathering = std::make_shared<Gathering>();
-  gathering->open = names.size();
-  gathering->done = done;
+  const auto collector = std::make_shared<CoordinateCollector>();
+  collector->open = names.size();
+  collector->done = done;
   for (const std::string& name : names) {
     parts_.backend.coordinate(
-        {.node = name}, [this, gathering, name](const std::optional<Coordinate>& known) {
+        {.node = name}, [this, collector, name](const std::optional<Coordinate>& known) {
           if (known) {
             const auto member = parts_.backend.members().find(name);
-            gathering->found.push_back({{"name", name},
+            collector->found.push_back({{"name", name},
                                         {"tags", member ? decode_tags(member->tags) : Tags{}},
                                         {"vector", known->vector},
                                         {"height", known->height},
                                         {"adjustment", known->adjustment},
                                         {"error", known->error}});
           }
-          gathering->one_less();
+          collector->complete_one();
         });
   }
 }

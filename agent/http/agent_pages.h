@@ -17,7 +17,7 @@
 namespace starling::agent {
 
 // Properties that are constant while the agent runs.
-struct AgentFacts {
+struct AgentProperties {
   std::string bind, advertise;
   std::string io;
   unsigned shards = 1;
@@ -32,7 +32,7 @@ class AgentPages {
   // All dependencies must outlive this object.
   struct Parts {
     const Config& config;
-    const AgentFacts& facts;
+    const AgentProperties& facts;
     Backend& backend;
     const MemberHistory& history;
     const Accusations& accusations;

@@ -11,25 +11,25 @@ namespace {
 
 constexpr std::string_view event_stream_type = "text/event-stream";
 // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
-constexpr std::string_view greeting = "retry: 2000\n\n";
+constexpr std::string_view stream_preamble = "retry: 2000\n\n";
 
 }  // namespace
 
 void StreamOutput::send(std::string_view event, std::string_view data) {
-  if (overrun_) return;
+  if (overflowed_) return;
   waiting_.append("event: ").append(event).append("\ndata: ").append(data).append("\n\n");
-  if (waiting_.size() > waiting_bytes_max) return is_overloaded();
+  if (waiting_.size() > waiting_bytes_max) return end_with_reload();
   wake();
 }
 
-void StreamOutput::is_overloaded() {
-  overrun_ = true;
+void StreamOutput::end_with_reload() {
+  overflowed_ = true;
   waiting_ = "event: reload\ndata: {}\n\n";
   wake();
 }
 
 void StreamOutput::comment() {
-  if (!overrun_ && waiting_.empty()) waiting_ = ":\n\n";
+  if (!overflowed_ && waiting_.empty()) waiting_ = ":\n\n";
   wake();
 }
 
@@ -47,14 +47,14 @@ class EventStreams::Stream : public HttpBody {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  Then read(std::string& piece) override {
-    while (out.open() && out.waiting_.empty() && beginning_ < topics.size()) {
-      if (topics[beginning_]->begin_more()) break;
-      ++beginning_;
+  Then read(std::string& chunk) override {
+    while (out.open() && out.waiting_.empty() && initial_topic_ < topics.size()) {
+      if (topics[initial_topic_]->send_initial_batch()) break;
+      ++initial_topic_;
     }
-    std::swap(piece, out.waiting_);
+    std::swap(chunk, out.waiting_);
     if (!out.open()) return Then::end;
-    return beginning_ < topics.size() ? Then::more : Then::wait;
+    return initial_topic_ < topics.size() ? Then::more : Then::wait;
   }
   void on_wake(std::function<void()> wake) override { out.wake_ = std::move(wake); }
 
@@ -63,7 +63,7 @@ class EventStreams::Stream : public HttpBody {
 
  private:
   const std::shared_ptr<std::map<const void*, StreamOutput*>> open_;
-  std::size_t beginning_ = 0;  // index of the topic that is sending its initial state
+  std::size_t initial_topic_ = 0;  // index of the topic that is sending its initial state
 };
 
 std::size_t EventStreams::streams() const {
@@ -72,7 +72,7 @@ std::size_t EventStreams::streams() const {
 
 void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
   if (open_->size() >= streams_max) {
-    HttpAnswer busy = http_error(503, "too many open streams");
+    HttpResponse busy = http_error(503, "too many open streams");
     busy.headers.emplace_back("Retry-After", "10");
     return done(std::move(busy));
   }
@@ -95,7 +95,8 @@ void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
   if (comment_timer_ == 0) {
     comment_timer_ = loop_.after(comment_interval, [this] { comment_all(); });
   }
-  done({.body = std::string(greeting), .type = event_stream_type, .rest = std::move(stream)});
+  done(
+      {.body = std::string(stream_preamble), .type = event_stream_type, .rest = std::move(stream)});
 }
 
 void EventStreams::comment_all() {

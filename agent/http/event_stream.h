@@ -31,9 +31,9 @@ class StreamOutput {
   // Queues an event; may be called at any time. `data` is JSON or other text without line breaks.
   void send(std::string_view event, std::string_view data);
   // Returns false once the client lags too far. It then receives only a final `reload` event.
-  bool open() const { return !overrun_; }
+  bool open() const { return !overflowed_; }
   // Drops the buffered events and ends the stream with `reload`. For slow or expensive clients.
-  void is_overloaded();
+  void end_with_reload();
 
  private:
   friend class EventStreams;
@@ -41,7 +41,7 @@ class StreamOutput {
   void wake();
 
   std::string waiting_;
-  bool overrun_ = false;
+  bool overflowed_ = false;
   std::function<void()> wake_;
 };
 
@@ -51,7 +51,7 @@ class StreamTopic {
   virtual ~StreamTopic() = default;
   // Sends the next batch of the initial state: tens of KiB, or well under a millisecond of work.
   // Called when the client has consumed the previous batch. Returns false after the last batch.
-  virtual bool begin_more() { return false; }
+  virtual bool send_initial_batch() { return false; }
 };
 
 class EventStreams {

@@ -13,17 +13,17 @@ std::string_view HttpRequest::argument(std::string_view key) const {
   return at == arguments.rend() ? std::string_view() : at->second;
 }
 
-std::uint64_t HttpRequest::number(std::string_view key, std::uint64_t otherwise,
-                                  std::uint64_t most) const {
+std::uint64_t HttpRequest::number(std::string_view key, std::uint64_t fallback,
+                                  std::uint64_t max) const {
   const std::string_view text = argument(key);
   std::uint64_t value = 0;
   const char* const end = text.data() + text.size();
-  const auto [read_to, problem] = std::from_chars(text.data(), end, value);
-  if (text.empty() || problem != std::errc() || read_to != end || value > most) return otherwise;
+  const auto [read_to, error] = std::from_chars(text.data(), end, value);
+  if (text.empty() || error != std::errc() || read_to != end || value > max) return fallback;
   return value;
 }
 
-HttpAnswer http_error(unsigned status, std::string_view text) {
+HttpResponse http_error(unsigned status, std::string_view text) {
   return {.status = status, .body = "{\"error\": " + json_quote(text) + "}\n"};
 }
 

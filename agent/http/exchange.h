@@ -25,7 +25,7 @@ struct HttpRequest {
   // Returns the last query parameter with this key, or "".
   std::string_view argument(std::string_view key) const;
   // Returns a numeric query parameter, or `fallback` if it is absent, malformed or above `max`.
-  std::uint64_t number(std::string_view key, std::uint64_t otherwise, std::uint64_t most) const;
+  std::uint64_t number(std::string_view key, std::uint64_t fallback, std::uint64_t max) const;
 };
 
 // A response body that is produced in chunks, because it is long or not yet available. The server
@@ -52,7 +52,7 @@ class HttpBody {
 inline constexpr std::string_view json_type = "application/json";
 inline constexpr std::string_view plain_type = "text/plain; charset=utf-8";
 
-struct HttpAnswer {
+struct HttpResponse {
   unsigned status = 200;
   std::string body;
   std::string_view type = json_type;  // must refer to static storage
@@ -61,10 +61,10 @@ struct HttpAnswer {
 };
 
 // {"error": "..."}
-HttpAnswer http_error(unsigned status, std::string_view text);
+HttpResponse http_error(unsigned status, std::string_view text);
 
 // Call exactly once, immediately or later. Safe to call after the client has disconnected.
-using HttpDone = std::function<void(HttpAnswer)>;
+using HttpDone = std::function<void(HttpResponse)>;
 // `request` is valid until the handler returns.
 using HttpHandler = std::function<void(const HttpRequest& request, HttpDone done)>;
 

@@ -19,8 +19,8 @@ namespace starling::agent {
 class MemberCursor {
  public:
   // A batch ends after this many rows, or after this time if the expressions are slow.
-  static constexpr std::size_t portion_rows = 1024;
-  static constexpr Duration portion_time = std::chrono::microseconds(500);
+  static constexpr std::size_t batch_rows = 1024;
+  static constexpr Duration batch_time = std::chrono::microseconds(500);
 
   // Returns an error message if the request's filters are invalid.
   static std::expected<MemberCursor, std::string> from(const HttpRequest& request,
@@ -29,11 +29,11 @@ class MemberCursor {
   // Calls visit(const MemberView&) for each matching member of the next batch, until `visit`
   // returns false. Returns false after the last row.
   template <class Visit>
-  bool visit_portion(Visit&& visit);
+  bool visit_batch(Visit&& visit);
   // The next row to visit.
   std::uint32_t row() const { return walk_.row(); }
   // Applies the filter to one member, for change notifications.
-  bool wants(const MemberView& member) {
+  bool accepts(const MemberView& member) {
     filter_.go_on();
     return filter_.matches(member);
   }
@@ -48,16 +48,16 @@ class MemberCursor {
 };
 
 template <class Visit>
-bool MemberCursor::visit_portion(Visit&& visit) {
+bool MemberCursor::visit_batch(Visit&& visit) {
   filter_.go_on();
-  const Instant until = EventLoop::now() + portion_time;
+  const Instant until = EventLoop::now() + batch_time;
   bool go_on = true;
-  for (std::size_t rows = 0; rows < portion_rows && go_on; ++rows) {
+  for (std::size_t rows = 0; rows < batch_rows && go_on; ++rows) {
     if (rows > 0 && EventLoop::now() > until) break;  // one match may take milliseconds
-    const auto look = [&](const MemberView& member) {
+    const auto visit_if_matching = [&](const MemberView& member) {
       if (filter_.matches(member)) go_on = visit(member);
     };
-    if (!members_->visit_more(walk_, 1, look)) return false;
+    if (!members_->visit_more(walk_, 1, visit_if_matching)) return false;
   }
   return true;
 }

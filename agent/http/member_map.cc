@@ -12,20 +12,20 @@ namespace starling::agent {
 namespace {
 
 // Batch sizes that take well under a millisecond.
-constexpr std::uint32_t rows_looked_at = 64, rows_counted = 2048, rows_told = 4096;
+constexpr std::uint32_t sample_batch_rows = 64, count_batch_rows = 2048, send_batch_rows = 4096;
 // The number of rows that are sampled to find grouping tags.
 constexpr std::uint32_t rows_sampled = 1024;
-constexpr std::size_t tags_told_max = 16, values_seen_max = 64;
-constexpr std::size_t changes_told_max = 4096, changes_named_max = 64;
-constexpr Duration soon = std::chrono::milliseconds(20);
+constexpr std::size_t tags_sent_max = 16, values_seen_max = 64;
+constexpr std::size_t changes_sent_max = 4096, changes_named_max = 64;
+constexpr Duration backlog_delay = std::chrono::milliseconds(20);
 // Smaller clusters are not grouped by default.
 constexpr std::size_t grouped_min = 25;
 constexpr std::size_t suspicions_max = 1024;
 constexpr unsigned status_bits = 3;
 
 // Default grouping tags, in order of preference: locations first.
-constexpr std::array<std::string_view, 9> usual_tags{"zone", "az",   "dc",   "datacenter", "region",
-                                                     "site", "rack", "role", "kind"};
+constexpr std::array<std::string_view, 9> default_group_tags{
+    "zone", "az", "dc", "datacenter", "region", "site", "rack", "role", "kind"};
 
 std::string json_list(const std::vector<std::string>& texts) {
   std::string list = "[";
@@ -45,34 +45,35 @@ MemberMap::MemberMap(const Parts& parts, const HttpRequest& request, StreamOutpu
   }
 }
 
-bool MemberMap::begin_more() {
+bool MemberMap::send_initial_batch() {
   switch (phase_) {
-    case Phase::looking:
-      look_at_tags();
+    case Phase::sampling:
+      sample_tags();
       return true;
     case Phase::counting:
       count_groups();
       return true;
-    case Phase::telling:
-      tell_rows();
-      return phase_ == Phase::telling;
+    case Phase::sending:
+      send_rows();
+      return phase_ == Phase::sending;
     case Phase::following:
       return false;
   }
   return false;
 }
 
-void MemberMap::look_at_tags() {
-  const bool more = parts_.members.visit_more(walk_, rows_looked_at, [&](const MemberView& member) {
-    for (auto& [key, value] : decode_tags(member.tags)) {
-      std::set<std::string>& values = seen_[key];
-      if (values.size() <= values_seen_max) values.insert(std::move(value));
-    }
-  });
+void MemberMap::sample_tags() {
+  const bool more =
+      parts_.members.visit_more(walk_, sample_batch_rows, [&](const MemberView& member) {
+        for (auto& [key, value] : decode_tags(member.tags)) {
+          std::set<std::string>& values = seen_[key];
+          if (values.size() <= values_seen_max) values.insert(std::move(value));
+        }
+      });
   if (more && walk_.row() < rows_sampled) return;
   // A tag with too many distinct values is useless for grouping.
   std::erase_if(seen_, [](const auto& tag) { return tag.second.size() > values_seen_max; });
-  while (seen_.size() > tags_told_max) seen_.erase(std::prev(seen_.end()));
+  while (seen_.size() > tags_sent_max) seen_.erase(std::prev(seen_.end()));
   if (!by_) choose_tag();
   walk_ = MembersMirror::Walk();
   phase_ = Phase::counting;
@@ -85,25 +86,25 @@ void MemberMap::choose_tag() {
     const auto seen = seen_.find(tag);
     return seen != seen_.end() && seen->second.size() > 1;
   };
-  const auto* const found = std::ranges::find_if(usual_tags, divides);
-  if (found != usual_tags.end()) by_ = std::string(*found);
+  const auto* const found = std::ranges::find_if(default_group_tags, divides);
+  if (found != default_group_tags.end()) by_ = std::string(*found);
 }
 
 void MemberMap::count_groups() {
-  const bool more = !by_->empty() &&
-                    parts_.members.visit_more(walk_, rows_counted, [&](const MemberView& member) {
-                      const std::string_view value = tag_in(member.tags, *by_);
-                      const auto at = sizes_.find(value);
-                      if (at != sizes_.end()) {
-                        ++at->second;
-                      } else if (sizes_.size() < values_max) {
-                        sizes_.emplace(value, 1);
-                      }
-                    });
-  if (!more) tell_head();
+  const bool more = !by_->empty() && parts_.members.visit_more(
+                                         walk_, count_batch_rows, [&](const MemberView& member) {
+                                           const std::string_view value = tag_in(member.tags, *by_);
+                                           const auto at = sizes_.find(value);
+                                           if (at != sizes_.end()) {
+                                             ++at->second;
+                                           } else if (sizes_.size() < values_max) {
+                                             sizes_.emplace(value, 1);
+                                           }
+                                         });
+  if (!more) send_header();
 }
 
-void MemberMap::tell_head() {
+void MemberMap::send_header() {
   std::vector<std::pair<std::uint32_t, std::string>> largest;
   for (const auto& [value, size] : sizes_) largest.emplace_back(size, value);
   std::ranges::sort(largest, std::ranges::greater());
@@ -125,23 +126,24 @@ void MemberMap::tell_head() {
   if (rows_ <= named_rows_max) {
     names.resize(rows_);
     for (std::uint32_t row = 0; row < rows_; ++row) {
-      MembersMirror::Walk place(row);
-      parts_.members.visit_more(place, 1,
+      MembersMirror::Walk cursor(row);
+      parts_.members.visit_more(cursor, 1,
                                 [&](const MemberView& member) { names[row] = member.name; });
     }
     head += ",\"names\":" + json_list(names);
   }
   out_.send("map", head + "}");
   // Subscribe before sending the rows, so that no change is missed.
-  seat_ = parts_.members.changes().add([this](const auto& change) { queue_change(change.row); });
-  look_at_suspicions();
+  subscription_ =
+      parts_.members.changes().add([this](const auto& change) { queue_change(change.row); });
+  refresh_suspicions();
   walk_ = MembersMirror::Walk();
-  phase_ = Phase::telling;
+  phase_ = Phase::sending;
 }
 
-void MemberMap::tell_rows() {
+void MemberMap::send_rows() {
   std::string bytes;
-  while (walk_.row() < rows_ && bytes.size() < rows_told) {
+  while (walk_.row() < rows_ && bytes.size() < send_batch_rows) {
     const std::uint32_t row = walk_.row();
     std::uint8_t byte = 0;
     parts_.members.visit_more(walk_, 1,
@@ -151,12 +153,12 @@ void MemberMap::tell_rows() {
   if (!bytes.empty()) out_.send("map-rows", "\"" + base64_encode(bytes) + "\"");
   if (walk_.row() < rows_) return;
   phase_ = Phase::following;
-  timer_ = parts_.loop.after(soon, [this] { tell_changes(); });
+  timer_ = parts_.loop.after(backlog_delay, [this] { send_changes(); });
 }
 
 std::uint8_t MemberMap::byte_of(std::uint32_t row, const MemberView& member) const {
   auto status = static_cast<unsigned>(member.status);
-  if (lives(member.status) && suspected_.contains(row)) status = suspected;
+  if (is_live_status(member.status) && suspected_.contains(row)) status = suspected;
   unsigned group = 0;
   if (!by_->empty()) {
     const auto at = groups_.find(tag_in(member.tags, *by_));
@@ -166,13 +168,13 @@ std::uint8_t MemberMap::byte_of(std::uint32_t row, const MemberView& member) con
 }
 
 void MemberMap::queue_change(std::uint32_t row) {
-  if (row >= noted_.size()) noted_.resize(row + row / 2 + 1);
-  if (noted_[row]) return;
-  noted_[row] = true;
+  if (row >= queued_.size()) queued_.resize(row + row / 2 + 1);
+  if (queued_[row]) return;
+  queued_[row] = true;
   changed_.push_back(row);
 }
 
-void MemberMap::look_at_suspicions() {
+void MemberMap::refresh_suspicions() {
   std::unordered_set<std::uint32_t> rows;
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_max)) {
     if (const auto row = parts_.members.row_of(name)) rows.insert(*row);
@@ -186,18 +188,18 @@ void MemberMap::look_at_suspicions() {
   suspected_ = std::move(rows);
 }
 
-void MemberMap::tell_changes() {
-  look_at_suspicions();
+void MemberMap::send_changes() {
+  refresh_suspicions();
   std::string list = "[";
-  const std::size_t count = std::min(changed_.size(), changes_told_max);
+  const std::size_t count = std::min(changed_.size(), changes_sent_max);
   for (std::size_t i = 0; i < count; ++i) {
     const std::uint32_t row = changed_.back();
     changed_.pop_back();
-    noted_[row] = false;
+    queued_[row] = false;
     std::uint8_t byte = 0;
     std::string name;
-    MembersMirror::Walk place(row);
-    parts_.members.visit_more(place, 1, [&](const MemberView& member) {
+    MembersMirror::Walk cursor(row);
+    parts_.members.visit_more(cursor, 1, [&](const MemberView& member) {
       byte = byte_of(row, member);
       if (i < changes_named_max) append_json(name, member.name);
     });
@@ -206,7 +208,8 @@ void MemberMap::tell_changes() {
   }
   if (count > 0) out_.send("map-changes", list + "]");
   if (!out_.open()) return;
-  timer_ = parts_.loop.after(changed_.empty() ? interval : soon, [this] { tell_changes(); });
+  timer_ =
+      parts_.loop.after(changed_.empty() ? interval : backlog_delay, [this] { send_changes(); });
 }
 
 }  // namespace starling::agent

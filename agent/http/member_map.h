@@ -51,24 +51,24 @@ class MemberMap : public StreamTopic {
   MemberMap(const MemberMap&) = delete;
   MemberMap& operator=(const MemberMap&) = delete;
 
-  bool begin_more() override;
+  bool send_initial_batch() override;
 
  private:
-  enum class Phase : std::uint8_t { looking, counting, telling, following };
+  enum class Phase : std::uint8_t { sampling, counting, sending, following };
 
-  void look_at_tags();  // samples members to find the tags that can form groups
+  void sample_tags();   // samples members to find the tags that can form groups
   void choose_tag();    // used if the client specified no tag
   void count_groups();  // processes one batch
-  void tell_head();
-  void tell_rows();  // sends one batch
+  void send_header();
+  void send_rows();  // sends one batch
   void queue_change(std::uint32_t row);
-  void look_at_suspicions();
-  void tell_changes();
+  void refresh_suspicions();
+  void send_changes();
   std::uint8_t byte_of(std::uint32_t row, const MemberView& member) const;
 
   const Parts parts_;
   StreamOutput& out_;
-  Phase phase_ = Phase::looking;
+  Phase phase_ = Phase::sampling;
   std::optional<std::string> by_;  // empty: no groups
   MembersMirror::Walk walk_;
   std::map<std::string, std::set<std::string>, std::less<>> seen_;  // sampled values of each tag
@@ -77,10 +77,10 @@ class MemberMap : public StreamTopic {
   std::uint32_t rows_ = 0;  // row count when the header was sent
 
   std::vector<std::uint32_t> changed_;  // changed rows that have not been sent yet
-  std::vector<bool> noted_;             // per row: whether it is in changed_
+  std::vector<bool> queued_;            // per row: whether it is in changed_
   std::unordered_set<std::uint32_t> suspected_;
   EventLoop::TimerId timer_ = 0;
-  CallbackHandle seat_;
+  CallbackHandle subscription_;
 };
 
 }  // namespace starling::agent

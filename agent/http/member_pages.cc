@@ -19,27 +19,27 @@ namespace starling::agent {
 namespace {
 
 constexpr std::string_view ndjson_type = "application/x-ndjson";
-constexpr std::size_t piece_bytes = 16 * 1024;
+constexpr std::size_t member_chunk_bytes = 16 * 1024;
 
 // {"members": [...], "next": ROW}
 class PageBody : public HttpBody {
  public:
-  PageBody(MemberCursor wanted, std::size_t limit) : wanted_(std::move(wanted)), left_(limit) {}
+  PageBody(MemberCursor cursor, std::size_t limit) : cursor_(std::move(cursor)), left_(limit) {}
   Then read(std::string& out) override {
-    const bool more = wanted_.visit_portion([&](const MemberView& member) {
+    const bool more = cursor_.visit_batch([&](const MemberView& member) {
       out += std::exchange(first_, false) ? "\n" : ",\n";
       append_json(out, member);
-      return --left_ > 0 && out.size() < piece_bytes;
+      return --left_ > 0 && out.size() < member_chunk_bytes;
     });
     if (more && left_ > 0) return Then::more;
     out += "\n]";
-    if (more) out += fmt::format(", \"next\": {}", wanted_.row());
+    if (more) out += fmt::format(", \"next\": {}", cursor_.row());
     out += "}\n";
     return Then::end;
   }
 
  private:
-  MemberCursor wanted_;
+  MemberCursor cursor_;
   std::size_t left_;
   bool first_ = true;
 };
@@ -47,24 +47,24 @@ class PageBody : public HttpBody {
 // Streams one member per line.
 class ListBody : public HttpBody {
  public:
-  ListBody(MemberCursor wanted, std::shared_ptr<std::size_t> open)
-      : wanted_(std::move(wanted)), open_(std::move(open)) {
+  ListBody(MemberCursor cursor, std::shared_ptr<std::size_t> open)
+      : cursor_(std::move(cursor)), open_(std::move(open)) {
     ++*open_;
   }
   ~ListBody() override { --*open_; }
   ListBody(const ListBody&) = delete;
   ListBody& operator=(const ListBody&) = delete;
   Then read(std::string& out) override {
-    const bool more = wanted_.visit_portion([&](const MemberView& member) {
+    const bool more = cursor_.visit_batch([&](const MemberView& member) {
       append_json(out, member);
       out += '\n';
-      return out.size() < piece_bytes;
+      return out.size() < member_chunk_bytes;
     });
     return more ? Then::more : Then::end;
   }
 
  private:
-  MemberCursor wanted_;
+  MemberCursor cursor_;
   const std::shared_ptr<std::size_t> open_;
 };
 
@@ -92,10 +92,10 @@ struct Counts {
 
 class SummaryBody : public HttpBody {
  public:
-  SummaryBody(MemberCursor wanted, std::string tag)
-      : wanted_(std::move(wanted)), tag_(std::move(tag)) {}
+  SummaryBody(MemberCursor cursor, std::string tag)
+      : cursor_(std::move(cursor)), tag_(std::move(tag)) {}
   Then read(std::string& out) override {
-    const bool more = wanted_.visit_portion([&](const MemberView& member) {
+    const bool more = cursor_.visit_batch([&](const MemberView& member) {
       all_.add(member.status);
       if (!tag_.empty()) counts_of(tag_in(member.tags, tag_)).add(member.status);
       return true;
@@ -116,25 +116,25 @@ class SummaryBody : public HttpBody {
     out = "{\"all\": {" + all_.json() + "}";
     if (!tag_.empty()) {
       std::vector<std::pair<std::string_view, Counts>> largest(values_.begin(), values_.end());
-      const auto told = std::min(largest.size(), MemberPages::values_told_max);
-      std::ranges::partial_sort(largest, largest.begin() + static_cast<std::ptrdiff_t>(told),
+      const auto reported = std::min(largest.size(), MemberPages::values_reported_max);
+      std::ranges::partial_sort(largest, largest.begin() + static_cast<std::ptrdiff_t>(reported),
                                 std::ranges::greater(),
                                 [](const auto& value) { return value.second.all; });
       out += ", \"by\": ";
       append_json(out, tag_);
       out += ", \"values\": [";
-      for (std::size_t i = 0; i < told; ++i) {
+      for (std::size_t i = 0; i < reported; ++i) {
         out += i == 0 ? "\n{\"value\": " : ",\n{\"value\": ";
         append_json(out, largest[i].first);
         out += ", " + largest[i].second.json() + "}";
       }
-      for (std::size_t i = told; i < largest.size(); ++i) other_.add(largest[i].second);
+      for (std::size_t i = reported; i < largest.size(); ++i) other_.add(largest[i].second);
       out += "\n], \"other\": {" + other_.json() + "}";
     }
     out += "}\n";
   }
 
-  MemberCursor wanted_;
+  MemberCursor cursor_;
   const std::string tag_;  // if empty, only the totals are reported
   Counts all_, other_;
   std::map<std::string, Counts, std::less<>> values_;
@@ -143,11 +143,11 @@ class SummaryBody : public HttpBody {
 }  // namespace
 
 void MemberPages::add_to(HttpRoutes& routes) {
-  const auto add = [&](std::string_view path, std::string_view sentence,
+  const auto add = [&](std::string_view path, std::string_view description,
                        void (MemberPages::*handler)(const HttpRequest&, const HttpDone&)) {
     routes.add({.method = "GET",
                 .path = path,
-                .sentence = sentence,
+                .description = description,
                 .handler = [this, handler](const HttpRequest& request, const HttpDone& done) {
                   (this->*handler)(request, done);
                 }});
@@ -159,24 +159,24 @@ void MemberPages::add_to(HttpRoutes& routes) {
 }
 
 void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
-  auto wanted = MemberCursor::from(request, backend_.members());
-  if (!wanted) return done(http_error(400, wanted.error()));
+  auto cursor = MemberCursor::from(request, backend_.members());
+  if (!cursor) return done(http_error(400, cursor.error()));
   const bool all = request.argument("format") == "ndjson" ||
                    request.accept.find(ndjson_type) != std::string::npos;
   if (!all) {
     const std::uint64_t limit =
         std::max<std::uint64_t>(1, request.number("limit", page_members_max, page_members_max));
     return done(
-        {.body = "{\"members\": [", .rest = std::make_unique<PageBody>(std::move(*wanted), limit)});
+        {.body = "{\"members\": [", .rest = std::make_unique<PageBody>(std::move(*cursor), limit)});
   }
   if (*lists_ >= lists_max) {
-    HttpAnswer busy = http_error(503, "too many member lists in progress");
+    HttpResponse busy = http_error(503, "too many member lists in progress");
     busy.headers.emplace_back("Retry-After", "5");
     return done(std::move(busy));
   }
   done({.body = {},
         .type = ndjson_type,
-        .rest = std::make_unique<ListBody>(std::move(*wanted), lists_)});
+        .rest = std::make_unique<ListBody>(std::move(*cursor), lists_)});
 }
 
 void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
@@ -195,9 +195,9 @@ void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
 }
 
 void MemberPages::summary(const HttpRequest& request, const HttpDone& done) {
-  auto wanted = MemberCursor::from(request, backend_.members());
-  if (!wanted) return done(http_error(400, wanted.error()));
-  done({.rest = std::make_unique<SummaryBody>(std::move(*wanted),
+  auto cursor = MemberCursor::from(request, backend_.members());
+  if (!cursor) return done(http_error(400, cursor.error()));
+  done({.rest = std::make_unique<SummaryBody>(std::move(*cursor),
                                               std::string(request.argument("by")))});
 }
 

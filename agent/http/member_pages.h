@@ -18,7 +18,7 @@ class MemberPages {
   static constexpr std::size_t lists_max = 4;
   // A summary reports the values_reported_max most common values of a tag and combines the rest. It
   // tracks at most values_max distinct values; further values count toward the rest.
-  static constexpr std::size_t values_told_max = 100;
+  static constexpr std::size_t values_reported_max = 100;
   static constexpr std::size_t values_max = 8192;
 
   // `backend` must outlive this object.

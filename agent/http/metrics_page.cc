@@ -34,8 +34,8 @@ bool is_plain_counter(std::string_view name) {
   return !name.starts_with("probes_within_") && !name.ends_with("_nanoseconds");
 }
 
-void one(std::string& page, std::string_view name, std::string_view type, std::string_view help,
-         double value) {
+void append_scalar(std::string& page, std::string_view name, std::string_view type,
+                   std::string_view help, double value) {
   append_series(page, name, type, help);
   fmt::format_to(std::back_inserter(page), "{} {}\n", name, value);
 }
@@ -119,24 +119,26 @@ void append_state(std::string& page, const starling::Stats& stats, const MemberC
       .with("intent", seconds(stats.intent_age_ms))
       .with("event", seconds(stats.event_age_ms))
       .with("query", seconds(stats.query_age_ms));
-  one(page, "starling_broadcasts_dropped_total", "counter",
-      "Messages not gossiped because their queue was full or they were too large.",
-      static_cast<double>(stats.broadcasts_dropped));
+  append_scalar(page, "starling_broadcasts_dropped_total", "counter",
+                "Messages not gossiped because their queue was full or they were too large.",
+                static_cast<double>(stats.broadcasts_dropped));
   family(page, "starling_lamport_time", "clock", "gauge",
          "Current value of each Serf Lamport clock. A sudden jump indicates a faulty peer.")
       .with("member", stats.member_time)
       .with("event", stats.event_time)
       .with("query", stats.query_time);
-  one(page, "starling_incarnation", "gauge", "Current incarnation number of the local member.",
-      stats.incarnation);
-  one(page, "starling_suspicions", "gauge", "Number of members currently suspected.",
-      stats.suspicions);
-  one(page, "starling_health_score", "gauge",
-      "Local health score as defined by memberlist. 0 is healthy; higher is worse.",
-      stats.health_score);
-  one(page, "starling_hosted_members", "gauge",
-      "Number of members hosted by this agent, including the local member.", stats.hosted);
-  one(page, "starling_streams", "gauge", "Number of open TCP streams to peers.", stats.streams);
+  append_scalar(page, "starling_incarnation", "gauge",
+                "Current incarnation number of the local member.", stats.incarnation);
+  append_scalar(page, "starling_suspicions", "gauge", "Number of members currently suspected.",
+                stats.suspicions);
+  append_scalar(page, "starling_health_score", "gauge",
+                "Local health score as defined by memberlist. 0 is healthy; higher is worse.",
+                stats.health_score);
+  append_scalar(page, "starling_hosted_members", "gauge",
+                "Number of members hosted by this agent, including the local member.",
+                stats.hosted);
+  append_scalar(page, "starling_streams", "gauge", "Number of open TCP streams to peers.",
+                stats.streams);
 }
 
 // Returns the fields of /proc/self/stat after the process name, which may contain any character.
@@ -195,7 +197,7 @@ std::string label_value(std::string_view text) {
 }
 
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
-                         const MetricsFacts& facts) {
+                         const MetricsProperties& facts) {
   std::string page;
   append_series(page, "starling_info", "gauge",
                 "Version and configuration of this agent, as labels. The value is always 1.");
@@ -203,11 +205,12 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
                  "starling_info{{version=\"{}\",io=\"{}\",shards=\"{}\",encrypted=\"{}\"}} 1\n",
                  label_value(facts.version), label_value(facts.io), facts.shards, stats.encrypted);
   append_state(page, stats, changes);
-  one(page, "starling_members_max", "gauge", "Capacity of the member table, set by -members-max.",
-      static_cast<double>(facts.members_max));
-  one(page, "starling_memory_reserved_bytes", "gauge",
-      "Virtual memory reserved by the engine. Untouched pages use no physical memory.",
-      static_cast<double>(facts.memory_reserved));
+  append_scalar(page, "starling_members_max", "gauge",
+                "Capacity of the member table, set by -members-max.",
+                static_cast<double>(facts.members_max));
+  append_scalar(page, "starling_memory_reserved_bytes", "gauge",
+                "Virtual memory reserved by the engine. Untouched pages use no physical memory.",
+                static_cast<double>(facts.memory_reserved));
   append_counters(page, stats.counters);
   return page;
 }
@@ -222,10 +225,11 @@ std::string process_metrics() {
     return std::strtod(fields[field].c_str(), nullptr);
   };
   const auto ticks = static_cast<double>(sysconf(_SC_CLK_TCK));
-  one(page, "process_cpu_seconds_total", "counter",
-      "Total user and system CPU time spent in seconds.", (number(user) + number(system)) / ticks);
-  one(page, "process_resident_memory_bytes", "gauge", "Resident memory size in bytes.",
-      number(resident) * static_cast<double>(sysconf(_SC_PAGESIZE)));
+  append_scalar(page, "process_cpu_seconds_total", "counter",
+                "Total user and system CPU time spent in seconds.",
+                (number(user) + number(system)) / ticks);
+  append_scalar(page, "process_resident_memory_bytes", "gauge", "Resident memory size in bytes.",
+                number(resident) * static_cast<double>(sysconf(_SC_PAGESIZE)));
   if (const auto boot = boot_time()) {
     append_series(page, "process_start_time_seconds", "gauge",
                   "Start time of the process in seconds since the Unix epoch.");
@@ -235,8 +239,8 @@ std::string process_metrics() {
   std::error_code error;
   const std::filesystem::directory_iterator files("/proc/self/fd", error);
   if (!error) {
-    one(page, "process_open_fds", "gauge", "Number of open file descriptors.",
-        static_cast<double>(std::distance(begin(files), end(files))));
+    append_scalar(page, "process_open_fds", "gauge", "Number of open file descriptors.",
+                  static_cast<double>(std::distance(begin(files), end(files))));
   }
   return page;
 }
@@ -248,9 +252,9 @@ std::string serf_metrics_page(const Metrics& metrics) {
     constexpr std::string_view help = "Serf-compatible metric, also sent to statsd if configured.";
     switch (total.kind) {
       case Metrics::Total::Kind::counter:
-        return one(page, name, "counter", help, total.value.sum);
+        return append_scalar(page, name, "counter", help, total.value.sum);
       case Metrics::Total::Kind::gauge:
-        return one(page, name, "gauge", help, total.value.sum);
+        return append_scalar(page, name, "gauge", help, total.value.sum);
       case Metrics::Total::Kind::sample:
         // Samples are sent as milliseconds whatever their real unit, and the statsd exporter
         // converts them to seconds.

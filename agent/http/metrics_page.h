@@ -23,7 +23,7 @@ struct MemberChanges {
   void count(MemberEventKind kind) { ++times.at(static_cast<std::size_t>(kind)); }
 };
 
-struct MetricsFacts {
+struct MetricsProperties {
   std::string_view version, io;
   unsigned shards = 1;
   std::uint64_t members_max = 0;
@@ -31,7 +31,7 @@ struct MetricsFacts {
 };
 
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
-                         const MetricsFacts& facts);
+                         const MetricsProperties& facts);
 // Returns the standard process metrics: resident memory, CPU time, open files and start time.
 std::string process_metrics();
 // Returns the agent's statsd metrics under the names that the Prometheus statsd exporter would give

@@ -26,13 +26,13 @@ Propagation::Propagation(EventLoop& loop, Backend& backend, Options options)
   }
 }
 
-std::vector<std::string> Propagation::draw() {
+std::vector<std::string> Propagation::sample_members() {
   const MembersMirror& members = backend_.members();
   std::vector<std::string> names;
   std::size_t space = options_.query_bytes_max - std::min(options_.query_bytes_max, query_bytes);
-  constexpr std::size_t draws_max = 8 * members_asked_max;
-  for (std::size_t i = 0; i < draws_max && names.size() < members_asked_max && members.rows() > 0;
-       ++i) {
+  constexpr std::size_t attempts_max = 8 * members_queried_max;
+  for (std::size_t i = 0;
+       i < attempts_max && names.size() < members_queried_max && members.rows() > 0; ++i) {
     MembersMirror::Walk walk(static_cast<std::uint32_t>(rng_.below(members.rows())));
     members.visit_more(walk, 1, [&](const MemberView& member) {
       const std::size_t bytes = member.name.size() + name_bytes;
@@ -49,22 +49,24 @@ void Propagation::measure() {
   timer_ = loop_.after(std::max(interval_min, options_.interval), [this] { measure(); });
   QueryRequest query;
   query.name = query_name;
-  query.nodes = draw();
+  query.nodes = sample_members();
   query.want_acks = true;
   if (query.nodes.empty()) return;
-  const Instant asked = EventLoop::now();
-  const auto open = std::make_shared<std::size_t>(query.nodes.size());
+  const Instant sent_at = EventLoop::now();
+  const auto pending = std::make_shared<std::size_t>(query.nodes.size());
   QueryCallbacks callbacks;
-  callbacks.on_ack = [found = found_, asked, open](std::string_view) {
-    if (*open == 0) return;
-    --*open;
-    const double seconds = in_seconds(EventLoop::now() - asked);
-    for (std::size_t i = 0; i < bounds.size(); ++i) found->within[i] += seconds <= bounds[i];
-    found->seconds += seconds;
-    ++found->acked;
+  callbacks.on_ack = [results = results_, sent_at, pending](std::string_view) {
+    if (*pending == 0) return;
+    --*pending;
+    const double seconds = in_seconds(EventLoop::now() - sent_at);
+    for (std::size_t i = 0; i < bounds.size(); ++i) results->within[i] += seconds <= bounds[i];
+    results->seconds += seconds;
+    ++results->acked;
   };
   callbacks.on_response = [](std::string_view, std::string_view) {};
-  callbacks.on_done = [found = found_, open] { found->missed += std::exchange(*open, 0); };
+  callbacks.on_done = [results = results_, pending] {
+    results->missed += std::exchange(*pending, 0);
+  };
   backend_.ask(query, std::move(callbacks), [](const std::string&) {});
 }
 
@@ -76,15 +78,15 @@ std::string Propagation::metrics() const {
                 "Time from sending a propagation query to receiving a member's ack.");
   for (std::size_t i = 0; i < bounds.size(); ++i) {
     fmt::format_to(std::back_inserter(page), "{}_bucket{{le=\"{}\"}} {}\n", name, bounds[i],
-                   found_->within[i]);
+                   results_->within[i]);
   }
   fmt::format_to(std::back_inserter(page),
-                 "{0}_bucket{{le=\"+Inf\"}} {1}\n{0}_sum {2}\n{0}_count {1}\n", name, found_->acked,
-                 found_->seconds);
+                 "{0}_bucket{{le=\"+Inf\"}} {1}\n{0}_sum {2}\n{0}_count {1}\n", name,
+                 results_->acked, results_->seconds);
   constexpr std::string_view missed = "starling_propagation_missed_total";
   append_series(page, missed, "counter",
                 "Members that did not ack a propagation query before it timed out.");
-  fmt::format_to(std::back_inserter(page), "{} {}\n", missed, found_->missed);
+  fmt::format_to(std::back_inserter(page), "{} {}\n", missed, results_->missed);
   return page;
 }
 

@@ -19,7 +19,7 @@ namespace starling::agent {
 
 class Propagation {
  public:
-  static constexpr std::size_t members_asked_max = 32;
+  static constexpr std::size_t members_queried_max = 32;
   static constexpr std::string_view query_name = "starling-propagation";
   // Upper bounds of the cumulative histogram buckets, in seconds.
   static constexpr std::array<double, 10> bounds{0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10};
@@ -46,7 +46,7 @@ class Propagation {
     double seconds = 0;  // sum of all latencies
   };
   void measure();
-  std::vector<std::string> draw();
+  std::vector<std::string> sample_members();
 
   EventLoop& loop_;
   Backend& backend_;
@@ -54,7 +54,7 @@ class Propagation {
   Rng rng_;
   EventLoop::TimerId timer_ = 0;
   // shared with query callbacks, which may outlive this object
-  std::shared_ptr<Results> found_ = std::make_shared<Results>();
+  std::shared_ptr<Results> results_ = std::make_shared<Results>();
 };
 
 }  // namespace starling::agent

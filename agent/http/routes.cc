@@ -41,12 +41,12 @@ void HttpRoutes::add_index() {
       body += &route == routes_.data() ? "\n" : ",\n";
       body += "  {\"method\": " + json_quote(route.method) +
               ", \"path\": " + json_quote(route.path) +
-              ", \"description\": " + json_quote(route.sentence) +
-              ", \"token\": " + (route.right == HttpRight::actor ? "true" : "false") + "}";
+              ", \"description\": " + json_quote(route.description) +
+              ", \"token\": " + (route.right == HttpPermission::actor ? "true" : "false") + "}";
     }
     done({.body = body + "\n]}\n"});
   };
-  add({.method = "GET", .path = "/v1/", .sentence = "Lists these routes.", .handler = list});
+  add({.method = "GET", .path = "/v1/", .description = "Lists these routes.", .handler = list});
 }
 
 }  // namespace starling::agent

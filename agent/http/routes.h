@@ -18,8 +18,8 @@ struct HttpRoute {
   // A final uppercase segment, as in "/v1/members/NAME", captures the rest of the request's path
   // into HttpRequest::name.
   std::string_view path;
-  std::string_view sentence;  // shown by GET /v1/ and in the documentation
-  HttpRight right = HttpRight::reader;
+  std::string_view description;  // shown by GET /v1/ and in the documentation
+  HttpPermission right = HttpPermission::reader;
   HttpHandler handler;
 };
 

@@ -44,8 +44,9 @@ class HttpServer::Inside {
         routes_(routes),
         access_(std::move(access)),
         options_(options),
-        acceptor_(loop, log, std::move(listen_socket), {"agent.http", "http-accept-failed"},
-                  [this](RpcListenSocket::Connection accepted) { welcome(std::move(accepted)); }) {
+        acceptor_(
+            loop, log, std::move(listen_socket), {"agent.http", "http-accept-failed"},
+            [this](RpcListenSocket::Connection accepted) { add_connection(std::move(accepted)); }) {
     access_.set_listen_address(bound().address);
   }
   ~Inside() { shut_down(); }
@@ -73,12 +74,12 @@ class HttpServer::Inside {
     bool begun = false;      // the request is complete and has been dispatched
     bool suspended = false;  // the library does not poll the connection
     bool queued = false;     // waiting in queue_ for a time slice
-    bool has_turn = false;
-    std::optional<HttpAnswer> answer;
+    bool has_slice = false;
+    std::optional<HttpResponse> response;
     EventLoop::TimerId token_timer = 0;
     // Used while the response is being sent.
     std::unique_ptr<HttpBody> rest;
-    std::string piece;
+    std::string chunk;
     std::size_t taken = 0;  // bytes of the current chunk that were already sent
     bool woken = false;
   };
@@ -91,13 +92,14 @@ class HttpServer::Inside {
                                std::size_t* body_bytes, void** context);
   static void on_completed(void* inside, MHD_Connection* connection, void** context,
                            MHD_RequestTerminationCode how);
-  static ssize_t on_space(void* exchange, std::uint64_t position, char* buffer, std::size_t bytes);
+  static ssize_t on_body_read(void* exchange, std::uint64_t position, char* buffer,
+                              std::size_t bytes);
 
   MHD_Result begin(MHD_Connection* connection, const char* path, const char* method,
                    void** context);
   void dispatch(Exchange& exchange);
   void admit(Exchange& exchange, const HttpRoute& route);
-  void take(Exchange& exchange, HttpAnswer answer);
+  void respond(Exchange& exchange, HttpResponse response);
   static MHD_Result send(Exchange& exchange);
   static std::string_view header(const Exchange& exchange, const char* name) {
     return text_or_empty(MHD_lookup_connection_value(exchange.connection, MHD_HEADER_KIND, name));
@@ -105,19 +107,19 @@ class HttpServer::Inside {
   Connection* connection_of(MHD_Connection* connection);
 
   // Returns true if the exchange may run now. Otherwise suspends it and queues it for later.
-  bool take_turn(Exchange& exchange);
-  void give_turns();
+  bool acquire_slice(Exchange& exchange);
+  void grant_slices();
   template <class Work>
   auto timed(Work&& work);
 
   static void suspend(Exchange& exchange);
   void resume(Exchange& exchange);
   void resume_soon(Exchange& exchange);
-  void end_with_client(Exchange& exchange);
-  void welcome(RpcListenSocket::Connection accepted);
+  void watch_for_disconnect(Exchange& exchange);
+  void add_connection(RpcListenSocket::Connection accepted);
   void run_soon();
   void run();
-  void check();
+  void check_deadlines();
   void shut_down();
 
   EventLoop& loop_;
@@ -126,7 +128,7 @@ class HttpServer::Inside {
   HttpAccess access_;
   const Options options_;
   Acceptor acceptor_;  // libmicrohttpd stops accepting, or spins, when descriptors run out
-  AuthThrottle guesses_;
+  AuthThrottle throttle_;
   MHD_Daemon* daemon_ = nullptr;
   int poll_descriptor_ = -1;
   std::map<int, Connection> connections_;  // by socket
@@ -140,13 +142,13 @@ class HttpServer::Inside {
 bool HttpServer::Inside::start() {
   unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
   const auto text = [](const std::string& pem) { return const_cast<char*>(pem.c_str()); };
-  std::vector<MHD_OptionItem> secrets;
+  std::vector<MHD_OptionItem> tls_options;
   if (!options_.tls_key.empty()) {
     flags |= MHD_USE_TLS;
-    secrets.push_back({MHD_OPTION_HTTPS_MEM_KEY, 0, text(options_.tls_key)});
-    secrets.push_back({MHD_OPTION_HTTPS_MEM_CERT, 0, text(options_.tls_certificate)});
+    tls_options.push_back({MHD_OPTION_HTTPS_MEM_KEY, 0, text(options_.tls_key)});
+    tls_options.push_back({MHD_OPTION_HTTPS_MEM_CERT, 0, text(options_.tls_certificate)});
   }
-  secrets.push_back({MHD_OPTION_END, 0, nullptr});
+  tls_options.push_back({MHD_OPTION_END, 0, nullptr});
   // clang-format off
   daemon_ = MHD_start_daemon(
       flags, 0, nullptr, nullptr, &on_request, this,
@@ -156,7 +158,7 @@ bool HttpServer::Inside::start() {
       MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(in_seconds(options_.stall_time_max)),
       MHD_OPTION_NOTIFY_CONNECTION, &on_connection, this,
       MHD_OPTION_NOTIFY_COMPLETED, &on_completed, this,
-      MHD_OPTION_ARRAY, secrets.data(),
+      MHD_OPTION_ARRAY, tls_options.data(),
       MHD_OPTION_END);
   // clang-format on
   if (daemon_ == nullptr) return false;
@@ -167,7 +169,7 @@ bool HttpServer::Inside::start() {
 }
 
 // If the library rejects the connection, it closes the socket.
-void HttpServer::Inside::welcome(RpcListenSocket::Connection accepted) {
+void HttpServer::Inside::add_connection(RpcListenSocket::Connection accepted) {
   io::SocketAddress from;
   io::to_socket_address({accepted.from, 0}, io::family_of(accepted.from), io::Zone::none, from);
   MHD_add_connection(daemon_, accepted.socket.release(), from.get(), from.bytes);
@@ -183,7 +185,7 @@ void HttpServer::Inside::run_soon() {
 void HttpServer::Inside::run() {
   loop_.cancel(std::exchange(run_timer_, 0));
   spent_ = {};
-  give_turns();
+  grant_slices();
   MHD_run(daemon_);
   if (!queue_.empty()) return run_soon();
   MHD_UNSIGNED_LONG_LONG wait_ms = 0;
@@ -193,24 +195,24 @@ void HttpServer::Inside::run() {
   run_timer_ = loop_.after(std::chrono::milliseconds(wait_ms), [this] { run(); });
 }
 
-bool HttpServer::Inside::take_turn(Exchange& exchange) {
-  if (std::exchange(exchange.has_turn, false)) return true;
-  if (spent_ < turn_time_max && queue_.empty()) return true;
+bool HttpServer::Inside::acquire_slice(Exchange& exchange) {
+  if (std::exchange(exchange.has_slice, false)) return true;
+  if (spent_ < iteration_budget && queue_.empty()) return true;
   if (!std::exchange(exchange.queued, true)) queue_.push_back(exchange.weak_from_this());
   suspend(exchange);
   return false;
 }
 
 // Resumes the first two queued exchanges. Each takes well under a millisecond.
-void HttpServer::Inside::give_turns() {
-  constexpr int turns_at_once = 2;
-  for (int given = 0; given < turns_at_once && !queue_.empty();) {
+void HttpServer::Inside::grant_slices() {
+  constexpr int slices_at_once = 2;
+  for (int given = 0; given < slices_at_once && !queue_.empty();) {
     const auto next = queue_.front().lock();
     queue_.pop_front();
     if (!next) continue;
     next->queued = false;
     if (!next->suspended) continue;
-    next->has_turn = true;
+    next->has_slice = true;
     next->suspended = false;
     MHD_resume_connection(next->connection);
     ++given;
@@ -242,13 +244,13 @@ void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection,
   }
   self.connections_[socket].waits_since = EventLoop::now();
   if (self.check_timer_ == 0) {
-    self.check_timer_ = self.loop_.after(check_interval, [&self] { self.check(); });
+    self.check_timer_ = self.loop_.after(check_interval, [&self] { self.check_deadlines(); });
   }
 }
 
 // Closes connections that missed the request deadline. The scheduled run also lets the library
 // release connections that it has closed.
-void HttpServer::Inside::check() {
+void HttpServer::Inside::check_deadlines() {
   check_timer_ = 0;
   const Instant now = EventLoop::now();
   for (auto& [socket, connection] : connections_) {
@@ -257,7 +259,8 @@ void HttpServer::Inside::check() {
     shutdown(socket, SHUT_RDWR);  // the library sees the closed socket and cleans up
   }
   run_soon();
-  if (!connections_.empty()) check_timer_ = loop_.after(check_interval, [this] { check(); });
+  if (!connections_.empty())
+    check_timer_ = loop_.after(check_interval, [this] { check_deadlines(); });
 }
 
 MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* path,
@@ -302,15 +305,15 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
     return MHD_YES;
   }
   if (!exchange.begun) {
-    if (Connection* const here = self.connection_of(connection)) here->waits_since.reset();
-    if (!self.take_turn(exchange)) return MHD_YES;
+    if (Connection* const state = self.connection_of(connection)) state->waits_since.reset();
+    if (!self.acquire_slice(exchange)) return MHD_YES;
     exchange.begun = true;
     self.timed([&] {
       self.dispatch(exchange);
       return true;
     });
   }
-  if (exchange.answer) return send(exchange);
+  if (exchange.response) return send(exchange);
   suspend(exchange);
   return MHD_YES;
 }
@@ -320,111 +323,112 @@ void HttpServer::Inside::dispatch(Exchange& exchange) {
   HttpRoutes::Found found = routes_.find(request.method, request.path);
   if (found.route == nullptr) {
     if (found.allowed.empty()) {
-      return take(exchange, http_error(404, "unknown path: GET /v1/ lists the routes"));
+      return respond(exchange, http_error(404, "unknown path: GET /v1/ lists the routes"));
     }
-    HttpAnswer answer = http_error(405, "method not allowed: use " + std::string(found.allowed));
-    answer.headers.emplace_back("Allow", found.allowed);
-    return take(exchange, std::move(answer));
+    HttpResponse response =
+        http_error(405, "method not allowed: use " + std::string(found.allowed));
+    response.headers.emplace_back("Allow", found.allowed);
+    return respond(exchange, std::move(response));
   }
   request.name = std::move(found.name);
   // CSRF protection: another site cannot send this content type without a CORS preflight.
   if (request.method == "POST" &&
       !to_lower(header(exchange, "Content-Type")).starts_with(json_type)) {
-    return take(exchange, http_error(415, "Content-Type must be application/json"));
+    return respond(exchange, http_error(415, "Content-Type must be application/json"));
   }
   admit(exchange, *found.route);
 }
 
 void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
   const auto handle = [&route](Exchange& one) {
-    route.handler(one.request, [weak = one.weak_from_this()](HttpAnswer answer) {
-      if (const auto there = weak.lock()) there->server.take(*there, std::move(answer));
+    route.handler(one.request, [weak = one.weak_from_this()](HttpResponse response) {
+      if (const auto locked = weak.lock()) locked->server.respond(*locked, std::move(response));
     });
   };
-  HttpAccess::Judgement judged = access_.judge(
+  HttpAccess::Decision decision = access_.authorize(
       route.right,
       {.host = header(exchange, "Host"), .authorization = header(exchange, "Authorization")});
-  if (judged.refusal) return take(exchange, std::move(*judged.refusal));
-  if (!judged.token) return handle(exchange);
-  const auto compare = [this, handle, token = std::move(*judged.token), &exchange] {
+  if (decision.refusal) return respond(exchange, std::move(*decision.refusal));
+  if (!decision.token) return handle(exchange);
+  const auto compare = [this, handle, token = std::move(*decision.token), &exchange] {
     exchange.token_timer = 0;
     if (!access_.is_token(token)) {
       log_.refused("http-token")
           .warn("agent.http: Invalid token: from={}", io::to_text(exchange.from));
-      return take(exchange, HttpAccess::wrong_token());
+      return respond(exchange, HttpAccess::wrong_token());
     }
-    guesses_.right(exchange.from);
+    throttle_.right(exchange.from);
     handle(exchange);
   };
-  const Duration wait = guesses_.came(exchange.from, EventLoop::now());
+  const Duration wait = throttle_.came(exchange.from, EventLoop::now());
   if (wait == Duration::zero()) return compare();
   // The reference stays valid: on_completed() cancels this timer before it destroys the exchange.
   exchange.token_timer = loop_.after(wait, compare);
 }
 
-void HttpServer::Inside::take(Exchange& exchange, HttpAnswer answer) {
-  if (exchange.answer) return;
-  exchange.answer = std::move(answer);
+void HttpServer::Inside::respond(Exchange& exchange, HttpResponse response) {
+  if (exchange.response) return;
+  exchange.response = std::move(response);
   resume(exchange);
 }
 
 MHD_Result HttpServer::Inside::send(Exchange& exchange) {
-  HttpAnswer& answer = *exchange.answer;
+  HttpResponse& response = *exchange.response;
   MHD_Response* mhd_response = nullptr;
-  if (answer.rest) {
-    exchange.piece = std::move(answer.body);
-    exchange.rest = std::move(answer.rest);
+  if (response.rest) {
+    exchange.chunk = std::move(response.body);
+    exchange.rest = std::move(response.rest);
     exchange.rest->on_wake([weak = exchange.weak_from_this()] {
-      const auto there = weak.lock();
-      if (!there) return;
-      there->woken = true;
-      there->server.resume_soon(*there);
+      const auto locked = weak.lock();
+      if (!locked) return;
+      locked->woken = true;
+      locked->server.resume_soon(*locked);
     });
-    mhd_response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, connection_memory, &on_space,
-                                                     &exchange, nullptr);
+    mhd_response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, connection_memory,
+                                                     &on_body_read, &exchange, nullptr);
   } else {
-    mhd_response = MHD_create_response_from_buffer(answer.body.size(), answer.body.data(),
+    mhd_response = MHD_create_response_from_buffer(response.body.size(), response.body.data(),
                                                    MHD_RESPMEM_MUST_COPY);
   }
   if (mhd_response == nullptr) return MHD_NO;
   const auto add = [&](const char* name, const std::string& value) {
     MHD_add_response_header(mhd_response, name, value.c_str());
   };
-  add("Content-Type", std::string(answer.type));
+  add("Content-Type", std::string(response.type));
   add("Cache-Control", "no-store");
   add("X-Content-Type-Options", "nosniff");
-  for (const auto& [name, value] : answer.headers) add(name.c_str(), value);
-  const MHD_Result result = MHD_queue_response(exchange.connection, answer.status, mhd_response);
+  for (const auto& [name, value] : response.headers) add(name.c_str(), value);
+  const MHD_Result result = MHD_queue_response(exchange.connection, response.status, mhd_response);
   MHD_destroy_response(mhd_response);
   return result;
 }
 
-ssize_t HttpServer::Inside::on_space(void* of, std::uint64_t, char* buffer, std::size_t bytes) {
+ssize_t HttpServer::Inside::on_body_read(void* of, std::uint64_t, char* buffer, std::size_t bytes) {
   Exchange& exchange = *static_cast<Exchange*>(of);
   if (exchange.server.closing_) return MHD_CONTENT_READER_END_WITH_ERROR;
-  if (exchange.taken == exchange.piece.size()) {
+  if (exchange.taken == exchange.chunk.size()) {
     exchange.server.loop_.forget(socket_of(exchange.connection));  // undoes watch_for_disconnect()
-    exchange.piece.clear();
+    exchange.chunk.clear();
     exchange.taken = 0;
     if (!exchange.rest) return MHD_CONTENT_READER_END_OF_STREAM;
-    if (!exchange.server.take_turn(exchange)) return 0;
+    if (!exchange.server.acquire_slice(exchange)) return 0;
     exchange.woken = false;
     const HttpBody::Then then =
-        exchange.server.timed([&] { return exchange.rest->read(exchange.piece); });
+        exchange.server.timed([&] { return exchange.rest->read(exchange.chunk); });
     if (then == HttpBody::Then::end) exchange.rest.reset();
-    if (exchange.piece.empty()) {
+    if (exchange.chunk.empty()) {
       if (!exchange.rest) return MHD_CONTENT_READER_END_OF_STREAM;
       suspend(exchange);
       if (then == HttpBody::Then::more || exchange.woken) {
         exchange.server.resume_soon(exchange);
       } else if (exchange.request.method == "GET") {  // a query's response ends at its timeout
-        exchange.server.end_with_client(exchange);
+        exchange.server.watch_for_disconnect(exchange);
       }
       return 0;
     }
   }
-  const std::size_t count = std::min(bytes, exchange.piece.size() - exchange.taken);
-  std::memcpy(buffer, exchange.piece.data() + exchange.taken, count);
+  const std::size_t count = std::min(bytes, exchange.chunk.size() - exchange.taken);
+  std::memcpy(buffer, exchange.chunk.data() + exchange.taken, count);
   exchange.taken += count;
   return static_cast<ssize_t>(count);
 }
@@ -441,7 +445,8 @@ void HttpServer::Inside::on_completed(void* inside, MHD_Connection* connection, 
     *context = nullptr;
   }
   // Start the deadline for the next request.
-  if (Connection* const here = self.connection_of(connection)) here->waits_since = EventLoop::now();
+  if (Connection* const state = self.connection_of(connection))
+    state->waits_since = EventLoop::now();
 }
 
 void HttpServer::Inside::suspend(Exchange& exchange) {
@@ -465,14 +470,14 @@ void HttpServer::Inside::resume_soon(Exchange& exchange) {
 
 // Used while a body waits. The library does not poll a suspended connection, so a disconnected
 // client would otherwise occupy its slot until the next write.
-void HttpServer::Inside::end_with_client(Exchange& exchange) {
+void HttpServer::Inside::watch_for_disconnect(Exchange& exchange) {
   const int socket = socket_of(exchange.connection);
   loop_.watch(socket, POLLRDHUP, [this, socket, weak = exchange.weak_from_this()](short) {
     loop_.forget(socket);
-    const auto there = weak.lock();
-    if (!there) return;
-    there->rest.reset();
-    resume_soon(*there);
+    const auto locked = weak.lock();
+    if (!locked) return;
+    locked->rest.reset();
+    resume_soon(*locked);
   });
 }
 

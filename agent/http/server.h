@@ -22,7 +22,7 @@ class HttpServer {
  public:
   static constexpr std::size_t body_bytes_max = 64 * 1024;
   // Time budget for handlers and bodies per loop iteration. Further requests wait for a later one.
-  static constexpr Duration turn_time_max = std::chrono::milliseconds(1);
+  static constexpr Duration iteration_budget = std::chrono::milliseconds(1);
 
   struct Options {
     std::size_t clients_max = 128;

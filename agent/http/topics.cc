@@ -15,16 +15,16 @@ namespace {
 
 constexpr std::size_t listed_bytes_max = 16 * 1024;
 // A stream's time budget for filter matching: this allowance plus 1% of the time it has been open.
-constexpr Duration judging_time_max = std::chrono::milliseconds(50);
-constexpr int judging_share = 100;
+constexpr Duration filter_time_allowance = std::chrono::milliseconds(50);
+constexpr int filter_time_divisor = 100;
 
 // A topic without initial state. It only holds a subscription.
-class News : public StreamTopic {
+class LiveTopic : public StreamTopic {
  public:
-  explicit News(CallbackHandle seat) : seat_(std::move(seat)) {}
+  explicit LiveTopic(CallbackHandle subscription) : subscription_(std::move(subscription)) {}
 
  private:
-  CallbackHandle seat_;
+  CallbackHandle subscription_;
 };
 
 // Sends member counts by status: immediately, then once per second if they have changed.
@@ -32,7 +32,8 @@ class CountsTopic : public StreamTopic {
  public:
   CountsTopic(StatsHistory& readings, StreamOutput& out)
       : out_(out),
-        seat_(readings.news().add([this](const auto& reading) { send_update(reading); })) {
+        subscription_(
+            readings.updates().add([this](const auto& reading) { send_update(reading); })) {
     if (readings.last()) send_update(*readings.last());
   }
 
@@ -43,14 +44,14 @@ class CountsTopic : public StreamTopic {
         "{{\"alive\": {}, \"leaving\": {}, \"left\": {}, \"failed\": {}, \"suspicions\": {}}}",
         stats.members_alive - stats.members_leaving, stats.members_leaving, stats.members_left,
         stats.members_failed, stats.suspicions);
-    if (counts == told_) return;
+    if (counts == last_sent_) return;
     out_.send("counts", counts);
-    told_ = std::move(counts);
+    last_sent_ = std::move(counts);
   }
 
   StreamOutput& out_;
-  std::string told_;
-  CallbackHandle seat_;
+  std::string last_sent_;
+  CallbackHandle subscription_;
 };
 
 // Sends member changes, preceded by all matching members if &list=true. A change that makes a
@@ -59,15 +60,15 @@ class CountsTopic : public StreamTopic {
 class MembersTopic : public StreamTopic {
  public:
   MembersTopic(MemberCursor cursor, bool list, MembersMirror& members, StreamOutput& out)
-      : wanted_(std::move(cursor)),
+      : cursor_(std::move(cursor)),
         listing_(list),
         members_(members),
         out_(out),
-        seat_(members.changes().add([this](const auto& change) { send_update(change); })) {}
+        subscription_(members.changes().add([this](const auto& change) { send_update(change); })) {}
 
-  bool begin_more() override {
+  bool send_initial_batch() override {
     std::size_t bytes = 0;
-    const bool more = wanted_.visit_portion([&](const MemberView& member) {
+    const bool more = cursor_.visit_batch([&](const MemberView& member) {
       remember(members_.row_of(member.name).value(), true);
       if (!listing_) return true;
       line_.clear();
@@ -93,7 +94,7 @@ class MembersTopic : public StreamTopic {
                             .status = event.status,
                             .versions = event.versions,
                             .tags = tags};
-    const bool matches = wants(member);
+    const bool matches = accepts(member);
     const bool matched = change.row < matching_.size() && matching_[change.row];
     remember(change.row, matches && event.change != MemberEventKind::reap);
     if (!matches && !matched) return;
@@ -112,24 +113,25 @@ class MembersTopic : public StreamTopic {
   }
 
   // Enforces the time budget: one match may take milliseconds, and many members may change at once.
-  bool wants(const MemberView& member) {
+  bool accepts(const MemberView& member) {
     const Instant start = EventLoop::now();
-    const bool accepted = wanted_.wants(member);
+    const bool accepted = cursor_.accepts(member);
     const Instant end = EventLoop::now();
-    judged_ += end - start;
-    if (judged_ > judging_time_max + (end - opened_) / judging_share) out_.is_overloaded();
+    filter_time_ += end - start;
+    if (filter_time_ > filter_time_allowance + (end - opened_) / filter_time_divisor)
+      out_.end_with_reload();
     return accepted && out_.open();
   }
 
-  MemberCursor wanted_;
+  MemberCursor cursor_;
   const Instant opened_ = EventLoop::now();
-  Duration judged_{};
+  Duration filter_time_{};
   const bool listing_;
   std::vector<bool> matching_;
   MembersMirror& members_;
   StreamOutput& out_;
   std::string line_;
-  CallbackHandle seat_;
+  CallbackHandle subscription_;
 };
 
 class StatsTopic : public StreamTopic {
@@ -137,7 +139,7 @@ class StatsTopic : public StreamTopic {
   StatsTopic(const TopicSources& sources, StreamOutput& out)
       : pages_(sources.pages),
         out_(out),
-        seat_(sources.readings.news().add([this](const auto&) { send_update(); })) {
+        subscription_(sources.readings.updates().add([this](const auto&) { send_update(); })) {
     send_update();
   }
 
@@ -145,15 +147,15 @@ class StatsTopic : public StreamTopic {
   void send_update() {
     if (!out_.open()) return;
     // The callback may run after the client has disconnected.
-    pages_.stats([this, weak = std::weak_ptr(here_)](const std::string& json) {
+    pages_.stats([this, weak = std::weak_ptr(alive_)](const std::string& json) {
       if (!weak.expired()) out_.send("stats", json);
     });
   }
 
   const AgentPages& pages_;
   StreamOutput& out_;
-  const std::shared_ptr<bool> here_ = std::make_shared<bool>(true);
-  CallbackHandle seat_;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  CallbackHandle subscription_;
 };
 
 std::string event_line(const HandlerEvent& event) {
@@ -176,7 +178,7 @@ std::string event_line(const HandlerEvent& event) {
 EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,
                                      HandlerEvent::Kind kind, std::string_view name) {
   return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
-    return std::make_unique<News>(events.add([&out, kind, name](const HandlerEvent& event) {
+    return std::make_unique<LiveTopic>(events.add([&out, kind, name](const HandlerEvent& event) {
       if (event.place && event.place->already_delivered)
         return;  // already sent, before its position was known
       if (event.kind == kind && out.open()) out.send(name, event_line(event));
@@ -202,7 +204,7 @@ void add_topics(EventStreams& streams, const TopicSources& sources) {
   streams.add("events", events_topic(sources.events, HandlerEvent::Kind::user, "event"));
   streams.add("queries", events_topic(sources.events, HandlerEvent::Kind::query, "query"));
   streams.add("suspicions", [sources](const HttpRequest&, StreamOutput& out) {
-    return std::make_unique<News>(
+    return std::make_unique<LiveTopic>(
         sources.accusations.changes().add([sources, &out](const Accusations::Change& change) {
           std::string line = fmt::format("{{\"change\": \"{}\", \"name\": ", change.what);
           append_json(line, change.name);

@@ -46,11 +46,11 @@ std::vector<Experiment> theory_experiments();
 std::vector<Comparison> compare_with_theory(std::span<const Series> model);
 
 // A comparison fails if its p-value is below this level.
-double chance_allowed(std::size_t comparisons);
+double significance_level(std::size_t comparisons);
 bool check_passed(std::span<const Comparison> all);
 
 // `title` describes the runs. In `all`, the comparisons with engines must come first.
-std::string check_table(std::span<const Comparison> all, std::string_view title, bool coloured);
+std::string check_table(std::span<const Comparison> all, std::string_view title, bool colored);
 nlohmann::ordered_json check_json(std::span<const Comparison> all);
 
 }  // namespace starling::agent::lab

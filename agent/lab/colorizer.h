@@ -10,8 +10,8 @@ namespace starling::agent::lab {
 
 class Colorizer {
  public:
-  explicit Colorizer(bool coloured) : coloured_(coloured) {}
-  std::string grey(std::string_view text) const { return paint("90", text); }
+  explicit Colorizer(bool colored) : coloured_(colored) {}
+  std::string gray(std::string_view text) const { return paint("90", text); }
   std::string bold(std::string_view text) const { return paint("1", text); }
   std::string green(std::string_view text) const { return paint("32", text); }
   std::string red(std::string_view text) const { return paint("31", text); }

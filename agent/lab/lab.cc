@@ -15,7 +15,8 @@
 namespace starling::agent::lab {
 namespace {
 
-constexpr double share_to_judge = 0.02;  // progress needed before the remaining time is estimated
+constexpr double min_progress_for_estimate =
+    0.02;  // progress needed before the remaining time is estimated
 
 // Redraws a progress bar on one terminal line.
 class ProgressLine {
@@ -30,7 +31,7 @@ class ProgressLine {
   void show(const Progress& progress) const {
     if (!console_.shows_progress) return;
     std::optional<Duration> left;
-    if (progress.share > share_to_judge) {
+    if (progress.share > min_progress_for_estimate) {
       const Duration taken = io::MonotonicClock::now() - begin_;
       left = Duration(static_cast<Duration::rep>(static_cast<double>(taken.count()) *
                                                  (1 / progress.share - 1)));
@@ -51,13 +52,13 @@ std::expected<std::optional<ResultFile>, std::string> open_results(const std::st
   return std::move(*file);
 }
 
-unsigned threads_wanted(const LabOptions& options) {
+unsigned requested_threads(const LabOptions& options) {
   if (options.threads > 0) return options.threads;
   return worth_of(std::thread::hardware_concurrency(), container_limits());
 }
 
-std::vector<Series> run_shown(std::span<const Experiment> experiments, const RunPlan& plan,
-                              const LabConsole& console) {
+std::vector<Series> run_with_progress(std::span<const Experiment> experiments, const RunPlan& plan,
+                                      const LabConsole& console) {
   const ProgressLine line(console);
   return run_all(experiments, plan, [&](const Progress& progress) { line.show(progress); });
 }
@@ -66,10 +67,10 @@ bool run_check(const LabOptions& options, unsigned threads, const LabConsole& co
   const std::vector<Experiment> all = experiments(options);
   RunPlan plan{
       .runs = options.runs, .seed = options.seed, .threads = threads, .keep = Keep::arrivals};
-  const std::vector<Series> model = run_shown(all, plan, console);
-  const std::vector<Series> theory = run_shown(theory_experiments(), plan, console);
+  const std::vector<Series> model = run_with_progress(all, plan, console);
+  const std::vector<Series> theory = run_with_progress(theory_experiments(), plan, console);
   plan.engines = true;
-  const std::vector<Series> engines = run_shown(all, plan, console);
+  const std::vector<Series> engines = run_with_progress(all, plan, console);
 
   std::vector<Comparison> compared = compare_with_engines(model, engines, options.seed);
   const std::vector<Comparison> more = compare_with_theory(theory);
@@ -77,7 +78,7 @@ bool run_check(const LabOptions& options, unsigned threads, const LabConsole& co
   if (console.json) {
     console.out << check_json(compared).dump(1) << "\n" << std::flush;
   } else {
-    console.out << check_table(compared, runs_text(options), console.coloured) << std::flush;
+    console.out << check_table(compared, runs_text(options), console.colored) << std::flush;
   }
   return check_passed(compared);
 }
@@ -91,20 +92,21 @@ std::expected<bool, std::string> run_lab(const LabOptions& options, const LabCon
   if (!csv_file) return std::unexpected(csv_file.error());
   const std::vector<Experiment> all = experiments(options);
   const bool engines = options.engines || options.check;
-  const auto threads = threads_for(all, engines, threads_wanted(options), memory_available());
+  const auto threads = threads_for(all, engines, requested_threads(options), memory_available());
   if (!threads) return std::unexpected(threads.error());
   if (options.check) return run_check(options, *threads, console);
 
-  const bool wants_json = console.json || json_file->has_value();
-  const std::vector<Series> results = run_shown(all,
-                                                {.runs = options.runs,
-                                                 .seed = options.seed,
-                                                 .threads = *threads,
-                                                 .keep = wants_json ? Keep::curves : Keep::summary,
-                                                 .engines = options.engines},
-                                                console);
-  const std::string json = wants_json ? report_json(results, options).dump(1) + "\n" : "";
-  console.out << (console.json ? json : table(results, options, console.coloured)) << std::flush;
+  const bool needs_json = console.json || json_file->has_value();
+  const std::vector<Series> results =
+      run_with_progress(all,
+                        {.runs = options.runs,
+                         .seed = options.seed,
+                         .threads = *threads,
+                         .keep = needs_json ? Keep::curves : Keep::summary,
+                         .engines = options.engines},
+                        console);
+  const std::string json = needs_json ? report_json(results, options).dump(1) + "\n" : "";
+  console.out << (console.json ? json : table(results, options, console.colored)) << std::flush;
   if (*json_file) {
     if (const auto done = (*json_file)->write(json); !done) return std::unexpected(done.error());
   }

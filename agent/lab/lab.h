@@ -13,7 +13,7 @@ struct LabConsole {
   std::ostream& out;
   std::ostream& progress;
   bool json = false;            // write JSON to `out` instead of a table
-  bool coloured = false;        // use ANSI colors on `out`
+  bool colored = false;         // use ANSI colors on `out`
   bool shows_progress = false;  // `progress` is a terminal, so a line can be redrawn
   std::size_t columns = 80;     // width of that terminal
 };

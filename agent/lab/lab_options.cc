@@ -339,7 +339,7 @@ std::expected<LabOptions, std::string> LabFlags::finish() {
   }
   if (options_.engines || check) {
     for (const sim::lab::Experiment& experiment : experiments(options_)) {
-      if (const auto error = sim::lab::problem_for_engines(experiment)) {
+      if (const auto error = sim::lab::validate_for_engines(experiment)) {
         return std::unexpected(*error);
       }
     }

@@ -47,7 +47,7 @@ Json lab_options_json(const LabOptions& options) {
 }
 
 // The 5th percentile, median and 95th percentile of a time over all runs.
-Json band_json(const Series& series, std::optional<Duration> RunFigures::*metric) {
+Json band_json(const Series& series, std::optional<Duration> RunStats::*metric) {
   return {seconds_json(series.time(metric, low_band)), seconds_json(series.time(metric)),
           seconds_json(series.time(metric, high_band))};
 }
@@ -70,12 +70,11 @@ Json series_json(const Series& series) {
   const StopRule whole = completed(experiment.rule, experiment.members);
   const double repaired = [&] {
     double sum = 0;
-    for (const RunFigures& run : series.runs)
-      sum += static_cast<double>(run.repaired) / run.eligible;
+    for (const RunStats& run : series.runs) sum += static_cast<double>(run.repaired) / run.eligible;
     return sum / static_cast<double>(series.runs.size());
   }();
   // Members repaired by a probe forward the event too, so repair needs a different formula.
-  const double pushed = series.mean(&RunFigures::pushed);
+  const double pushed = series.mean(&RunStats::pushed);
   const double missed = experiment.repair ? sim::lab::residue(pushed, experiment.loss)
                                           : sim::lab::missed_share(pushed, experiment.loss);
   return {{"gossip", to_text(experiment.rule)},
@@ -86,13 +85,13 @@ Json series_json(const Series& series) {
           {"missed_in_theory", rounded(missed)},
           {"repaired", rounded(repaired)},
           {"pushed", rounded(pushed)},
-          {"copies", rounded(series.mean(&RunFigures::copies))},
-          {"ids", rounded(series.mean(&RunFigures::ids))},
-          {"packets", rounded(series.mean(&RunFigures::packets))},
-          {"bytes", rounded(series.mean(&RunFigures::bytes))},
-          {"p50_s", band_json(series, &RunFigures::p50)},
-          {"p999_s", band_json(series, &RunFigures::p999)},
-          {"max_s", band_json(series, &RunFigures::last)},
+          {"copies", rounded(series.mean(&RunStats::copies))},
+          {"ids", rounded(series.mean(&RunStats::ids))},
+          {"packets", rounded(series.mean(&RunStats::packets))},
+          {"bytes", rounded(series.mean(&RunStats::bytes))},
+          {"p50_s", band_json(series, &RunStats::p50)},
+          {"p999_s", band_json(series, &RunStats::p999)},
+          {"max_s", band_json(series, &RunStats::last)},
           {"curve", curve_json(series)}};
 }
 
@@ -118,7 +117,7 @@ std::string report_csv(std::span<const Series> all, const LabOptions& options) {
   for (const Series& series : all) {
     const Experiment& experiment = series.experiment;
     std::uint32_t number = 0;
-    for (const RunFigures& run : series.runs) {
+    for (const RunStats& run : series.runs) {
       // The rule and the latency file name are quoted because they can contain commas.
       text += fmt::format(
           "\"{}\",{},{:g},\"{}\",{},{},{},{},{},{},{},{:.6g},{:.6g},{:.6g},{:.6g}\n",

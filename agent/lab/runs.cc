@@ -17,7 +17,7 @@
 namespace starling::agent::lab {
 namespace {
 
-constexpr Duration watch_interval = std::chrono::milliseconds(200);
+constexpr Duration progress_interval = std::chrono::milliseconds(200);
 
 // Derives a run's seed from the cluster size, the loss and the run number. The rule is excluded, so
 // that all rules are compared on the same seeds.
@@ -86,20 +86,20 @@ double missing_at(std::size_t point, std::uint32_t members) {
   return std::pow(all, -part) * (1 - (1 - part) / all);
 }
 
-RunFigures run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Keep keep) {
-  RunFigures run{.eligible = outcome.eligible,
-                 .reached = static_cast<std::uint32_t>(outcome.arrivals_us.size()),
-                 .repaired = outcome.repaired,
-                 .p50 = outcome.time_until(0.5),
-                 .p999 = outcome.time_until(0.999),
-                 .last = outcome.time_until(1)};
+RunStats run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Keep keep) {
+  RunStats run{.eligible = outcome.eligible,
+               .reached = static_cast<std::uint32_t>(outcome.arrivals_us.size()),
+               .repaired = outcome.repaired,
+               .p50 = outcome.time_until(0.5),
+               .p999 = outcome.time_until(0.999),
+               .last = outcome.time_until(1)};
   for (std::size_t point = 0; keep == Keep::curves && point < curve_points; ++point) {
     run.curve.push_back(outcome.time_until(1 - missing_at(point, outcome.eligible)));
   }
   const auto each = [&](std::uint64_t sum) {
     return static_cast<double>(sum) / experiment.members;
   };
-  run.pushed = each(outcome.told);
+  run.pushed = each(outcome.pushed);
   run.copies = each(outcome.copies);
   run.ids = each(outcome.ids);
   run.packets = each(outcome.packets);
@@ -108,28 +108,28 @@ RunFigures run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Kee
   return run;
 }
 
-double Series::mean(double RunFigures::*metric) const {
+double Series::mean(double RunStats::*metric) const {
   double sum = 0;
-  for (const RunFigures& run : runs) sum += run.*metric;
+  for (const RunStats& run : runs) sum += run.*metric;
   return sum / static_cast<double>(runs.size());
 }
 
 double Series::missed() const {
   double sum = 0;
-  for (const RunFigures& run : runs) sum += run.missed();
+  for (const RunStats& run : runs) sum += run.missed();
   return sum / static_cast<double>(runs.size());
 }
 
-std::optional<Duration> Series::time(std::optional<Duration> RunFigures::*metric,
+std::optional<Duration> Series::time(std::optional<Duration> RunStats::*metric,
                                      double share) const {
   std::vector<std::optional<Duration>> times;
-  for (const RunFigures& run : runs) times.push_back(run.*metric);
+  for (const RunStats& run : runs) times.push_back(run.*metric);
   return quantile(std::move(times), share);
 }
 
 std::optional<Duration> Series::time_at(std::size_t point, double share) const {
   std::vector<std::optional<Duration>> times;
-  for (const RunFigures& run : runs) times.push_back(run.curve[point]);
+  for (const RunStats& run : runs) times.push_back(run.curve[point]);
   return quantile(std::move(times), share);
 }
 
@@ -138,7 +138,7 @@ std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPl
   std::vector<Series> all;
   double work = 0;
   for (const Experiment& experiment : experiments) {
-    all.push_back({.experiment = experiment, .runs = std::vector<RunFigures>(plan.runs)});
+    all.push_back({.experiment = experiment, .runs = std::vector<RunStats>(plan.runs)});
     work += work_of(experiment) * plan.runs;
   }
   const std::vector<std::span<Series>> clusters = clusters_of(all);
@@ -180,7 +180,7 @@ std::vector<Series> run_all(std::span<const Experiment> experiments, const RunPl
     if (threads.empty()) work_on();  // no thread could be created: run on the calling thread
   }
   std::unique_lock lock(mutex);
-  while (!changed.wait_for(lock, watch_interval, [&] { return finished == jobs; })) {
+  while (!changed.wait_for(lock, progress_interval, [&] { return finished == jobs; })) {
     const Progress progress{.share = done / work, .newest = newest};
     lock.unlock();
     if (on_progress) on_progress(progress);

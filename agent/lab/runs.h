@@ -30,7 +30,7 @@ enum class Keep : std::uint8_t {
   arrivals,  // `arrivals_us`: one time per member
 };
 
-struct RunFigures {
+struct RunStats {
   std::uint32_t eligible = 0;  // members that were up during the whole run
   std::uint32_t reached = 0;   // such members that received the event
   std::uint32_t repaired = 0;  // members that received the event through a probe
@@ -43,18 +43,17 @@ struct RunFigures {
 
   double missed() const { return 1 - static_cast<double>(reached) / eligible; }
 };
-RunFigures run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Keep keep);
+RunStats run_of(sim::lab::Outcome&& outcome, const Experiment& experiment, Keep keep);
 
 // An experiment and its runs, ordered by run number.
 struct Series {
   Experiment experiment;
-  std::vector<RunFigures> runs;
+  std::vector<RunStats> runs;
 
-  double mean(double RunFigures::*metric) const;
+  double mean(double RunStats::*metric) const;
   double missed() const;
   // The `share` quantile of a time over the runs; nullopt if too few runs have that time.
-  std::optional<Duration> time(std::optional<Duration> RunFigures::*metric,
-                               double share = 0.5) const;
+  std::optional<Duration> time(std::optional<Duration> RunStats::*metric, double share = 0.5) const;
   std::optional<Duration> time_at(std::size_t point, double share) const;
 };
 

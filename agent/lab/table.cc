@@ -37,12 +37,12 @@ std::string when(std::optional<Duration> time) {
 }
 
 // The time within which 95 % of the runs reached 99.9 % of the members.
-std::optional<Duration> kept_to(const Series& series) {
-  return series.time(&RunFigures::p999, runs_in_time);
+std::optional<Duration> p95_time(const Series& series) {
+  return series.time(&RunStats::p999, runs_in_time);
 }
 
 bool in_time(const Series& series, const LabOptions& options) {
-  const auto time = kept_to(series);
+  const auto time = p95_time(series);
   return time && options.within && *time <= *options.within;
 }
 
@@ -51,43 +51,45 @@ std::string sent_text(double each) {
   return fmt::format("{:.{}f}", each, each < 9.95 ? 2 : 1);
 }
 
-std::string line_of(const Series& series, double most_bytes, const LabOptions& options,
-                    const Colorizer& pencil) {
-  const double bytes = series.mean(&RunFigures::bytes);
-  const std::string rule = fitted(to_text(series.experiment.rule), 13);
+std::string line_of(const Series& series, double max_bytes, const LabOptions& options,
+                    const Colorizer& colorizer) {
+  const double bytes = series.mean(&RunStats::bytes);
+  const std::string rule = fit_to_width(to_text(series.experiment.rule), 13);
   const bool good = in_time(series, options);
-  std::string line = good ? pencil.green("✓ " + rule) : (options.within ? "  " : "") + rule;
-  line += at_right(reached_text(series.missed()), 9);
-  line += at_right(when(series.time(&RunFigures::p50)), 9);
-  line += at_right(when(series.time(&RunFigures::p999)), 9);
-  if (options.within) line += at_right(when(kept_to(series)), 12);
-  line += at_right(when(series.time(&RunFigures::last)), 9);
-  line += at_right(sent_text(series.mean(&RunFigures::copies)), 9);
-  line += at_right(sent_text(series.mean(&RunFigures::ids)), 7);
-  line += at_right(grouped(static_cast<std::uint64_t>(std::llround(bytes))), 9);
-  std::string bar_text = bar(most_bytes > 0 ? bytes / most_bytes : 0, bar_columns);
+  std::string line = good ? colorizer.green("✓ " + rule) : (options.within ? "  " : "") + rule;
+  line += align_right(reached_text(series.missed()), 9);
+  line += align_right(when(series.time(&RunStats::p50)), 9);
+  line += align_right(when(series.time(&RunStats::p999)), 9);
+  if (options.within) line += align_right(when(p95_time(series)), 12);
+  line += align_right(when(series.time(&RunStats::last)), 9);
+  line += align_right(sent_text(series.mean(&RunStats::copies)), 9);
+  line += align_right(sent_text(series.mean(&RunStats::ids)), 7);
+  line += align_right(grouped(static_cast<std::uint64_t>(std::llround(bytes))), 9);
+  std::string bar_text = bar(max_bytes > 0 ? bytes / max_bytes : 0, bar_columns);
   bar_text.erase(bar_text.find_last_not_of(' ') + 1);
-  return line + "  " + pencil.blue(bar_text) + "\n";
+  return line + "  " + colorizer.blue(bar_text) + "\n";
 }
 
-std::string head_of(const LabOptions& options, const Colorizer& pencil) {
+std::string head_of(const LabOptions& options, const Colorizer& colorizer) {
   std::string head = options.within ? "  " : "";
-  head += fitted("rule", 13) + at_right("reached", 9) + at_right("50 %", 9) + at_right("99.9 %", 9);
-  if (options.within) head += at_right("p95 of runs", 12);
-  head += at_right("last", 9) + at_right("copies", 9) + at_right("ids", 7) + at_right("bytes", 9);
-  return pencil.grey(head + "  sent by each member") + "\n";
+  head += fit_to_width("rule", 13) + align_right("reached", 9) + align_right("50 %", 9) +
+          align_right("99.9 %", 9);
+  if (options.within) head += align_right("p95 of runs", 12);
+  head += align_right("last", 9) + align_right("copies", 9) + align_right("ids", 7) +
+          align_right("bytes", 9);
+  return colorizer.gray(head + "  sent by each member") + "\n";
 }
 
 std::string advice(std::span<const Series* const> rows, const LabOptions& options,
-                   const Colorizer& pencil) {
+                   const Colorizer& colorizer) {
   const Series& first = *rows.front();
   const std::string limit = time_text(*options.within);
   if (in_time(first, options)) {
     return fmt::format("{} is the cheapest rule that finishes within {}.\n",
-                       pencil.bold(to_text(first.experiment.rule)), limit);
+                       colorizer.bold(to_text(first.experiment.rule)), limit);
   }
-  const std::string rule = pencil.bold(to_text(first.experiment.rule));
-  if (kept_to(first)) {
+  const std::string rule = colorizer.bold(to_text(first.experiment.rule));
+  if (p95_time(first)) {
     return fmt::format("No rule finishes within {}; {} is the fastest.\n", limit, rule);
   }
   return fmt::format("No rule reaches 99.9 % in 95 % of the runs; {} misses the fewest members.\n",
@@ -95,27 +97,27 @@ std::string advice(std::span<const Series* const> rows, const LabOptions& option
 }
 
 std::string block(std::span<const Series> cluster, const LabOptions& options,
-                  const Colorizer& pencil) {
+                  const Colorizer& colorizer) {
   std::vector<const Series*> rows;
-  double most_bytes = 0;
+  double max_bytes = 0;
   for (const Series& series : cluster) {
     rows.push_back(&series);
-    most_bytes = std::max(most_bytes, series.mean(&RunFigures::bytes));
+    max_bytes = std::max(max_bytes, series.mean(&RunStats::bytes));
   }
   if (options.within) {
     std::ranges::stable_sort(rows, [&](const Series* a, const Series* b) {
       const bool a_good = in_time(*a, options);
       if (a_good != in_time(*b, options)) return a_good;
-      if (a_good) return a->mean(&RunFigures::bytes) < b->mean(&RunFigures::bytes);
-      const Duration a_time = kept_to(*a).value_or(Duration::max());
-      const Duration b_time = kept_to(*b).value_or(Duration::max());
+      if (a_good) return a->mean(&RunStats::bytes) < b->mean(&RunStats::bytes);
+      const Duration a_time = p95_time(*a).value_or(Duration::max());
+      const Duration b_time = p95_time(*b).value_or(Duration::max());
       return a_time != b_time ? a_time < b_time : a->missed() < b->missed();
     });
   }
-  std::string text = pencil.bold(title_of(cluster.front().experiment, options)) + "\n\n";
-  text += head_of(options, pencil);
-  for (const Series* series : rows) text += line_of(*series, most_bytes, options, pencil);
-  if (options.within) text += "\n" + advice(rows, options, pencil);
+  std::string text = colorizer.bold(title_of(cluster.front().experiment, options)) + "\n\n";
+  text += head_of(options, colorizer);
+  for (const Series* series : rows) text += line_of(*series, max_bytes, options, colorizer);
+  if (options.within) text += "\n" + advice(rows, options, colorizer);
   return text;
 }
 
@@ -129,12 +131,12 @@ std::string reached_text(double missed) {
   return fmt::format("{:.{}f} %", std::floor(100 * (1 - missed) * scale + 1e-6) / scale, digits);
 }
 
-std::string table(std::span<const Series> all, const LabOptions& options, bool coloured) {
-  const Colorizer pencil(coloured);
+std::string table(std::span<const Series> all, const LabOptions& options, bool colored) {
+  const Colorizer colorizer(colored);
   std::string text;
   for (std::size_t at = 0; at < all.size(); at += options.rules.size()) {
     if (at > 0) text += "\n";
-    text += block(all.subspan(at, options.rules.size()), options, pencil);
+    text += block(all.subspan(at, options.rules.size()), options, colorizer);
   }
   return text;
 }
@@ -149,7 +151,7 @@ std::string progress_line(const Progress& progress, std::optional<Duration> left
                                  100 * progress.share, to_text(progress.newest->rule),
                                  grouped(progress.newest->members));
   if (left) line += fmt::format(", {} left", time_text(*left));
-  return fitted(line, columns);
+  return fit_to_width(line, columns);
 }
 
 }  // namespace starling::agent::lab

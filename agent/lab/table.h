@@ -16,7 +16,7 @@ std::string reached_text(double missed);
 
 // Returns one block per cluster and one line per rule. With LabOptions::within, the rules that meet
 // the deadline come first, ordered by cost, and a recommendation follows.
-std::string table(std::span<const Series> all, const LabOptions& options, bool coloured);
+std::string table(std::span<const Series> all, const LabOptions& options, bool colored);
 
 // Describes the run count, network and seed for the title of the -check table.
 std::string runs_text(const LabOptions& options);

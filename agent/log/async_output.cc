@@ -24,9 +24,9 @@ struct AsyncOutput::Shared {
   int descriptor;
   Options options;
 
-  std::mutex mutex;                 // guards everything below
-  std::condition_variable changed;  // signals new output or shutdown
-  std::condition_variable moved;    // signals write progress
+  std::mutex mutex;                    // guards everything below
+  std::condition_variable changed;     // signals new output or shutdown
+  std::condition_variable progressed;  // signals write progress
   std::string waiting;
   std::size_t being_written = 0;  // bytes that the thread has taken out of `waiting`
   std::uint64_t lost_lines = 0;   // lines dropped after the content of `waiting`
@@ -41,22 +41,22 @@ struct AsyncOutput::Shared {
 void AsyncOutput::Shared::write_all(std::string_view text) {
   while (!text.empty()) {
     const ssize_t count = write(descriptor, text.data(), std::min(text.size(), write_bytes_max));
-    const int problem = count < 0 ? errno : 0;
-    if (problem == EINTR) continue;
-    if (problem == EAGAIN) {  // another process has made the descriptor non-blocking
+    const int error = count < 0 ? errno : 0;
+    if (error == EINTR) continue;
+    if (error == EAGAIN) {  // another process has made the descriptor non-blocking
       const auto wait = std::chrono::ceil<std::chrono::milliseconds>(options.retry_interval);
       pollfd entry{.fd = descriptor, .events = POLLOUT, .revents = 0};
       poll(&entry, 1, static_cast<int>(wait.count()));
     }
     std::unique_lock lock(mutex);
-    if (problem != 0 && problem != EAGAIN) {
+    if (error != 0 && error != EAGAIN) {
       changed.wait_for(lock, options.retry_interval, [&] { return given_up; });
     }
     if (given_up) return;
     if (count <= 0) continue;
     text.remove_prefix(static_cast<std::size_t>(count));
     being_written = text.size();
-    moved.notify_all();
+    progressed.notify_all();
   }
 }
 
@@ -97,11 +97,11 @@ AsyncOutput::~AsyncOutput() {
   shared_->ending = true;
   shared_->changed.notify_all();
   const auto left = [&] { return shared_->waiting.size() + shared_->being_written; };
-  const auto end = std::chrono::steady_clock::now() + 10 * shared_->options.last_words_max;
+  const auto end = std::chrono::steady_clock::now() + 10 * shared_->options.drain_timeout;
   for (std::size_t before = left(); !shared_->idle(); before = left()) {
     if (std::chrono::steady_clock::now() > end) break;
     const auto progress = [&] { return shared_->idle() || left() < before; };
-    if (!shared_->moved.wait_for(lock, shared_->options.last_words_max, progress)) break;
+    if (!shared_->progressed.wait_for(lock, shared_->options.drain_timeout, progress)) break;
   }
   const bool done = shared_->idle();
   shared_->given_up = !done;

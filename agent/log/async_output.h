@@ -25,7 +25,7 @@ class AsyncOutput : public std::streambuf {
     std::size_t waiting_bytes_max = 1U << 20;
     Duration retry_interval = std::chrono::milliseconds(500);  // after a write error
     // How long the destructor waits without progress. It waits ten times as long in total.
-    Duration last_words_max = std::chrono::seconds(1);
+    Duration drain_timeout = std::chrono::seconds(1);
     // Returns the text that replaces `lines` dropped lines. Called on the background thread.
     std::function<std::string(std::uint64_t lines)> loss_text;
   };

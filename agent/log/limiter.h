@@ -20,26 +20,27 @@ class LogLimiter {
   static constexpr unsigned refused_lines_max = 10;
   // Lines per second for valid input, which peers and clients can send at any rate but which is
   // also frequent while a large cluster starts.
-  static constexpr unsigned told_lines_max = 1'000;
+  static constexpr unsigned routine_lines_max = 1'000;
 
   // `on_suppressed` is called for the first suppressed line since the last report. It must schedule
   // report_suppressed() for about a second later.
-  explicit LogLimiter(std::function<void()> on_owing = {}) : on_owing_(std::move(on_owing)) {}
+  explicit LogLimiter(std::function<void()> on_suppressed = {})
+      : on_suppressed_(std::move(on_suppressed)) {}
 
   // Returns true if the line may be written. `kind` must outlive the limiter.
   bool admit(std::string_view kind, Instant now, unsigned lines_per_second = refused_lines_max);
   // Reports, per kind, the number of lines suppressed since the last call.
   void report_suppressed(
-      const std::function<void(std::string_view kind, std::uint64_t lines)>& tell);
+      const std::function<void(std::string_view kind, std::uint64_t lines)>& report);
 
  private:
   struct Kind {
-    Instant second_began;
+    Instant window_start;
     unsigned lines = 0;
-    std::uint64_t left_out = 0;
+    std::uint64_t suppressed = 0;
   };
-  std::function<void()> on_owing_;
-  bool owing_ = false;
+  std::function<void()> on_suppressed_;
+  bool report_pending_ = false;
   std::map<std::string_view, Kind> kinds_;
 };
 

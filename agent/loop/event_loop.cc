@@ -51,7 +51,7 @@ void EventLoop::post(Callback callback) {
 }
 
 void EventLoop::run_posted() {
-  bell_.silence();
+  bell_.acknowledge();
   std::vector<Callback> calls;
   {
     const std::lock_guard lock(posted_mutex_);

@@ -53,7 +53,7 @@ void Accusations::end(const Change& change) {
   changes_.notify(change);
 }
 
-std::vector<Accusations::Accuser> Accusations::accusers(Instant now, std::size_t most) const {
+std::vector<Accusations::Accuser> Accusations::accusers(Instant now, std::size_t limit) const {
   // Weight the previous window by its overlap with the last hour.
   const double part = std::clamp(1 - std::chrono::duration<double>(now - window_began_) /
                                          std::chrono::duration<double>(window),
@@ -64,7 +64,7 @@ std::vector<Accusations::Accuser> Accusations::accusers(Instant now, std::size_t
     if (before + count.now > 0) all.push_back({.name = name, .times = before + count.now});
   }
   std::ranges::stable_sort(all, std::ranges::greater(), &Accuser::times);
-  if (all.size() > most) all.resize(most);
+  if (all.size() > limit) all.resize(limit);
   return all;
 }
 

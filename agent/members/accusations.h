@@ -36,7 +36,7 @@ class Accusations {
     std::uint64_t times = 0;  // in about the last hour
   };
   // Returns the most frequent accusers first. The names are valid until the next apply().
-  std::vector<Accuser> accusers(Instant now, std::size_t most) const;
+  std::vector<Accuser> accusers(Instant now, std::size_t limit) const;
 
  private:
   void accuse(Instant at, const Change& change);

@@ -45,7 +45,7 @@ std::string_view leave_text(LeaveStage stage) {
   return "";
 }
 
-std::string truth(bool value) {
+std::string bool_text(bool value) {
   return value ? "true" : "false";
 }
 
@@ -78,9 +78,9 @@ Tags member_section(std::string_view name, const Explanation& explanation) {
               {"state", std::string(state_text(explanation.state))},
               {"incarnation", std::to_string(to_number(explanation.incarnation))},
               {"changed_s", age_text(explanation.now, explanation.state_changed)},
-              {"in_node_list", truth(explanation.listed)},
-              {"hosted", truth(explanation.hosted)},
-              {"supports_extensions", truth(explanation.event_ids)}};
+              {"in_node_list", bool_text(explanation.listed)},
+              {"hosted", bool_text(explanation.hosted)},
+              {"supports_extensions", bool_text(explanation.supports_extensions)}};
   if (explanation.status == MemberStatus::none) {
     member["status"] = "unknown to Serf";
     return member;
@@ -99,13 +99,13 @@ std::string milliseconds_text(Duration time) {
 
 Tags detection_section(const Explanation& explanation, const std::vector<std::string>& observers) {
   Tags section{{"time", format_duration(explanation.detect.within)},
-               {"dry_run", truth(explanation.detect.dry_run)},
+               {"dry_run", bool_text(explanation.detect.dry_run)},
                {"observers", fmt::format("{}", fmt::join(observers, ", "))}};
-  if (!explanation.watched) return section;
+  if (!explanation.observed) return section;
   if (explanation.answered != Instant{}) {
     section["last_ack_ago_s"] = age_text(explanation.now, explanation.answered);
     section["round_trip_ms"] = milliseconds_text(explanation.round_trip);
-    section["longest_heartbeat_gap_ms"] = milliseconds_text(explanation.longest_silence);
+    section["longest_heartbeat_gap_ms"] = milliseconds_text(explanation.longest_heartbeat_gap);
   }
   if (explanation.verdict != Instant{}) {
     section["decided_ago_s"] = age_text(explanation.now, explanation.verdict);
@@ -115,25 +115,25 @@ Tags detection_section(const Explanation& explanation, const std::vector<std::st
   return section;
 }
 
-void add_history(Stats& answer, Instant now, const MemberHistory::Member& history) {
+void add_history(Stats& result, Instant now, const MemberHistory::Member& history) {
   if (history.probe) {
-    Tags& probe = answer["probe"];
+    Tags& probe = result["probe"];
     probe = {{"ago_s", age_text(now, history.probe->at)}, {"result", history.probe->result}};
     if (history.probe->round_trip) {
       probe["round_trip_ms"] = fmt::format("{:.3f}", in_seconds(*history.probe->round_trip) * 1000);
     }
   }
   if (history.death) {
-    answer["death"] = {{"ago_s", age_text(now, history.death->at)},
+    result["death"] = {{"ago_s", age_text(now, history.death->at)},
                        {"by", history.death->from},
                        {"incarnation", std::to_string(history.death->incarnation)}};
   }
   if (history.dropped > 0) {
-    answer["history_limit"] = {{"dropped", std::to_string(history.dropped)}};
+    result["history_limit"] = {{"dropped", std::to_string(history.dropped)}};
   }
   std::size_t number = 0;
-  for (const MemberHistory::Happening& happening : history.happenings) {
-    answer["history"][fmt::format("{:02}", ++number)] =
+  for (const MemberHistory::HistoryEntry& happening : history.entries) {
+    result["history"][fmt::format("{:02}", ++number)] =
         age_text(now, happening.at) + " " + happening.text;
   }
 }
@@ -168,29 +168,29 @@ std::string age_text(Instant now, Instant then) {
 Stats explain(std::string_view name, const Explanation& explanation,
               const MemberHistory::Member* history, const NameOf& name_of,
               const std::vector<std::string>& observers) {
-  Stats answer;
+  Stats result;
   if (explanation.known) {
-    answer["member"] = member_section(name, explanation);
+    result["member"] = member_section(name, explanation);
     if (explanation.hosted) {
-      answer["host"] = {{"health_score", std::to_string(explanation.health)},
+      result["host"] = {{"health_score", std::to_string(explanation.health)},
                         {"leave", std::string(leave_text(explanation.leave))}};
     }
-    if (explanation.detect) answer["detection"] = detection_section(explanation, observers);
+    if (explanation.detect) result["detection"] = detection_section(explanation, observers);
     if (explanation.suspicion) {
-      answer["suspicion"] = suspicion_section(explanation, history, name_of);
+      result["suspicion"] = suspicion_section(explanation, history, name_of);
     }
   }
   if (explanation.has_intent) {
-    answer["intent"] = {{"kind", explanation.intent == IntentKind::join ? "join" : "leave"},
+    result["intent"] = {{"kind", explanation.intent == IntentKind::join ? "join" : "leave"},
                         {"time", std::to_string(to_number(explanation.intent_time))}};
   }
-  if (history != nullptr) add_history(answer, explanation.now, *history);
-  return answer;
+  if (history != nullptr) add_history(result, explanation.now, *history);
+  return result;
 }
 
-nlohmann::ordered_json explanation_json(const Stats& answer) {
+nlohmann::ordered_json explanation_json(const Stats& result) {
   nlohmann::ordered_json shown = nlohmann::ordered_json::object();
-  for (const auto& [section, values] : answer) {
+  for (const auto& [section, values] : result) {
     if (section == "history") {
       nlohmann::ordered_json& history = shown[section] = nlohmann::ordered_json::array();
       for (const auto& [number, line] : values) {

@@ -42,7 +42,7 @@ Stats explain(std::string_view name, const Explanation& explanation,
 // Converts a result of explain() to JSON for the CLI and HTTP. Numbers and booleans are typed, and
 // `history` is an array of {"ago_s", "message"}, oldest first. Strings may contain arbitrary bytes
 // from untrusted senders, so the caller must replace invalid UTF-8 when serializing.
-nlohmann::ordered_json explanation_json(const Stats& answer);
+nlohmann::ordered_json explanation_json(const Stats& result);
 
 // Returns the seconds elapsed since `then`, e.g. "2.123".
 std::string age_text(Instant now, Instant then);

@@ -11,7 +11,7 @@ constexpr std::size_t filter_instructions_max = 16'384;
 }  // namespace
 
 std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& request) {
-  ExpressionBudget budget(filter_instructions_max);
+  RegexBudget budget(filter_instructions_max);
   const auto anchored = [&](const std::string& expression) -> std::optional<BoundedRegex> {
     auto compiled = budget.compile("^" + expression + "$");
     if (!compiled) return std::nullopt;
@@ -35,17 +35,17 @@ std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& req
 }
 
 bool MemberFilter::matches(const MemberView& member) {
-  if (status_ && !status_->is_in(to_text(member.status))) return false;
+  if (status_ && !status_->partial_match(to_text(member.status))) return false;
   if (!tags_.empty()) {
     // Tag sets are stored at least 64 bytes apart.
     const auto address = reinterpret_cast<std::uintptr_t>(member.tags.data());
-    Judged& judged = judged_[(address >> 6) % judged_.size()];
-    if (judged.tags != member.tags.data()) {
-      judged = {.tags = member.tags.data(), .match = match_tags(member.tags)};
+    CachedMatch& cached = cache_[(address >> 6) % cache_.size()];
+    if (cached.tags != member.tags.data()) {
+      cached = {.tags = member.tags.data(), .match = match_tags(member.tags)};
     }
-    if (!judged.match) return false;
+    if (!cached.match) return false;
   }
-  return !name_ || name_->is_in(member.name);
+  return !name_ || name_->partial_match(member.name);
 }
 
 bool MemberFilter::match_tags(std::string_view encoded) const {
@@ -53,7 +53,7 @@ bool MemberFilter::match_tags(std::string_view encoded) const {
   for (const auto& [key, expression] : tags_) {
     const auto tag = present.find(key);
     const std::string& value = tag == present.end() ? std::string() : tag->second;
-    if (!expression.is_in(value)) return false;
+    if (!expression.partial_match(value)) return false;
   }
   return true;
 }

@@ -1,7 +1,7 @@
 // Selects the members that match a members-filtered request. protocol/serf section 17.
 //
 // As in Serf, each expression is anchored as ^EXPR$ without a group: `a|b` means `^a|b$`.
-// Expressions that exceed the ExpressionBudget are invalid. Use one filter per scan of the members.
+// Expressions that exceed the RegexBudget are invalid. Use one filter per scan of the members.
 #pragma once
 
 #include <array>
@@ -23,18 +23,18 @@ class MemberFilter {
   // Caches the result for each tag set by the address of its bytes.
   bool matches(const MemberView& member);
   // Clears the tag cache. Call it whenever members may have changed since the last match.
-  void go_on() { judged_.fill({}); }
+  void go_on() { cache_.fill({}); }
 
  private:
-  struct Judged {
+  struct CachedMatch {
     const char* tags = nullptr;
     bool match = false;
   };
   bool match_tags(std::string_view encoded) const;
 
-  std::array<Judged, 256> judged_{};    // direct-mapped by address; a collision evicts
-  std::optional<BoundedRegex> name_;    // unset matches any name
-  std::optional<BoundedRegex> status_;  // unset matches any status
+  std::array<CachedMatch, 256> cache_{};  // direct-mapped by address; a collision evicts
+  std::optional<BoundedRegex> name_;      // unset matches any name
+  std::optional<BoundedRegex> status_;    // unset matches any status
   std::vector<std::pair<std::string, BoundedRegex>> tags_;
 };
 

@@ -7,12 +7,12 @@
 namespace starling::agent {
 namespace {
 
-void note(MemberHistory::Member& member, Instant at, std::string text) {
-  if (member.happenings.size() == MemberHistory::events_max) {
-    member.happenings.pop_front();
+void add_history_entry(MemberHistory::Member& member, Instant at, std::string text) {
+  if (member.entries.size() == MemberHistory::events_max) {
+    member.entries.pop_front();
     ++member.dropped;
   }
-  member.happenings.push_back({at, std::move(text)});
+  member.entries.push_back({at, std::move(text)});
 }
 
 void accuse(MemberHistory::Suspicion& suspicion, std::string_view from) {
@@ -61,10 +61,10 @@ const MemberHistory::Member* MemberHistory::find(std::string_view name) const {
 }
 
 std::vector<std::pair<std::string_view, const MemberHistory::Suspicion*>> MemberHistory::suspicions(
-    std::size_t most) const {
+    std::size_t limit) const {
   std::vector<std::pair<std::string_view, const Suspicion*>> running;
   for (const auto& [name, entry] : members_) {
-    if (running.size() == most) break;
+    if (running.size() == limit) break;
     if (entry.member.suspicion) running.emplace_back(name, &*entry.member.suspicion);
   }
   return running;
@@ -73,40 +73,43 @@ std::vector<std::pair<std::string_view, const MemberHistory::Suspicion*>> Member
 namespace {
 
 // Keeps each member's longest gap, and only the silences_max longest overall.
-void add_silence(std::vector<MemberHistory::Silence>& silences,
-                 const MemberHistory::Silence& silence) {
-  const auto same = std::ranges::find(silences, silence.name, &MemberHistory::Silence::name);
+void add_heartbeat_gap(std::vector<MemberHistory::HeartbeatGap>& silences,
+                       const MemberHistory::HeartbeatGap& gap) {
+  const auto same = std::ranges::find(silences, gap.name, &MemberHistory::HeartbeatGap::name);
   if (same == silences.end()) {
-    silences.push_back(silence);
-  } else if (same->length < silence.length) {
-    *same = silence;
+    silences.push_back(gap);
+  } else if (same->length < gap.length) {
+    *same = gap;
   }
-  std::ranges::sort(silences, std::ranges::greater(), &MemberHistory::Silence::length);
+  std::ranges::sort(silences, std::ranges::greater(), &MemberHistory::HeartbeatGap::length);
   if (silences.size() > MemberHistory::silences_max) silences.pop_back();
 }
 
 }  // namespace
 
-void MemberHistory::note_silence(Instant at, const events::Trace& trace) {
+void MemberHistory::record_heartbeat_gap(Instant at, const events::Trace& trace) {
   constexpr std::size_t hours = 24;
-  if (silences_.empty() || at - hour_ >= std::chrono::hours(1)) {
+  if (heartbeat_gaps_.empty() || at - hour_ >= std::chrono::hours(1)) {
     // Add an empty bucket for each elapsed hour.
     const std::int64_t passed =
-        silences_.empty() ? 1 : std::min<std::int64_t>(hours, (at - hour_) / std::chrono::hours(1));
-    for (std::int64_t i = 0; i < passed; ++i) silences_.emplace_back();
-    while (silences_.size() > hours) silences_.pop_front();
+        heartbeat_gaps_.empty()
+            ? 1
+            : std::min<std::int64_t>(hours, (at - hour_) / std::chrono::hours(1));
+    for (std::int64_t i = 0; i < passed; ++i) heartbeat_gaps_.emplace_back();
+    while (heartbeat_gaps_.size() > hours) heartbeat_gaps_.pop_front();
     hour_ = at;
   }
-  add_silence(silences_.back(), {.name = std::string(trace.name),
-                                 .ended = at,
-                                 .length = Duration(static_cast<std::int64_t>(trace.number))});
+  add_heartbeat_gap(heartbeat_gaps_.back(),
+                    {.name = std::string(trace.name),
+                     .ended = at,
+                     .length = Duration(static_cast<std::int64_t>(trace.number))});
 }
 
-std::vector<MemberHistory::Silence> MemberHistory::silences(Instant now) const {
-  std::vector<Silence> longest;
-  for (const auto& hour : silences_) {
-    for (const Silence& silence : hour) {
-      if (now - silence.ended < std::chrono::hours(24)) add_silence(longest, silence);
+std::vector<MemberHistory::HeartbeatGap> MemberHistory::silences(Instant now) const {
+  std::vector<HeartbeatGap> longest;
+  for (const auto& hour : heartbeat_gaps_) {
+    for (const HeartbeatGap& gap : hour) {
+      if (now - gap.ended < std::chrono::hours(24)) add_heartbeat_gap(longest, gap);
     }
   }
   return longest;
@@ -117,12 +120,13 @@ void MemberHistory::apply(const Event& event) {
   const auto* const member = event.as<events::Member>();
   if (member == nullptr) return;
   if (member->change) {
-    note(touch(member->name), event.at, change_text(*member->change));
+    add_history_entry(touch(member->name), event.at, change_text(*member->change));
   } else if (member->status == MemberStatus::leaving) {
-    note(touch(member->name), event.at,
-         fmt::format("announced leave intent, Lamport time {}", to_number(member->time)));
+    add_history_entry(
+        touch(member->name), event.at,
+        fmt::format("announced leave intent, Lamport time {}", to_number(member->time)));
   } else if (member->status == MemberStatus::alive) {
-    note(touch(member->name), event.at, "alive again after leave intent");
+    add_history_entry(touch(member->name), event.at, "alive again after leave intent");
   }
 }
 
@@ -135,69 +139,74 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
       return;
     }
     case TraceKind::probe_indirect:
-      return note(touch(trace.name), at,
-                  fmt::format("direct probe timed out, indirect probes sent: {}", trace.number));
+      return add_history_entry(
+          touch(trace.name), at,
+          fmt::format("direct probe timed out, indirect probes sent: {}", trace.number));
     case TraceKind::probe_stream_acked: {
       Member& member = touch(trace.name);
       member.probe = Probe{at, "acked over TCP", std::nullopt};
-      return note(member, at, "probe acked only over TCP");
+      return add_history_entry(member, at, "probe acked only over TCP");
     }
     case TraceKind::probe_failed: {
       Member& member = touch(trace.name);
       member.probe = Probe{at, "unanswered", std::nullopt};
-      return note(member, at, "probe failed: no ack");
+      return add_history_entry(member, at, "probe failed: no ack");
     }
     case TraceKind::suspect_started: {
       Member& member = touch(trace.name);
       member.suspicion = Suspicion{at, trace.number, {}};
       accuse(*member.suspicion, trace.from);
-      return note(member, at,
-                  fmt::format("suspected by {}, incarnation {}", trace.from, trace.number));
+      return add_history_entry(
+          member, at, fmt::format("suspected by {}, incarnation {}", trace.from, trace.number));
     }
     case TraceKind::suspect_confirmed: {
       Member& member = touch(trace.name);
       // The suspect_started trace may have been dropped.
       if (!member.suspicion) member.suspicion = Suspicion{at, 0, {}};
       accuse(*member.suspicion, trace.from);
-      return note(member, at, fmt::format("also suspected by {}", trace.from));
+      return add_history_entry(member, at, fmt::format("also suspected by {}", trace.from));
     }
     case TraceKind::suspect_timed_out: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
-      return note(member, at, fmt::format("suspicion timed out, confirmations: {}", trace.number));
+      return add_history_entry(member, at,
+                               fmt::format("suspicion timed out, confirmations: {}", trace.number));
     }
     case TraceKind::quorum_result:
-      return note(touch(trace.name), at,
-                  fmt::format("quorum probe: responded={} result={}", trace.number, trace.text));
-    case TraceKind::silence_ended:
+      return add_history_entry(
+          touch(trace.name), at,
+          fmt::format("quorum probe: responded={} result={}", trace.number, trace.text));
+    case TraceKind::heartbeat_resumed:
     case TraceKind::dry_run_failure:
-      return note_silence(at, trace);
+      return record_heartbeat_gap(at, trace);
     case TraceKind::host_failed:
-      return note(touch(trace.name), at, "host unreachable");
-    case TraceKind::silence_failed:
-      return note(touch(trace.name), at,
-                  trace.number == 1
-                      ? "heartbeat timeout, unreachable from 1 peer"
-                      : fmt::format("heartbeat timeout, unreachable from {} peers", trace.number));
+      return add_history_entry(touch(trace.name), at, "host unreachable");
+    case TraceKind::heartbeat_failed:
+      return add_history_entry(
+          touch(trace.name), at,
+          trace.number == 1
+              ? "heartbeat timeout, unreachable from 1 peer"
+              : fmt::format("heartbeat timeout, unreachable from {} peers", trace.number));
     case TraceKind::process_ended:
-      return note(touch(trace.name), at, "process exited");
+      return add_history_entry(touch(trace.name), at, "process exited");
     case TraceKind::refuted: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
-      return note(member, at, fmt::format("refuted an accusation, incarnation {}", trace.number));
+      return add_history_entry(member, at,
+                               fmt::format("refuted an accusation, incarnation {}", trace.number));
     }
     case TraceKind::member_alive: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
       member.death.reset();
-      return note(member, at, fmt::format("is alive, incarnation {}", trace.number));
+      return add_history_entry(member, at, fmt::format("is alive, incarnation {}", trace.number));
     }
     case TraceKind::member_dead:
     case TraceKind::member_left: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
       member.death = Death{at, std::string(trace.from), trace.number};
-      return note(
+      return add_history_entry(
           member, at,
           trace.kind == TraceKind::member_left
               ? fmt::format("has left, incarnation {}", trace.number)
@@ -206,14 +215,15 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     case TraceKind::member_reaped: {
       Member& member = touch(trace.name);
       member.suspicion.reset();
-      return note(member, at, "removed from the node list");
+      return add_history_entry(member, at, "removed from the node list");
     }
     case TraceKind::conflict:
-      return note(touch(trace.name), at, "name conflict: also claimed at another address");
+      return add_history_entry(touch(trace.name), at,
+                               "name conflict: also claimed at another address");
     case TraceKind::flap:
-      return note(touch(trace.name), at, "flapped: rejoined shortly after failing");
+      return add_history_entry(touch(trace.name), at, "flapped: rejoined shortly after failing");
     case TraceKind::reconnect:
-      return note(touch(trace.name), at, "reconnect attempted");
+      return add_history_entry(touch(trace.name), at, "reconnect attempted");
     default:
       return;
   }

@@ -26,7 +26,7 @@ class MemberHistory {
   static constexpr std::size_t events_max = 16;
   static constexpr std::size_t accusers_max = 9;
 
-  struct Happening {
+  struct HistoryEntry {
     Instant at{};
     std::string text;  // "suspected by b, incarnation 3"
   };
@@ -47,7 +47,7 @@ class MemberHistory {
     std::uint64_t incarnation = 0;
   };
   struct Member {
-    std::deque<Happening> happenings;  // oldest first
+    std::deque<HistoryEntry> entries;  // oldest first
     std::uint64_t dropped = 0;         // number of older entries discarded
     std::optional<Probe> probe;
     std::optional<Suspicion> suspicion;  // the active suspicion
@@ -55,7 +55,7 @@ class MemberHistory {
   };
 
   // A period in which a member that this node observes did not ack heartbeats.
-  struct Silence {
+  struct HeartbeatGap {
     std::string name;
     Instant ended{};
     Duration length{};
@@ -69,11 +69,11 @@ class MemberHistory {
   const Member* find(std::string_view name) const;
   std::size_t size() const { return members_.size(); }
   // Returns up to `limit` active suspicions, in no particular order.
-  std::vector<std::pair<std::string_view, const Suspicion*>> suspicions(std::size_t most) const;
+  std::vector<std::pair<std::string_view, const Suspicion*>> suspicions(std::size_t limit) const;
 
   // Returns the longest heartbeat gaps of the last 24 hours, longest first: at most one per member
   // and silences_max in total.
-  std::vector<Silence> silences(Instant now) const;
+  std::vector<HeartbeatGap> silences(Instant now) const;
 
  private:
   struct Entry {
@@ -87,12 +87,13 @@ class MemberHistory {
     }
   };
   Member& touch(std::string_view name);
-  void note_silence(Instant at, const events::Trace& trace);
+  void record_heartbeat_gap(Instant at, const events::Trace& trace);
   void on_trace(Instant at, const events::Trace& trace);
 
-  std::deque<std::vector<Silence>> silences_;  // the longest gaps of each hour, newest last
-  Instant hour_{};                             // start of the newest hour
-  std::list<std::string> names_;               // LRU order, most recent first
+  std::deque<std::vector<HeartbeatGap>>
+      heartbeat_gaps_;            // the longest gaps of each hour, newest last
+  Instant hour_{};                // start of the newest hour
+  std::list<std::string> names_;  // LRU order, most recent first
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> members_;
 };
 

@@ -13,7 +13,7 @@ namespace starling::agent {
 using Tags = std::map<std::string, std::string>;
 
 // Returns whether memberlist counts the member as live: alive, or leaving but still present.
-constexpr bool lives(MemberStatus status) {
+constexpr bool is_live_status(MemberStatus status) {
   return status == MemberStatus::alive || status == MemberStatus::leaving;
 }
 

@@ -11,7 +11,7 @@ namespace starling::agent {
 namespace {
 
 constexpr std::size_t index_size_min = 64;
-constexpr std::size_t kept_max_floor = 1024;
+constexpr std::size_t retained_limit_min = 1024;
 
 Tags tags_of(const events::Member& event) {
   Tags tags;
@@ -40,12 +40,12 @@ std::size_t MembersMirror::home(std::string_view name) const {
   return static_cast<std::size_t>(key_.of(name)) & (index_.size() - 1);
 }
 
-std::size_t MembersMirror::place_of(std::string_view name) const {
-  std::size_t place = home(name);
-  while (index_[place] != 0 && rows_[index_[place] - 1].name != name) {
-    place = (place + 1) & (index_.size() - 1);
+std::size_t MembersMirror::position_of(std::string_view name) const {
+  std::size_t position = home(name);
+  while (index_[position] != 0 && rows_[index_[position] - 1].name != name) {
+    position = (position + 1) & (index_.size() - 1);
   }
-  return place;
+  return position;
 }
 
 void MembersMirror::index_insert(std::string_view name, std::uint32_t slot) {
@@ -53,17 +53,17 @@ void MembersMirror::index_insert(std::string_view name, std::uint32_t slot) {
     const std::vector<std::uint32_t> before = std::move(index_);
     index_.assign(before.size() * 2, 0);
     for (const std::uint32_t number : before) {
-      if (number != 0) index_[place_of(rows_[number - 1].name)] = number;
+      if (number != 0) index_[position_of(rows_[number - 1].name)] = number;
     }
   }
-  index_[place_of(name)] = slot + 1;
+  index_[position_of(name)] = slot + 1;
   ++size_;
 }
 
 // Backward-shift deletion: moves back later entries that the gap would make unreachable.
-void MembersMirror::take_note_away(std::size_t place) {
+void MembersMirror::index_erase(std::size_t position) {
   const std::size_t mask = index_.size() - 1;
-  std::size_t gap = place;
+  std::size_t gap = position;
   for (std::size_t next = (gap + 1) & mask; index_[next] != 0; next = (next + 1) & mask) {
     const std::size_t ideal = home(rows_[index_[next] - 1].name);
     if (((next - ideal) & mask) < ((next - gap) & mask)) continue;
@@ -90,13 +90,13 @@ void MembersMirror::apply(const events::Member& event) {
     const std::uint32_t row = put(event);
     return changes_.notify({.row = row, .event = event});
   }
-  const std::uint32_t number = changes_.empty() ? 0 : index_[place_of(event.name)];
+  const std::uint32_t number = changes_.empty() ? 0 : index_[position_of(event.name)];
   remove(event.name);
   if (number != 0) changes_.notify({.row = number - 1, .event = event});
 }
 
 std::uint32_t MembersMirror::put(const events::Member& event) {
-  std::uint32_t number = index_[place_of(event.name)];
+  std::uint32_t number = index_[position_of(event.name)];
   if (number == 0) {
     const std::uint32_t slot = new_row();
     rows_[slot].name = event.name;
@@ -107,9 +107,9 @@ std::uint32_t MembersMirror::put(const events::Member& event) {
   Row& row = rows_[number - 1];
   row.endpoint = event.endpoint;
   row.versions = event.versions;
-  living_ -= lives(row.status) ? 1 : 0;
+  living_ -= is_live_status(row.status) ? 1 : 0;
   row.status = event.status;
-  living_ += lives(row.status) ? 1 : 0;
+  living_ += is_live_status(row.status) ? 1 : 0;
   encoded_.clear();
   RpcWriter(encoded_).tags(tags_of(event));
   if (row.tags != nullptr && TagSets::encoded(*row.tags) == encoded_) return number - 1;
@@ -120,18 +120,18 @@ std::uint32_t MembersMirror::put(const events::Member& event) {
 }
 
 void MembersMirror::remove(std::string_view name) {
-  const std::size_t place = place_of(name);
-  if (index_[place] == 0) return;
-  const std::uint32_t slot = index_[place] - 1;
-  take_note_away(place);
+  const std::size_t position = position_of(name);
+  if (index_[position] == 0) return;
+  const std::uint32_t slot = index_[position] - 1;
+  index_erase(position);
   rows_[slot].listed = false;
-  living_ -= lives(rows_[slot].status) ? 1 : 0;
+  living_ -= is_live_status(rows_[slot].status) ? 1 : 0;
   if (open_listings_ == 0) return release(slot);
-  kept_.push_back(slot);
-  if (kept_.size() > std::max(kept_max_floor, size_)) {
+  retained_.push_back(slot);
+  if (retained_.size() > std::max(retained_limit_min, size_)) {
     ++generation_;
     open_listings_ = 0;
-    release_kept();
+    release_retained();
   }
 }
 
@@ -142,19 +142,19 @@ void MembersMirror::release(std::uint32_t slot) {
   free_.push_back(slot);
 }
 
-void MembersMirror::release_kept() {
-  for (const std::uint32_t slot : kept_) release(slot);
-  kept_.clear();
+void MembersMirror::release_retained() {
+  for (const std::uint32_t slot : retained_) release(slot);
+  retained_.clear();
 }
 
 std::optional<std::uint32_t> MembersMirror::row_of(std::string_view name) const {
-  const std::uint32_t number = index_[place_of(name)];
+  const std::uint32_t number = index_[position_of(name)];
   if (number == 0) return std::nullopt;
   return number - 1;
 }
 
 std::optional<MemberView> MembersMirror::find(std::string_view name) const {
-  const std::uint32_t number = index_[place_of(name)];
+  const std::uint32_t number = index_[position_of(name)];
   if (number == 0) return std::nullopt;
   return view_of(rows_[number - 1]);
 }
@@ -190,16 +190,16 @@ MembersMirror::Listing::Listing(Listing&& other) noexcept
     : mirror_(std::exchange(other.mirror_, nullptr)),
       generation_(other.generation_),
       entries_(std::move(other.entries_)),
-      given_(other.given_),
-      looked_at_(other.looked_at_),
+      returned_(other.returned_),
+      examined_(other.examined_),
       selected_(other.selected_) {}
 
 MembersMirror::Listing& MembersMirror::Listing::operator=(Listing&& other) noexcept {
   std::swap(mirror_, other.mirror_);
   std::swap(generation_, other.generation_);
   std::swap(entries_, other.entries_);
-  std::swap(given_, other.given_);
-  std::swap(looked_at_, other.looked_at_);
+  std::swap(returned_, other.returned_);
+  std::swap(examined_, other.examined_);
   std::swap(selected_, other.selected_);
   return *this;
 }
@@ -210,7 +210,7 @@ MembersMirror::Listing::~Listing() {
 
 void MembersMirror::Listing::close() {
   if (mirror_ == nullptr || lost()) return;
-  if (--mirror_->open_listings_ == 0) mirror_->release_kept();
+  if (--mirror_->open_listings_ == 0) mirror_->release_retained();
 }
 
 void MembersMirror::Listing::end_selection() {
@@ -222,7 +222,7 @@ void MembersMirror::Listing::end_selection() {
 
 MemberView MembersMirror::Listing::next() {
   CHECK(left() > 0 && !lost());
-  return view_at(given_++);
+  return view_at(returned_++);
 }
 
 MemberView MembersMirror::Listing::view_at(std::size_t at) const {

@@ -79,8 +79,8 @@ class MembersMirror {
 
   // Lists the members for which predicate(const MemberView&) is true. The mirror must outlive the
   // listing.
-  template <class Wanted>
-  Listing list(Wanted&& wanted);
+  template <class Predicate>
+  Listing list(Predicate&& predicate);
   Listing list();
 
   // Visits all members in batches, in no particular order, so that a large cluster does not block
@@ -113,22 +113,22 @@ class MembersMirror {
 
   std::size_t home(std::string_view name) const;
   // Returns the name's position in index_, or the empty position where it would be inserted.
-  std::size_t place_of(std::string_view name) const;
+  std::size_t position_of(std::string_view name) const;
   void index_insert(std::string_view name, std::uint32_t slot);
-  void take_note_away(std::size_t place);
+  void index_erase(std::size_t position);
   std::uint32_t new_row();
   std::uint32_t put(const events::Member& event);  // returns the row index
   void remove(std::string_view name);
   void release(std::uint32_t slot);
-  void release_kept();
+  void release_retained();
   Listing open(std::vector<Entry> entries);
   // Sorts by name, unless there are more than sorted_max entries.
   void sort(std::vector<Entry>& entries) const;
 
   std::vector<Row> rows_;
   std::vector<std::uint32_t> free_;
-  std::vector<std::uint32_t> kept_;  // reaped rows that an open listing may reference
-  const HashKey key_ = random_place_key();
+  std::vector<std::uint32_t> retained_;  // reaped rows that an open listing may reference
+  const HashKey key_ = random_hash_key();
   std::vector<std::uint32_t> index_;  // slot + 1, open addressing by name; 0: empty
   std::size_t size_ = 0, living_ = 0;
   TagSets tag_sets_;
@@ -149,12 +149,12 @@ class MembersMirror::Listing {
   // Removes the members for which predicate(const MemberView&) is false, resuming from the previous
   // call, until `should_yield()` or the end. Returns true if members remain to be examined; until
   // it returns false, only lost() may be called.
-  template <class Wanted, class Enough>
-  bool select(Wanted&& wanted, Enough&& enough);
+  template <class Predicate, class ShouldYield>
+  bool select(Predicate&& predicate, ShouldYield&& should_yield);
 
   // Returns the total number of members that next() yields.
   std::size_t size() const { return entries_.size(); }
-  std::size_t left() const { return entries_.size() - given_; }
+  std::size_t left() const { return entries_.size() - returned_; }
   // Returns true if the remaining rows were freed; next() must not be called then.
   bool lost() const { return mirror_->generation_ != generation_; }
   // Requires left() > 0. The view is valid until the mirror's next apply().
@@ -170,28 +170,28 @@ class MembersMirror::Listing {
   MembersMirror* mirror_;
   std::uint64_t generation_;
   std::vector<Entry> entries_;
-  std::size_t given_ = 0;
-  std::size_t looked_at_ = 0, selected_ = 0;  // progress of select()
+  std::size_t returned_ = 0;
+  std::size_t examined_ = 0, selected_ = 0;  // progress of select()
 };
 
-template <class Wanted, class Enough>
-bool MembersMirror::Listing::select(Wanted&& wanted, Enough&& enough) {
-  while (looked_at_ < entries_.size()) {
-    if (enough()) return true;
-    const std::size_t at = looked_at_++;
-    if (wanted(view_at(at))) entries_[selected_++] = entries_[at];
+template <class Predicate, class ShouldYield>
+bool MembersMirror::Listing::select(Predicate&& predicate, ShouldYield&& should_yield) {
+  while (examined_ < entries_.size()) {
+    if (should_yield()) return true;
+    const std::size_t at = examined_++;
+    if (predicate(view_at(at))) entries_[selected_++] = entries_[at];
   }
   end_selection();
   return false;
 }
 
-template <class Wanted>
-MembersMirror::Listing MembersMirror::list(Wanted&& wanted) {
+template <class Predicate>
+MembersMirror::Listing MembersMirror::list(Predicate&& predicate) {
   std::vector<Entry> entries;
   entries.reserve(size_);
   for (std::uint32_t slot = 0; slot < rows_.size(); ++slot) {
     const Row& row = rows_[slot];
-    if (!row.listed || !wanted(view_of(row))) continue;
+    if (!row.listed || !predicate(view_of(row))) continue;
     entries.push_back(slot << status_bits | static_cast<Entry>(row.status));
   }
   return open(std::move(entries));

@@ -24,7 +24,7 @@ class NameSearch {
   NameSearch(std::string_view member, std::span<const NameHash> hashes);
 
   // Scans up to `rows` further rows. Returns false at the end.
-  bool look_on(const MembersMirror& members, std::size_t rows);
+  bool scan_more(const MembersMirror& members, std::size_t rows);
 
   // Returns the member's expected observers according to the local member list: the starling peers
   // that precede it on the hash ring, nearest first.
@@ -34,7 +34,7 @@ class NameSearch {
 
  private:
   std::string member_;
-  std::uint64_t place_;
+  std::uint64_t ring_position_;
   MembersMirror::Walk walk_;
   // The nearest predecessors, as (ring distance, name).
   std::array<std::pair<std::uint64_t, std::string>, observers_per_member> nearest_;

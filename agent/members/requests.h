@@ -143,7 +143,7 @@ struct KvEntry {
   std::string writer;    // member name
   std::uint64_t id = 0;  // unique, increasing write time in microseconds since 1970
 };
-struct KvAnswer {
+struct KvResponse {
   std::vector<KvEntry> entries;
   // For sum: the total of the integer values, their count, and the count of other values.
   std::int64_t total = 0;

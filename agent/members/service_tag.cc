@@ -8,7 +8,7 @@
 
 namespace starling::agent {
 
-bool can_name_service(std::string_view name) {
+bool is_valid_service_name(std::string_view name) {
   constexpr std::size_t bytes_max = 63;
   const auto fits = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
@@ -22,8 +22,8 @@ std::optional<ServiceTag> service_of(std::string_view key, std::string_view valu
   const std::string_view name = key.substr(service_tag_prefix.size());
   std::uint16_t port = 0;
   const char* const end = value.data() + value.size();
-  const auto [read_to, problem] = std::from_chars(value.data(), end, port);
-  if (problem != std::errc() || port == 0 || !can_name_service(name)) return std::nullopt;
+  const auto [read_to, error] = std::from_chars(value.data(), end, port);
+  if (error != std::errc() || port == 0 || !is_valid_service_name(name)) return std::nullopt;
   if (read_to != end && *read_to != ' ') return std::nullopt;
   return ServiceTag{.name = to_lower(name),
                     .port = port,
@@ -47,7 +47,8 @@ std::vector<ServiceTag> services_of(std::string_view encoded_tags,
     const std::string_view value = msgpack::read_text(in);
     if (auto service = service_of(key, value)) {
       add(std::move(*service));
-    } else if (std::ranges::find(value_tags, key) != value_tags.end() && can_name_service(value)) {
+    } else if (std::ranges::find(value_tags, key) != value_tags.end() &&
+               is_valid_service_name(value)) {
       add({.name = to_lower(value)});
     }
   }

@@ -24,7 +24,7 @@ struct ServiceTag {
 };
 
 // Accepts up to 63 letters of either case, digits, '-' and '_'.
-bool can_name_service(std::string_view name);
+bool is_valid_service_name(std::string_view name);
 
 // Parses one tag. Returns nullopt if the key lacks the prefix or the tag is malformed.
 std::optional<ServiceTag> service_of(std::string_view key, std::string_view value);

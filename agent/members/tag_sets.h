@@ -34,7 +34,7 @@ class TagSets {
  private:
   struct Hash {
     using is_transparent = void;
-    Hash() : key(random_place_key()) {}
+    Hash() : key(random_hash_key()) {}
     std::size_t operator()(std::string_view text) const {
       return static_cast<std::size_t>(key.of(text));
     }

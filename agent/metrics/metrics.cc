@@ -28,8 +28,8 @@ std::string wall_text(Metrics::Wall at) {
 void Metrics::Aggregate::add(Sum values, Wall now) {
   const auto times = static_cast<double>(values.times);
   const double mean = values.sum / times;
-  least = count == 0 ? mean : std::min(least, mean);
-  most = count == 0 ? mean : std::max(most, mean);
+  min = count == 0 ? mean : std::min(min, mean);
+  max = count == 0 ? mean : std::max(max, mean);
   count += values.times;
   sum += values.sum;
   sum_of_squares += times * mean * mean;
@@ -38,16 +38,17 @@ void Metrics::Aggregate::add(Sum values, Wall now) {
 
 std::string Metrics::text_of(const Aggregate& a) {
   const auto n = static_cast<double>(a.count);
-  const double above = n * a.sum_of_squares - a.sum * a.sum;
-  const double below = n * (n - 1);
-  const double deviation = below > 0 && above > 0 ? std::sqrt(above / below) : 0;
+  const double numerator = n * a.sum_of_squares - a.sum * a.sum;
+  const double denominator = n * (n - 1);
+  const double deviation =
+      denominator > 0 && numerator > 0 ? std::sqrt(numerator / denominator) : 0;
   if (deviation == 0) {
     return fmt::format("Count: {} Sum: {:.3f} LastUpdated: {}", a.count, a.sum,
                        wall_text(a.updated));
   }
   return fmt::format(
       "Count: {} Min: {:.3f} Mean: {:.3f} Max: {:.3f} Stddev: {:.3f} Sum: {:.3f} LastUpdated: {}",
-      a.count, a.least, a.sum / n, a.most, deviation, a.sum, wall_text(a.updated));
+      a.count, a.min, a.sum / n, a.max, deviation, a.sum, wall_text(a.updated));
 }
 
 void Metrics::add_sink(Sink sink, std::string_view host) {
@@ -97,8 +98,8 @@ void Metrics::count(std::string_view name, Sum by) {
   if (Aggregate* at = find_or_insert(now.counters, full)) at->add(by, clock_());
   // Totals never expire and are readable without a token. Exclude names that remote members choose,
   // which could fill the table.
-  const bool made_up = name.starts_with("serf.events.") || name.starts_with("serf.queries.");
-  if (totals_ && !made_up) {
+  const bool remote_name = name.starts_with("serf.events.") || name.starts_with("serf.queries.");
+  if (totals_ && !remote_name) {
     if (Aggregate* at = find_or_insert(totals_->counters, full)) at->add(by, {});
   }
   emit(full, by.sum, "c");

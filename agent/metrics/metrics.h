@@ -62,7 +62,7 @@ class Metrics {
  private:
   struct Aggregate {
     std::uint64_t count = 0;
-    double sum = 0, sum_of_squares = 0, least = 0, most = 0;
+    double sum = 0, sum_of_squares = 0, min = 0, max = 0;
     Wall updated{};
     void add(Sum values, Wall now);
   };

@@ -21,7 +21,7 @@ void StatsHistory::add(Instant now, const starling::Stats& stats) {
                        .bytes_out = counters.bytes_out - then.bytes_out});
     last_point_ = *last_;
   }
-  news_.notify(*last_);
+  updates_.notify(*last_);
 }
 
 }  // namespace starling::agent

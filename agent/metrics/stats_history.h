@@ -36,13 +36,13 @@ class StatsHistory {
   const std::optional<Reading>& before() const { return before_; }
   const std::deque<Point>& points() const { return points_; }  // oldest first
   Instant last_point_at() const { return last_point_.at; }
-  CallbackList<const Reading&>& news() { return news_; }
+  CallbackList<const Reading&>& updates() { return updates_; }
 
  private:
   std::optional<Reading> last_, before_;
   Reading last_point_;
   std::deque<Point> points_;
-  CallbackList<const Reading&> news_;
+  CallbackList<const Reading&> updates_;
 };
 
 }  // namespace starling::agent

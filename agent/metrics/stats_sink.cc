@@ -16,7 +16,7 @@ StatsSink::StatsSink(EventLoop& loop, Resolver& resolver, Log& log, Options opti
 }
 
 StatsSink::~StatsSink() {
-  *here_ = false;
+  *alive_ = false;
   if (flush_timer_ != 0) {
     loop_.cancel(flush_timer_);
     flush();  // send the remaining lines
@@ -27,8 +27,8 @@ StatsSink::~StatsSink() {
 
 void StatsSink::resolve_address() {
   resolver_.resolve(options_.address, default_port,
-                    [this, here = here_](const Resolver::Answer& answer) {
-                      if (!*here) return;
+                    [this, alive = alive_](const Resolver::Answer& answer) {
+                      if (!*alive) return;
                       if (!answer) return failed(answer.error());
                       connect(answer->endpoints.front());
                     });
@@ -50,10 +50,10 @@ void StatsSink::connect(const Endpoint& endpoint) {
   }
   // A statsite server never sends data, so a readable socket means that the connection has closed.
   loop_.watch(socket_.descriptor(), POLLIN | POLLOUT, [this](short events) {
-    int problem = 0;
-    socklen_t size = sizeof problem;
-    getsockopt(socket_.descriptor(), SOL_SOCKET, SO_ERROR, &problem, &size);
-    if (problem != 0) return failed(io::errno_text(problem));
+    int error = 0;
+    socklen_t size = sizeof error;
+    getsockopt(socket_.descriptor(), SOL_SOCKET, SO_ERROR, &error, &size);
+    if (error != 0) return failed(io::errno_text(error));
     char unused = 0;
     if ((events & POLLIN) != 0 && recv(socket_.descriptor(), &unused, 1, 0) == 0) {
       return failed("closed by the server");
@@ -68,7 +68,7 @@ void StatsSink::failed(std::string_view why) {
   log_.err("agent: Failed to send metrics: address={} error={}", options_.address, why);
   connected_ = false;
   // The next connection must start with a complete line.
-  if (std::exchange(torn_, false)) lines_.erase(0, lines_.find('\n') + 1);
+  if (std::exchange(partial_line_, false)) lines_.erase(0, lines_.find('\n') + 1);
   if (socket_.open()) {
     loop_.forget(socket_.descriptor());
     socket_.close();
@@ -131,7 +131,7 @@ void StatsSink::send_stream() {
       return loop_.change(socket_.descriptor(), POLLIN | POLLOUT);
     }
     if (count < 0) return failed(io::errno_text(errno));
-    torn_ = lines_[static_cast<std::size_t>(count) - 1] != '\n';
+    partial_line_ = lines_[static_cast<std::size_t>(count) - 1] != '\n';
     lines_.erase(0, static_cast<std::size_t>(count));
   }
 }

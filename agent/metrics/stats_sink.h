@@ -53,12 +53,12 @@ class StatsSink {
   Options options_;
   io::File socket_;
   bool connected_ = false;
-  bool torn_ = false;  // the first buffered line has been partly sent over TCP
+  bool partial_line_ = false;  // the first buffered line has been partly sent over TCP
   std::string lines_;
   std::uint64_t dropped_ = 0;
   EventLoop::TimerId flush_timer_ = 0;
   EventLoop::TimerId retry_timer_ = 0;
-  std::shared_ptr<bool> here_ = std::make_shared<bool>(true);  // set to false by the destructor
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // set to false by the destructor
 };
 
 }  // namespace starling::agent

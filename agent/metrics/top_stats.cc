@@ -72,18 +72,18 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   }
   if (!before || elapsed <= Duration::zero()) return top;
   const Section earlier(*before, "starling");
-  const auto each_second = [&](const char* key) {
+  const auto per_second = [&](const char* key) {
     const std::uint64_t old = earlier.number(key), fresh = own.number(key);
     // A counter that decreased means that the agent has restarted.
     if (fresh < old) return 0.0;
     return static_cast<double>(fresh - old) / std::chrono::duration<double>(elapsed).count();
   };
-  top.probes = each_second("probes_sent");
-  top.acks = each_second("acks_received");
-  top.packets_in = each_second("packets_in");
-  top.packets_out = each_second("packets_out");
-  top.bytes_in = each_second("bytes_in");
-  top.bytes_out = each_second("bytes_out");
+  top.probes = per_second("probes_sent");
+  top.acks = per_second("acks_received");
+  top.packets_in = per_second("packets_in");
+  top.packets_out = per_second("packets_out");
+  top.bytes_in = per_second("bytes_in");
+  top.bytes_out = per_second("bytes_out");
   return top;
 }
 

@@ -40,6 +40,6 @@ struct TopStats {
 
 // `before` is the same agent's response from `elapsed` earlier.
 TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duration elapsed);
-nlohmann::ordered_json top_json(const TopStats& figures);
+nlohmann::ordered_json top_json(const TopStats& top);
 
 }  // namespace starling::agent

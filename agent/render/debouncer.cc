@@ -4,15 +4,15 @@
 
 namespace starling::agent {
 
-std::expected<SettlingTimes, std::string> SettlingTimes::from(std::string_view text) {
+std::expected<DebounceTimes, std::string> DebounceTimes::from(std::string_view text) {
   const std::size_t colon = std::min(text.find(':'), text.size());
   const auto quiet = parse_duration(text.substr(0, colon));
-  const auto most = parse_duration(text.substr(std::min(colon + 1, text.size())));
-  if (!quiet || !most || *quiet < Duration::zero() || *most < *quiet) {
+  const auto wait_max = parse_duration(text.substr(std::min(colon + 1, text.size())));
+  if (!quiet || !wait_max || *quiet < Duration::zero() || *wait_max < *quiet) {
     return std::unexpected("expected MIN:MAX durations with MIN <= MAX, such as 2s:10s, but got: " +
                            std::string(text));
   }
-  return SettlingTimes{.quiet = *quiet, .most = *most};
+  return DebounceTimes{.quiet = *quiet, .wait_max = *wait_max};
 }
 
 }  // namespace starling::agent

@@ -11,31 +11,31 @@
 
 namespace starling::agent {
 
-struct SettlingTimes {
+struct DebounceTimes {
   Duration quiet = std::chrono::seconds(2);
-  Duration most = std::chrono::seconds(10);
+  Duration wait_max = std::chrono::seconds(10);
   // Parses "2s:10s". The error is a message for the user.
-  static std::expected<SettlingTimes, std::string> from(std::string_view text);
+  static std::expected<DebounceTimes, std::string> from(std::string_view text);
 };
 
 class Debouncer {
  public:
-  explicit Debouncer(const SettlingTimes& times) : times_(times) {}
+  explicit Debouncer(const DebounceTimes& times) : times_(times) {}
   void changed(Instant now) {
-    if (!moves_) first_ = now;
-    moves_ = true;
+    if (!pending_) first_ = now;
+    pending_ = true;
     last_ = now;
   }
   // Returns true once per burst of changes, when the wait is over.
-  bool rests(Instant now) {
-    if (!moves_ || (now - last_ < times_.quiet && now - first_ < times_.most)) return false;
-    moves_ = false;
+  bool should_fire(Instant now) {
+    if (!pending_ || (now - last_ < times_.quiet && now - first_ < times_.wait_max)) return false;
+    pending_ = false;
     return true;
   }
 
  private:
-  const SettlingTimes times_;
-  bool moves_ = false;
+  const DebounceTimes times_;
+  bool pending_ = false;
   Instant first_{}, last_{};
 };
 

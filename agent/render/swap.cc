@@ -28,7 +28,7 @@ std::optional<std::string> run_command(const std::string& command, Duration time
   ScriptRunner runner(loop, limits);
   ScriptResult result;
   runner.run({.command = command, .environment = own_environment(), .input = {}},
-             {.on_slow = {}, .on_fed = {}, .on_end = [&](ScriptResult ended) {
+             {.on_slow = {}, .on_input_done = {}, .on_end = [&](ScriptResult ended) {
                 result = std::move(ended);
                 loop.stop();
               }});
@@ -62,9 +62,9 @@ std::optional<std::string> write_new(const std::string& path, const std::string&
       fsync(descriptor) == 0) {
     return std::nullopt;
   }
-  const std::string problem = failed("write", path);
+  const std::string failure = failed("write", path);
   unlink(path.c_str());
-  return problem;
+  return failure;
 }
 
 // Backs up the file as a hard link, or as a copy if linking fails.
@@ -74,7 +74,7 @@ std::optional<std::string> keep(const std::string& path, const std::string& old,
   const auto content = read_text_file(path);
   if (!content) return content.error();
   const std::string copy = beside(path, ".copy");
-  if (const auto problem = write_new(copy, *content, &now)) return problem;
+  if (const auto failure = write_new(copy, *content, &now)) return failure;
   if (std::rename(copy.c_str(), old.c_str()) != 0) return failed("rename", copy);
   return std::nullopt;
 }
@@ -82,7 +82,7 @@ std::optional<std::string> keep(const std::string& path, const std::string& old,
 }  // namespace
 
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content) {
-  const std::string path = behind_links(file.path);
+  const std::string path = resolve_symlinks(file.path);
   const std::string fresh = beside(path, ".new"), old = beside(path, ".old");
   // Recover from an interrupted call. rename() keeps both names of one inode, so also unlink.
   if (file_exists(old)) {
@@ -92,27 +92,27 @@ std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::s
   struct stat now {};
   const bool known = stat(path.c_str(), &now) == 0;
   if (known && !S_ISREG(now.st_mode)) return std::unexpected(path + " is not a regular file");
-  if (known && read_text_file(path) == content) return Swapped::as_it_was;
-  if (const auto problem = write_new(fresh, content, known ? &now : nullptr)) {
-    return std::unexpected(*problem);
+  if (known && read_text_file(path) == content) return Swapped::unchanged;
+  if (const auto failure = write_new(fresh, content, known ? &now : nullptr)) {
+    return std::unexpected(*failure);
   }
-  if (const auto problem = known ? keep(path, old, now) : write_new(old, "", nullptr)) {
+  if (const auto failure = known ? keep(path, old, now) : write_new(old, "", nullptr)) {
     unlink(fresh.c_str());
-    return std::unexpected(*problem);
+    return std::unexpected(*failure);
   }
   if (std::rename(fresh.c_str(), path.c_str()) != 0) {
-    const std::string problem = failed("rename", fresh);
+    const std::string failure = failed("rename", fresh);
     for (const std::string& each : {fresh, old}) unlink(each.c_str());
-    return std::unexpected(problem);
+    return std::unexpected(failure);
   }
-  if (const auto problem = run_command(file.check, file.command_time_max)) {
+  if (const auto failure = run_command(file.check, file.command_time_max)) {
     const int put_back = std::rename(old.c_str(), path.c_str());
     if (!known) unlink(path.c_str());
-    if (put_back != 0) return std::unexpected(failed("restore", path) + ", after " + *problem);
-    return std::unexpected("Check failed, " + path + " left unchanged: " + *problem);
+    if (put_back != 0) return std::unexpected(failed("restore", path) + ", after " + *failure);
+    return std::unexpected("Check failed, " + path + " left unchanged: " + *failure);
   }
-  if (const auto problem = run_command(file.reload, file.command_time_max)) {
-    return std::unexpected("Reload failed: " + *problem);
+  if (const auto failure = run_command(file.reload, file.command_time_max)) {
+    return std::unexpected("Reload failed: " + *failure);
   }
   unlink(old.c_str());
   return Swapped::yes;

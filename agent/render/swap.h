@@ -21,7 +21,7 @@ struct FileSwap {
   Duration command_time_max = std::chrono::seconds(30);
 };
 enum class Swapped : std::uint8_t {
-  as_it_was,  // the file already has this content; no command was run
+  unchanged,  // the file already has this content; no command was run
   yes,
 };
 // The error includes the end of the failed command's output. After a failed check, the file is

@@ -20,7 +20,7 @@ std::string key_of(std::string_view tag) {
 
 }  // namespace
 
-std::string harmless(std::string_view text) {
+std::string sanitize_for_template(std::string_view text) {
   std::string out(text);
   for (char& c : out) {
     if (!is_letter_or_digit(c) && c != '.' && c != '-') c = '_';
@@ -38,9 +38,10 @@ std::expected<std::string, std::string> render_template(
   mustache::data all(mustache::data::type::list);
   for (const ServedInstance& instance : instances) {
     mustache::data tags;
-    for (const auto& [key, value] : instance.tags) tags.set(key_of(key), harmless(value));
+    for (const auto& [key, value] : instance.tags)
+      tags.set(key_of(key), sanitize_for_template(value));
     mustache::data one;
-    one.set("name", harmless(instance.name));
+    one.set("name", sanitize_for_template(instance.name));
     one.set("address", instance.address);
     if (instance.port != 0) one.set("port", std::to_string(instance.port));
     one.set("tags", tags);
@@ -48,7 +49,7 @@ std::expected<std::string, std::string> render_template(
     all.push_back(one);
   }
   mustache::data data;
-  data.set("service", harmless(service));
+  data.set("service", sanitize_for_template(service));
   data.set("count", std::to_string(instances.size()));
   data.set("instances", all);
   return page.render(data);

@@ -30,6 +30,6 @@ std::expected<std::string, std::string> render_template(
     const std::string& text, const std::string& service,
     const std::vector<ServedInstance>& instances);
 
-std::string harmless(std::string_view text);
+std::string sanitize_for_template(std::string_view text);
 
 }  // namespace starling::agent

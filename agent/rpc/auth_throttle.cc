@@ -4,25 +4,26 @@
 
 namespace starling::agent {
 
-bool same_token(std::string_view shown, std::string_view wanted) {
-  unsigned difference = shown.size() == wanted.size() ? 0 : 1;
-  for (std::size_t i = 0; i < std::min(shown.size(), wanted.size()); ++i) {
-    difference |= static_cast<unsigned char>(shown[i] ^ wanted[i]);
+bool same_token(std::string_view presented, std::string_view expected) {
+  unsigned difference = presented.size() == expected.size() ? 0 : 1;
+  for (std::size_t i = 0; i < std::min(presented.size(), expected.size()); ++i) {
+    difference |= static_cast<unsigned char>(presented[i] ^ expected[i]);
   }
   return difference == 0;
 }
 
 Duration AuthThrottle::came(const IpAddress& from, Instant now) {
   const IpAddress key = source_of(from);
-  if (sources_.size() >= sources_max && !sources_.contains(key)) forget_some(now);
-  Source& source = sources_.try_emplace(key, Source{.counted_at = now, .heard = now}).first->second;
-  source.heard = now;
+  if (sources_.size() >= sources_max && !sources_.contains(key)) evict(now);
+  Source& source =
+      sources_.try_emplace(key, Source{.counted_at = now, .last_seen = now}).first->second;
+  source.last_seen = now;
   const auto forgotten = (now - source.counted_at) / forgotten_after;
   source.counted_at += forgotten * forgotten_after;
   source.wrong -= static_cast<unsigned>(std::min<std::int64_t>(forgotten, source.wrong));
   if (source.wrong == 0) source.counted_at = now;
   const unsigned before = source.wrong;
-  source.wrong = std::min(before + 1, wrong_max);
+  source.wrong = std::min(before + 1, failures_max);
   if (before == 0) return Duration::zero();
   return std::min(first_wait * (1 << (before - 1)), wait_max_);
 }
@@ -34,14 +35,14 @@ void AuthThrottle::right(const IpAddress& from) {
   if (at->second.wrong == 0) sources_.erase(at);
 }
 
-void AuthThrottle::forget_some(Instant now) {
+void AuthThrottle::evict(Instant now) {
   std::erase_if(sources_, [&](const auto& entry) {
     const Source& source = entry.second;
     return (now - source.counted_at) / forgotten_after >= source.wrong;
   });
   if (sources_.size() < sources_max) return;
-  sources_.erase(
-      std::ranges::min_element(sources_, {}, [](const auto& entry) { return entry.second.heard; }));
+  sources_.erase(std::ranges::min_element(
+      sources_, {}, [](const auto& entry) { return entry.second.last_seen; }));
 }
 
 }  // namespace starling::agent

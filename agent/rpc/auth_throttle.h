@@ -20,7 +20,7 @@
 namespace starling::agent {
 
 // Compares without an early exit, so that timing does not reveal how many bytes matched.
-bool same_token(std::string_view shown, std::string_view wanted);
+bool same_token(std::string_view presented, std::string_view expected);
 
 class AuthThrottle {
  public:
@@ -45,14 +45,14 @@ class AuthThrottle {
  private:
   // 100 ms doubled six times exceeds longest_wait. One more is counted, so that a persistent source
   // gains nothing when a failure expires.
-  static constexpr unsigned wrong_max = 8;
+  static constexpr unsigned failures_max = 8;
 
   struct Source {
     unsigned wrong = 0;
     Instant counted_at;  // when the failure count was last decayed
-    Instant heard;
+    Instant last_seen;
   };
-  void forget_some(Instant now);
+  void evict(Instant now);
 
   Duration wait_max_;
   std::map<IpAddress, Source> sources_;

@@ -185,15 +185,15 @@ struct LeftOutWhenZero : ByType {
   static bool left_out(std::uint64_t value) { return value == 0; }
 };
 
-template <class Get, class Way>
+template <class Get, class Codec>
 struct Field {
   std::string_view key;  // a literal
   Get get;               // a member pointer, or a callable that takes the message
-  Way way;
+  Codec codec;
 };
-template <class Get, class Way = ByType>
-constexpr Field<Get, Way> field(std::string_view key, Get get, Way way = {}) {
-  return {key, get, way};
+template <class Get, class Codec = ByType>
+constexpr Field<Get, Codec> field(std::string_view key, Get get, Codec codec = {}) {
+  return {key, get, codec};
 }
 
 template <class... Fields>
@@ -230,11 +230,11 @@ template <RpcMessage Message>
 void read_value(Reader& in, Message& message) {
   const auto read_field = [&]<std::size_t at>() {
     constexpr const auto& field = std::get<at>(form_of<Message>.fields);
-    field.way.read(in, std::invoke(field.get, message));
+    field.codec.read(in, std::invoke(field.get, message));
   };
-  msgpack::read_struct<keys_of<Message>>(in, [&](std::size_t wanted) {
+  msgpack::read_struct<keys_of<Message>>(in, [&](std::size_t index) {
     [&]<std::size_t... at>(std::index_sequence<at...>) {
-      ((at == wanted ? read_field.template operator()<at>() : void()), ...);
+      ((at == index ? read_field.template operator()<at>() : void()), ...);
     }
     (FieldNumbers<Message>{});
   });
@@ -244,8 +244,8 @@ template <RpcMessage Message>
 void write_value(RpcWriter& out, const Message& message) {
   const auto left_out = [&]<std::size_t at>() {
     constexpr const auto& field = std::get<at>(form_of<Message>.fields);
-    if constexpr (requires { field.way.left_out(std::invoke(field.get, message)); }) {
-      return field.way.left_out(std::invoke(field.get, message));
+    if constexpr (requires { field.codec.left_out(std::invoke(field.get, message)); }) {
+      return field.codec.left_out(std::invoke(field.get, message));
     }
     return false;
   };
@@ -253,7 +253,7 @@ void write_value(RpcWriter& out, const Message& message) {
     constexpr const auto& field = std::get<at>(form_of<Message>.fields);
     if (left_out.template operator()<at>()) return;
     out.text(field.key);
-    field.way.write(out, std::invoke(field.get, message));
+    field.codec.write(out, std::invoke(field.get, message));
   };
   [&]<std::size_t... at>(std::index_sequence<at...>) {
     out.map(keys_of<Message>.size() -

@@ -41,8 +41,8 @@ class MembersDecoder {
   std::uint64_t members_ = 0;
   std::array<std::byte, 5> header_;  // a lead byte and up to four length bytes
   std::size_t header_bytes_ = 0;
-  std::vector<std::byte> room_ = std::vector<std::byte>(value_bytes_max);
-  ValueCarry carry_{room_};
+  std::vector<std::byte> buffer_ = std::vector<std::byte>(value_bytes_max);
+  ValueCarry carry_{buffer_};
 };
 
 template <class OnMember>

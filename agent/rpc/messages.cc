@@ -17,19 +17,18 @@ inline constexpr auto form_of<CoordinateBody> =
          field("Error", &CoordinateBody::error), field("Adjustment", &CoordinateBody::adjustment),
          field("Height", &CoordinateBody::height));
 
-struct CoordinateAnswer {
+struct CoordinateResponseBody {
   CoordinateBody coordinate;
   bool known = false;
 };
 template <>
-inline constexpr auto form_of<CoordinateAnswer> = form("get-coordinate response",
-                                                       field("Coord",
-                                                             &CoordinateAnswer::coordinate),
-                                                       field("Ok", &CoordinateAnswer::known));
+inline constexpr auto form_of<CoordinateResponseBody> =
+    form("get-coordinate response", field("Coord", &CoordinateResponseBody::coordinate),
+         field("Ok", &CoordinateResponseBody::known));
 
 Decoded<std::optional<Coordinate>> decode_coordinate(Bytes value) {
-  Reader in(value, form_of<CoordinateAnswer>.name);
-  CoordinateAnswer answer;
+  Reader in(value, form_of<CoordinateResponseBody>.name);
+  CoordinateResponseBody answer;
   read_value(in, answer);
   const CoordinateBody& body = answer.coordinate;
   Coordinate known{.error = body.error, .adjustment = body.adjustment, .height = body.height};
@@ -42,7 +41,7 @@ Decoded<std::optional<Coordinate>> decode_coordinate(Bytes value) {
 }
 
 void append_coordinate(std::string& out, const std::optional<Coordinate>& known) {
-  CoordinateAnswer answer;
+  CoordinateResponseBody answer;
   if (known) {
     answer = {.coordinate = {.vector = {known->vector.begin(), known->vector.end()},
                              .error = known->error,

@@ -15,7 +15,7 @@
 //   hosted         no body                           responds like members
 //   explain        {"Node"}                          responds like stats (agent/members/explain.h)
 //   trace-event    {"Name", "Sample"}                responds with an EventTrace
-//   kv             {"Op", "Key", "Value"}            responds with a KvAnswer
+//   kv             {"Op", "Key", "Value"}            responds with a KvResponse
 // A stream of type "kv:PREFIX" receives a KvChange for each write under the prefix.
 #pragma once
 
@@ -236,11 +236,12 @@ inline constexpr auto form_of<ResponseHeader> = form("rpc response",
                                                      field("Seq", &ResponseHeader::sequence),
                                                      field("Error", &ResponseHeader::error));
 
-struct JoinAnswer {
+struct JoinResponseBody {
   std::int64_t count = 0;  // number of addresses reached
 };
 template <>
-inline constexpr auto form_of<JoinAnswer> = form("join response", field("Num", &JoinAnswer::count));
+inline constexpr auto form_of<JoinResponseBody> = form("join response",
+                                                       field("Num", &JoinResponseBody::count));
 
 template <>
 inline constexpr auto form_of<Published> = form("published", field("Id", &Published::id),
@@ -282,10 +283,11 @@ inline constexpr auto form_of<KvEntry> = form("kv entry", field("Key", &KvEntry:
                                               field("Writer", &KvEntry::writer),
                                               field("Id", &KvEntry::id));
 template <>
-inline constexpr auto form_of<KvAnswer> = form("kv response", field("Entries", &KvAnswer::entries),
-                                               field("Total", &KvAnswer::total),
-                                               field("Numbers", &KvAnswer::numbers),
-                                               field("Others", &KvAnswer::others));
+inline constexpr auto form_of<KvResponse> = form("kv response",
+                                                 field("Entries", &KvResponse::entries),
+                                                 field("Total", &KvResponse::total),
+                                                 field("Numbers", &KvResponse::numbers),
+                                                 field("Others", &KvResponse::others));
 
 // Starts the body of a member list. Exactly `count` MemberViews must follow.
 void append_members_header(std::string& out, std::size_t count);

@@ -21,12 +21,12 @@ RpcServer::RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& option
       backend_(backend),
       bound_(listen_socket.bound()),
       options_(options),
-      guesses_(options.handshake_timeout > Duration::zero() ? options.handshake_timeout / 2
-                                                            : AuthThrottle::longest_wait) {
+      throttle_(options.handshake_timeout > Duration::zero() ? options.handshake_timeout / 2
+                                                             : AuthThrottle::longest_wait) {
   acceptor_.emplace(
       loop, backend.log(), std::move(listen_socket),
       Acceptor::Names{.server = "agent.ipc", .kind = "rpc-accept-failed"},
-      [this](RpcListenSocket::Connection connection) { welcome(std::move(connection)); });
+      [this](RpcListenSocket::Connection connection) { on_accept(std::move(connection)); });
 }
 
 RpcServer::~RpcServer() {
@@ -44,7 +44,7 @@ std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const s
       new RpcServer(loop, backend, options, std::move(*listen_socket)));
 }
 
-void RpcServer::welcome(RpcListenSocket::Connection connection) {
+void RpcServer::on_accept(RpcListenSocket::Connection connection) {
   const std::string& name = connection.name;
   if (clients_.size() >= options_.clients_max) {
     backend_.log()
@@ -60,7 +60,7 @@ void RpcServer::welcome(RpcListenSocket::Connection connection) {
     if (at != clients_.end()) update_interest(at->second);
   };
   auto session = std::make_shared<RpcSession>(backend_, options_.access, name, on_output,
-                                              pace_of(descriptor, connection.from));
+                                              throttle_for(descriptor, connection.from));
   loop_.watch(descriptor, POLLIN,
               [this, descriptor](short events) { on_ready(descriptor, events); });
   const Instant now = EventLoop::now();
@@ -68,14 +68,14 @@ void RpcServer::welcome(RpcListenSocket::Connection connection) {
                                       .session = std::move(session),
                                       .accepted = now,
                                       .taken = now,
-                                      .half_since = std::nullopt,
+                                      .incomplete_since = std::nullopt,
                                       .token_timer = std::nullopt});
   if (!check_timer_) check_timer_ = loop_.after(check_interval, [this] { check_clients(); });
 }
 
-TokenPace RpcServer::pace_of(int descriptor, const IpAddress& from) {
+TokenThrottle RpcServer::throttle_for(int descriptor, const IpAddress& from) {
   const auto hold = [this, descriptor, from](std::function<void()> compare) {
-    const Duration wait = guesses_.came(from, EventLoop::now());
+    const Duration wait = throttle_.came(from, EventLoop::now());
     if (wait == Duration::zero()) return compare();
     // If the client disconnects first, drop() cancels the timer and the token is never compared.
     clients_.at(descriptor).token_timer =
@@ -84,27 +84,27 @@ TokenPace RpcServer::pace_of(int descriptor, const IpAddress& from) {
           compare();
         });
   };
-  return {.hold = hold, .right = [this, from] { guesses_.right(from); }};
+  return {.hold = hold, .right = [this, from] { throttle_.right(from); }};
 }
 
-void RpcServer::note_progress(Client& client, Instant now) {
+void RpcServer::record_progress(Client& client, Instant now) {
   const RpcSession& session = *client.session;
   if (session.output().empty()) client.taken = now;
-  if (!session.half_request()) {
-    client.half_since.reset();
-  } else if (!client.half_since || client.requests_then != session.requests_taken()) {
-    client.half_since = now;
+  if (!session.has_partial_request()) {
+    client.incomplete_since.reset();
+  } else if (!client.incomplete_since || client.requests_then != session.requests_taken()) {
+    client.incomplete_since = now;
     client.requests_then = session.requests_taken();
   }
 }
 
-std::string_view RpcServer::out_of_time(const Client& client, Instant now) const {
+std::string_view RpcServer::timeout_reason(const Client& client, Instant now) const {
   const auto over = [now](Instant since, Duration limit) {
     return limit > Duration::zero() && now - since > limit;
   };
   if (over(client.taken, options_.stall_timeout))
     return "timed out writing: the client is not reading";
-  if (client.half_since && over(*client.half_since, options_.request_timeout)) {
+  if (client.incomplete_since && over(*client.incomplete_since, options_.request_timeout)) {
     return "timed out reading the request";
   }
   if (!client.session->introduced() && over(client.accepted, options_.handshake_timeout)) {
@@ -118,8 +118,8 @@ void RpcServer::check_clients() {
   const Instant now = EventLoop::now();
   std::vector<int> lost;
   for (auto& [descriptor, client] : clients_) {
-    note_progress(client, now);
-    const std::string_view why = out_of_time(client, now);
+    record_progress(client, now);
+    const std::string_view why = timeout_reason(client, now);
     if (why.empty()) continue;
     client.session->cut_off(why);
     lost.push_back(descriptor);
@@ -149,7 +149,7 @@ void RpcServer::on_ready(int descriptor, short events) {
   if (!readable && (events & (POLLHUP | POLLERR)) != 0) alive = false;
   client.session->go_on();
   if (alive) alive = write_to(client, sends_per_poll);
-  note_progress(client, EventLoop::now());
+  record_progress(client, EventLoop::now());
   if (!alive || (client.session->closing() && client.session->output().empty())) {
     drop(descriptor);
     return;

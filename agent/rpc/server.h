@@ -63,24 +63,24 @@ class RpcServer {
     io::File socket;
     std::shared_ptr<RpcSession> session;
     Instant accepted;
-    Instant taken;                      // when output was last written, or was last empty
-    std::optional<Instant> half_since;  // when the current incomplete request began
-    std::uint64_t requests_then = 0;    // RpcSession::requests_taken() at that time
+    Instant taken;                            // when output was last written, or was last empty
+    std::optional<Instant> incomplete_since;  // when the current incomplete request began
+    std::uint64_t requests_then = 0;          // RpcSession::requests_taken() at that time
     std::optional<EventLoop::TimerId> token_timer;  // a token comparison is being delayed
   };
   RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
             RpcListenSocket listen_socket);
-  void welcome(RpcListenSocket::Connection connection);
-  TokenPace pace_of(int descriptor, const IpAddress& from);
+  void on_accept(RpcListenSocket::Connection connection);
+  TokenThrottle throttle_for(int descriptor, const IpAddress& from);
   void on_ready(int descriptor, short events);
   bool read_from(Client& client);  // false: the connection is broken
   // Writes the session's output in at most `sends_max` calls.
   bool write_to(Client& client, std::size_t sends_max);
   void update_interest(const Client& client);
-  void note_progress(Client& client, Instant now);
+  void record_progress(Client& client, Instant now);
   // Disconnects clients that have timed out. Runs every check_interval while there are clients.
   void check_clients();
-  std::string_view out_of_time(const Client& client, Instant now) const;
+  std::string_view timeout_reason(const Client& client, Instant now) const;
   void drop(int descriptor);
 
   EventLoop& loop_;
@@ -88,7 +88,7 @@ class RpcServer {
   const Endpoint bound_;
   std::map<int, Client> clients_;
   const RpcOptions options_;
-  AuthThrottle guesses_;
+  AuthThrottle throttle_;
   std::optional<EventLoop::TimerId> check_timer_;
   std::optional<Acceptor> acceptor_;  // until shut_down()
 };

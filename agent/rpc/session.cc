@@ -287,7 +287,7 @@ void RpcSession::members() {
 }
 
 void RpcSession::hosted() {
-  answer_with_members([this](const MemberView& member) { return backend_.hosts(member.name); });
+  respond_with_members([this](const MemberView& member) { return backend_.hosts(member.name); });
 }
 
 void RpcSession::members_filtered(const MembersFilteredRequest& request) {
@@ -295,33 +295,33 @@ void RpcSession::members_filtered(const MembersFilteredRequest& request) {
   if (!filter) return close("failed to compile a members-filtered expression");
   // Shared, because std::function must be copyable.
   const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
-  answer_with_members([shared](const MemberView& member) { return shared->matches(member); },
-                      [shared] { shared->go_on(); });
+  respond_with_members([shared](const MemberView& member) { return shared->matches(member); },
+                       [shared] { shared->go_on(); });
 }
 
-void RpcSession::answer_with_members(Wanted wanted, std::function<void()> next_portion) {
+void RpcSession::respond_with_members(MemberSelector selector, std::function<void()> next_batch) {
   listing_ = backend_.members().list();
-  wanted_ = std::move(wanted);
-  next_portion_ = std::move(next_portion);
+  selector_ = std::move(selector);
+  next_batch_ = std::move(next_batch);
   go_on();
 }
 
 void RpcSession::go_on() {
-  if (closing_) wanted_ = nullptr;
+  if (closing_) selector_ = nullptr;
   if (std::exchange(requests_wait_, false)) process();
-  if (!wanted_) return;
+  if (!selector_) return;
   if (listing_->lost()) return close_lost_list();
-  if (next_portion_) next_portion_();
+  if (next_batch_) next_batch_();
   const Instant until = EventLoop::now() + selection_time_max;
-  if (listing_->select(wanted_, [&] { return EventLoop::now() >= until; })) return on_output_();
-  wanted_ = nullptr;
-  next_portion_ = nullptr;
+  if (listing_->select(selector_, [&] { return EventLoop::now() >= until; })) return on_output_();
+  selector_ = nullptr;
+  next_batch_ = nullptr;
   begin_list();
 }
 
 void RpcSession::close_lost_list() {
   listing_.reset();
-  wanted_ = nullptr;
+  selector_ = nullptr;
   close("too slow: the member list changed too much while it was sent");
 }
 
@@ -333,7 +333,7 @@ void RpcSession::begin_list() {
 
 // Encodes members until listing_bytes_max bytes are pending.
 void RpcSession::continue_listing() {
-  if (closing_ || wanted_) return;
+  if (closing_ || selector_) return;
   if (listing_->lost()) return close_lost_list();
   if (output().size() >= listing_bytes_max / 2) return;
   output_.erase(0, std::exchange(output_sent_, 0));
@@ -351,7 +351,7 @@ void RpcSession::join(const JoinRequest& request) {
   backend_.join(request,
                 later([](RpcSession& session, std::size_t count, const std::string& error) {
                   session.respond(error);
-                  append(session.output_, JoinAnswer{static_cast<std::int64_t>(count)});
+                  append(session.output_, JoinResponseBody{static_cast<std::int64_t>(count)});
                 }));
 }
 
@@ -391,10 +391,10 @@ void RpcSession::follow(const FollowRequest& request) {
   const std::uint64_t stream = header_.sequence;
   std::vector<EventFilter> filters{{"ordered", request.topic}};
   if (request.early) filters.push_back({"optimistic", request.topic});
-  const std::string_view problem = streams_.open(stream, std::move(filters));
-  respond(problem);
-  if (!problem.empty()) return;
-  for (const HandlerEvent& event : backend_.published_lately(request)) {
+  const std::string_view open_error = streams_.open(stream, std::move(filters));
+  respond(open_error);
+  if (!open_error.empty()) return;
+  for (const HandlerEvent& event : backend_.recent_events(request)) {
     streams_.show_ordered(stream, event);
   }
 }
@@ -458,7 +458,7 @@ void RpcSession::forget_queries() {
 void RpcSession::respond_to_query(const RespondRequest& request) {
   const std::optional<std::uint64_t> query = streams_.query(request.id);
   if (!query) return respond("No pending queries matching ID");
-  backend_.answer_query(*query, request.payload.value_or(""), begin());
+  backend_.respond_to_query(*query, request.payload.value_or(""), begin());
 }
 
 bool RpcSession::add_record(std::uint64_t sequence,
@@ -477,15 +477,15 @@ bool RpcSession::add_record(std::uint64_t sequence,
 
 void RpcSession::publish(const HandlerEvent& event, bool coalesce) {
   streams_.publish(event, coalesce);
-  close_with_gaps();
+  close_if_records_dropped();
 }
 void RpcSession::publish(const KvChange& change) {
   streams_.publish(change);
-  close_with_gaps();
+  close_if_records_dropped();
 }
 
 // Topic and KV subscribers rely on a complete stream. Disconnect them so that they can resume.
-void RpcSession::close_with_gaps() {
+void RpcSession::close_if_records_dropped() {
   if (streams_.has_gaps()) close("too slow: ordered events or KV changes were dropped");
 }
 

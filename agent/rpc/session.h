@@ -45,7 +45,7 @@ struct RpcAccess {
 };
 
 // Throttles token attempts from the client's address; see AuthThrottle. The functions may be empty.
-struct TokenPace {
+struct TokenThrottle {
   // Calls `compare` immediately or after a delay. Further requests wait until then.
   std::function<void(std::function<void()> compare)> hold;
   std::function<void()> right;  // called if the token was correct
@@ -60,7 +60,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   // `on_output` is called when there is output to send or the connection should be closed; it must
   // not call back into the session.
   RpcSession(Backend& backend, const RpcAccess& access, std::string peer,
-             std::function<void()> on_output, TokenPace pace = {})
+             std::function<void()> on_output, TokenThrottle pace = {})
       : backend_(backend),
         access_(access),
         peer_(std::move(peer)),
@@ -88,7 +88,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
 
   // Whether member selection or buffered requests are unfinished. go_on() continues for a few
   // milliseconds; the server calls it whenever the socket is writable.
-  bool unfinished() const { return wanted_ != nullptr || requests_wait_; }
+  bool unfinished() const { return selector_ != nullptr || requests_wait_; }
   void go_on();
 
   // Whether reading should pause: a request is pending, a list is being sent, or the output is
@@ -97,7 +97,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   // Whether the client has completed the handshake and, if required, authenticated.
   bool introduced() const { return handshaken_ && (access_.token.empty() || authenticated_); }
   // Whether the session is waiting only for the rest of a partially received request.
-  bool half_request() const {
+  bool has_partial_request() const {
     return !busy() && !waits_for_sending_ && (awaits_body_ != nullptr || !input_.empty());
   }
   // The number of complete requests received.
@@ -117,7 +117,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   template <class Request>
   bool read_body(std::string_view body, Request& request);
   void respond(std::string_view error);
-  void close_with_gaps();
+  void close_if_records_dropped();
   // Returns false if the record was dropped.
   bool add_record(std::uint64_t sequence, const std::function<void(std::string&)>& append_body);
   void close(std::string_view why);
@@ -132,9 +132,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   void compare_token(std::string_view key);
   void members();
   void members_filtered(const MembersFilteredRequest& request);
-  using Wanted = std::function<bool(const MemberView&)>;
+  using MemberSelector = std::function<bool(const MemberView&)>;
   // `next_batch` is called before each batch of calls to `selector`.
-  void answer_with_members(Wanted wanted, std::function<void()> next_portion = {});
+  void respond_with_members(MemberSelector selector, std::function<void()> next_batch = {});
   void begin_list();
   void continue_listing();
   void close_lost_list();
@@ -158,7 +158,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   const RpcAccess& access_;
   std::string peer_;
   std::function<void()> on_output_;
-  TokenPace pace_;
+  TokenThrottle pace_;
 
   std::string input_;
   std::size_t scanned_ = 0;
@@ -180,8 +180,8 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   std::size_t output_sent_ = 0;
   std::uint64_t dropped_ = 0;
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
-  Wanted wanted_;                                  // empty once selection is complete
-  std::function<void()> next_portion_;
+  MemberSelector selector_;                        // empty once selection is complete
+  std::function<void()> next_batch_;
   std::string held_back_;  // records to send after the list
 
   std::map<std::uint64_t, QueryTicket> queries_;  // open queries, by local number

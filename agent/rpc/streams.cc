@@ -32,15 +32,15 @@ std::optional<std::uint64_t> RpcStreams::query(std::uint64_t shown) const {
 
 void RpcStreams::publish(const HandlerEvent& event, bool coalesce) {
   for (const Stream& stream : streams_) {
-    const auto wants = [&](const EventFilter& filter) { return filter.matches(event); };
-    if (std::ranges::any_of(stream.filters, wants)) show(stream, event, coalesce);
+    const auto selects = [&](const EventFilter& filter) { return filter.matches(event); };
+    if (std::ranges::any_of(stream.filters, selects)) show(stream, event, coalesce);
   }
 }
 
 void RpcStreams::publish(const KvChange& change) {
   for (const Stream& stream : streams_) {
-    const auto wants = [&](const EventFilter& filter) { return filter.wants_key(change.key); };
-    if (!std::ranges::any_of(stream.filters, wants)) continue;
+    const auto selects = [&](const EventFilter& filter) { return filter.matches_key(change.key); };
+    if (!std::ranges::any_of(stream.filters, selects)) continue;
     has_gaps_ |= !add_record_(stream.number, [&](std::string& out) { append(out, change); });
   }
 }
@@ -86,7 +86,7 @@ void RpcStreams::show_ordered(std::uint64_t stream, const HandlerEvent& event) {
                                    .after = place.after,
                                    .before = place.id});
     }
-    if (event.is_early()) {
+    if (event.is_optimistic()) {
       return append(out, OptimisticEventRecord{.event = std::string(event.kind_text()),
                                                .topic = place.topic,
                                                .sender = place.sender,

@@ -17,8 +17,8 @@ namespace {
 // Returns the length after the last newline, capped at one more than the line limit.
 std::size_t unterminated_bytes(int descriptor, std::uint64_t bytes) {
   std::array<char, snapshot_line_bytes_max + 1> tail;
-  const std::size_t wanted = bytes < tail.size() ? static_cast<std::size_t>(bytes) : tail.size();
-  const ssize_t count = pread(descriptor, tail.data(), wanted, static_cast<off_t>(bytes - wanted));
+  const std::size_t length = bytes < tail.size() ? static_cast<std::size_t>(bytes) : tail.size();
+  const ssize_t count = pread(descriptor, tail.data(), length, static_cast<off_t>(bytes - length));
   if (count <= 0) return 0;
   const std::string_view text(tail.data(), static_cast<std::size_t>(count));
   const std::size_t end = text.rfind('\n');
@@ -36,7 +36,7 @@ void sync_directory_of(const std::string& path) {
 }  // namespace
 
 std::expected<SnapshotFile, std::string> SnapshotFile::open(const std::string& given) {
-  const std::string path = behind_links(given);
+  const std::string path = resolve_symlinks(given);
   io::File file(::open(path.c_str(), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0644));
   if (!file.open()) return file_failure("open", path, errno);
   struct stat status {};
@@ -81,7 +81,7 @@ SnapshotFile::Result SnapshotFile::begin_compaction() {
   fresh_ = io::File(
       ::open(fresh_path().c_str(), O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
   // The directory is not writable, so build the new file in memory.
-  in_memory_ = !fresh_.open() && only_in_place(errno);
+  in_memory_ = !fresh_.open() && requires_in_place_write(errno);
   if (in_memory_) {
     fresh_ = io::File(memfd_create("snapshot", MFD_CLOEXEC));
   }
@@ -105,7 +105,7 @@ SnapshotFile::Result SnapshotFile::finish_compaction() {
   if (fsync(fresh_.descriptor()) != 0) return not_replaced(errno);
   if (in_memory_) return overwrite();
   if (rename(fresh_path().c_str(), path_.c_str()) != 0) {
-    return only_in_place(errno) ? overwrite() : not_replaced(errno);
+    return requires_in_place_write(errno) ? overwrite() : not_replaced(errno);
   }
   file_ = std::move(fresh_);
   bytes_ = fresh_bytes_;

@@ -74,7 +74,7 @@ class Recovery {
   const RecoveryOptions& options_;
   Recovered result_;
   // The offset of each live member's newest line, by a randomly keyed hash of its name.
-  const HashKey key_ = random_place_key();
+  const HashKey key_ = random_hash_key();
   std::unordered_map<std::uint64_t, std::uint64_t> alive_;
   bool names_full_ = false;
   std::string line_;            // the part of the current line read so far
@@ -123,7 +123,7 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
     const std::size_t space = std::min(text->find(' '), text->size());
     const auto id = number_from<std::uint64_t>(text->substr(0, space));
     if (id && space < text->size()) {
-      note_place(result_.topics, std::string(text->substr(space + 1)), *id);
+      record_topic_position(result_.topics, std::string(text->substr(space + 1)), *id);
     } else {
       warn("invalid topic: " + shown(*text));
     }
@@ -188,8 +188,8 @@ std::expected<Recovered, std::string> Recovery::finish(const ReadAt& read_at) {
     ++seen;
     if (offsets.size() < options_.nodes_max) {
       offsets.push_back(offset);
-    } else if (const std::size_t place = rng.below(seen); place < offsets.size()) {
-      offsets[place] = offset;
+    } else if (const std::size_t index = rng.below(seen); index < offsets.size()) {
+      offsets[index] = offset;
     }
   }
   rng.shuffle(std::span(offsets));
@@ -226,14 +226,14 @@ std::expected<Recovered, std::string> recover(const ReadAt& read_at,
   }
 }
 
-std::optional<std::string> note_place(TopicPlaces& places, const std::string& topic,
-                                      std::uint64_t id) {
+std::optional<std::string> record_topic_position(TopicPositions& positions,
+                                                 const std::string& topic, std::uint64_t id) {
   std::optional<std::string> forgotten;
-  if (places.size() >= snapshot_topics_max && !places.contains(topic)) {
-    const auto quiet = std::ranges::min_element(places, {}, &TopicPlaces::value_type::second);
-    forgotten = std::move(places.extract(quiet).key());
+  if (positions.size() >= snapshot_topics_max && !positions.contains(topic)) {
+    const auto quiet = std::ranges::min_element(positions, {}, &TopicPositions::value_type::second);
+    forgotten = std::move(positions.extract(quiet).key());
   }
-  places[topic] = id;
+  positions[topic] = id;
   return forgotten;
 }
 

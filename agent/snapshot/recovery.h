@@ -26,11 +26,11 @@ inline constexpr std::string_view topic_prefix = "# starling topic: ";
 inline constexpr std::size_t snapshot_topics_max = 4'096;
 
 // The last id of each topic, for at most snapshot_topics_max topics.
-using TopicPlaces = std::map<std::string, std::uint64_t>;
+using TopicPositions = std::map<std::string, std::uint64_t>;
 // Records a topic's position. If the map is full, evicts the least recently active topic and
 // returns its name.
-std::optional<std::string> note_place(TopicPlaces& places, const std::string& topic,
-                                      std::uint64_t id);
+std::optional<std::string> record_topic_position(TopicPositions& positions,
+                                                 const std::string& topic, std::uint64_t id);
 
 struct SnapshotNode {
   std::string name;
@@ -42,7 +42,7 @@ struct Recovered {
   std::size_t alive = 0;            // total alive before sampling
   std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
   std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
-  TopicPlaces topics;
+  TopicPositions topics;
   bool leave_ignored = false;  // the file records a leave, but rejoin_after_leave is set
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;

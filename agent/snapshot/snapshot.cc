@@ -109,7 +109,7 @@ void Snapshot::stop() {
 }
 
 void Snapshot::tick() {
-  timer_ = loop_.after(options_.turn_interval, [this] { tick(); });
+  timer_ = loop_.after(options_.tick_interval, [this] { tick(); });
   ask_();
   for (const std::string& topic : std::exchange(topics_moved_, {})) {
     add_topic(pending_, topic, topics_[topic]);
@@ -147,7 +147,7 @@ void Snapshot::on_query(std::uint64_t time) {
 
 void Snapshot::on_ordered(const std::string& topic, std::uint64_t id) {
   if (left_ || !writable(topic)) return;
-  if (const auto forgotten = note_place(topics_, topic, id)) {
+  if (const auto forgotten = record_topic_position(topics_, topic, id)) {
     topics_moved_.erase(*forgotten);
     log_.refused("snapshot-topics")
         .warn("serf: snapshot: topic limit of {} reached, dropping the saved position of '{}'",

@@ -33,7 +33,7 @@ class Snapshot {
     std::string path;
     RecoveryOptions recovery;
     std::uint64_t compaction_bytes_min = 128 * 1024;
-    Duration turn_interval = std::chrono::milliseconds(500);
+    Duration tick_interval = std::chrono::milliseconds(500);
     Duration repair_interval = std::chrono::seconds(30);
   };
   // The engine's clocks and counts.
@@ -104,7 +104,7 @@ class Snapshot {
   std::string pending_;                                          // lines since the last tick
   std::uint64_t clock_ = 0, event_clock_ = 0, query_clock_ = 0;  // last values written
   std::uint32_t incarnation_bound_ = 0;
-  TopicPlaces topics_;
+  TopicPositions topics_;
   std::set<std::string> topics_moved_;  // topics changed since the last write
   std::uint32_t members_alive_ = 0;
   bool left_ = false;

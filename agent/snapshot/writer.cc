@@ -33,15 +33,15 @@ bool SnapshotWriter::append(std::string lines, bool sync) {
     const std::lock_guard lock(mutex_);
     if (waiting_bytes_ + lines.size() > waiting_bytes_max) return false;
   }
-  put({sync ? Order::Kind::append_and_sync : Order::Kind::append, std::move(lines)});
+  put({sync ? Operation::Kind::append_and_sync : Operation::Kind::append, std::move(lines)});
   return true;
 }
 
-void SnapshotWriter::put(Order order) {
+void SnapshotWriter::put(Operation operation) {
   {
     const std::lock_guard lock(mutex_);
-    waiting_bytes_ += order.lines.size();
-    waiting_.push_back(std::move(order));
+    waiting_bytes_ += operation.lines.size();
+    waiting_.push_back(std::move(operation));
   }
   start_thread();
   changed_.notify_one();
@@ -49,16 +49,16 @@ void SnapshotWriter::put(Order order) {
 
 void SnapshotWriter::run() {
   for (;;) {
-    Order order;
+    Operation operation;
     {
       std::unique_lock lock(mutex_);
       changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
       if (waiting_.empty()) return;
-      order = std::move(waiting_.front());
+      operation = std::move(waiting_.front());
       waiting_.pop_front();
-      waiting_bytes_ -= order.lines.size();
+      waiting_bytes_ -= operation.lines.size();
     }
-    carry_out_timed(order);
+    execute_timed(operation);
     bytes_.store(file_.bytes(), std::memory_order_relaxed);
   }
 }
@@ -68,15 +68,16 @@ SnapshotWriter::Timings SnapshotWriter::timings() const {
   return timings_;
 }
 
-void SnapshotWriter::carry_out_timed(const Order& order) {
+void SnapshotWriter::execute_timed(const Operation& operation) {
   const Instant start = EventLoop::now();
   const bool was_compacting = file_.compacting();
-  carry_out(order);
+  carry_out(operation);
   const Instant end = EventLoop::now();
   if (!was_compacting && file_.compacting()) compaction_begun_ = start;
   const std::lock_guard lock(mutex_);
-  if (order.kind == Order::Kind::append || order.kind == Order::Kind::append_and_sync) {
-    timings_.lines += static_cast<std::uint64_t>(std::ranges::count(order.lines, '\n'));
+  if (operation.kind == Operation::Kind::append ||
+      operation.kind == Operation::Kind::append_and_sync) {
+    timings_.lines += static_cast<std::uint64_t>(std::ranges::count(operation.lines, '\n'));
     timings_.appending += end - start;
   }
   if (was_compacting && !file_.compacting()) {
@@ -85,33 +86,33 @@ void SnapshotWriter::carry_out_timed(const Order& order) {
   }
 }
 
-void SnapshotWriter::carry_out(const Order& order) {
+void SnapshotWriter::carry_out(const Operation& operation) {
   using Kind = SnapshotReport::Kind;
   const bool was_compacting = file_.compacting();
   SnapshotFile::Result result;
-  switch (order.kind) {
-    case Order::Kind::append:
-    case Order::Kind::append_and_sync:
-      result = file_.append(order.lines);
-      if (result && order.kind == Order::Kind::append_and_sync) result = file_.sync();
+  switch (operation.kind) {
+    case Operation::Kind::append:
+    case Operation::Kind::append_and_sync:
+      result = file_.append(operation.lines);
+      if (result && operation.kind == Operation::Kind::append_and_sync) result = file_.sync();
       if (!result) report(Kind::failed, result.error());
       if (was_compacting && !file_.compacting()) {
         report(Kind::not_written, file_.compaction_error());
       }
       return;
-    case Order::Kind::begin:
+    case Operation::Kind::begin:
       result = file_.begin_compaction();
       break;
-    case Order::Kind::part:
+    case Operation::Kind::part:
       if (!was_compacting) return;  // the failure was already reported
-      result = file_.append_compacted(order.lines);
+      result = file_.append_compacted(operation.lines);
       break;
-    case Order::Kind::finish:
+    case Operation::Kind::finish:
       if (!was_compacting) return;
       result = file_.finish_compaction();
       if (result) return report(Kind::compacted);
       break;
-    case Order::Kind::abandon:
+    case Operation::Kind::abandon:
       return file_.abandon_compaction();
   }
   report(result ? Kind::part_taken : Kind::not_written, result ? std::string() : result.error());

@@ -44,10 +44,10 @@ class SnapshotWriter {
   // Returns false, queuing nothing, if the queue is full. With `sync`, the write is fsynced.
   bool append(std::string lines, bool sync = false);
   // A compaction is begin, any number of parts (each after a part_taken report), then finish.
-  void begin_compaction() { put({Order::Kind::begin, {}}); }
-  void compact_part(std::string lines) { put({Order::Kind::part, std::move(lines)}); }
-  void finish_compaction() { put({Order::Kind::finish, {}}); }
-  void abandon_compaction() { put({Order::Kind::abandon, {}}); }
+  void begin_compaction() { put({Operation::Kind::begin, {}}); }
+  void compact_part(std::string lines) { put({Operation::Kind::part, std::move(lines)}); }
+  void finish_compaction() { put({Operation::Kind::finish, {}}); }
+  void abandon_compaction() { put({Operation::Kind::abandon, {}}); }
 
   // Cumulative counts and durations. A compaction is timed from begin to finish.
   struct Timings {
@@ -65,17 +65,17 @@ class SnapshotWriter {
   void stop();
 
  private:
-  struct Order {
+  struct Operation {
     enum class Kind : std::uint8_t { append, append_and_sync, begin, part, finish, abandon };
     Kind kind{};
     std::string lines;
   };
   // If the thread cannot be started, operations stay queued until a later attempt succeeds.
   void start_thread();
-  void put(Order order);
+  void put(Operation operation);
   void run();
-  void carry_out(const Order& order);
-  void carry_out_timed(const Order& order);
+  void carry_out(const Operation& operation);
+  void execute_timed(const Operation& operation);
   void report(SnapshotReport::Kind kind, std::string error = {}) { on_report_({kind, error}); }
 
   SnapshotFile file_;  // writer thread only
@@ -86,7 +86,7 @@ class SnapshotWriter {
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
-  std::deque<Order> waiting_;  // guarded by mutex_, as are the following
+  std::deque<Operation> waiting_;  // guarded by mutex_, as are the following
   std::size_t waiting_bytes_ = 0;
   bool stopping_ = false;
   Timings timings_;

@@ -12,7 +12,7 @@
 namespace starling::agent::swarm {
 namespace {
 
-using Waited = SwarmController::Waited;
+using WaitResult = SwarmController::WaitResult;
 
 std::uint64_t joins_ended(const SwarmController& controller) {
   std::uint64_t ended = 0;
@@ -48,13 +48,13 @@ bool populate(SwarmController& controller, Bootstrap& result) {
     for (const Snapshot& engine : controller.engines()) hosted += engine.stats.hosted;
     return hosted / controller.plan().options.members;
   };
-  const Waited waited =
+  const WaitResult waited =
       controller.wait({"adding hosted members", populate_bound(controller.plan()), share}, all);
-  if (waited == Waited::done) return true;
+  if (waited == WaitResult::done) return true;
   result.error = "an engine failed to add all its hosted members";
   for (const Snapshot& engine : controller.engines()) {
-    if (!engine.last_problem.empty()) result.error += ": " + engine.last_problem;
-    if (!engine.last_problem.empty()) break;
+    if (!engine.last_error.empty()) result.error += ": " + engine.last_error;
+    if (!engine.last_error.empty()) break;
   }
   return false;
 }
@@ -67,16 +67,16 @@ using Pairs = std::vector<std::pair<std::uint32_t, std::uint32_t>>;
 
 // Runs a push/pull exchange for each pair. Returns false if the run was interrupted.
 bool exchange(SwarmController& controller, Bootstrap& result, const Pairs& pairs,
-              const std::string& doing) {
+              const std::string& activity) {
   const std::uint64_t before = joins_ended(controller);
   for (const auto& [engine, partner] : pairs) controller.submit(engine, join(partner));
   result.exchanges += static_cast<unsigned>(pairs.size());
   // Each exchange ends by its own stream timeout. The margin allows for the age of snapshots.
   const Duration bound = controller.plan().swim.stream_timeout * 2 + std::chrono::seconds(2);
-  const Waited waited =
-      controller.wait({doing, bound, [&] { return known_share(controller); }},
+  const WaitResult waited =
+      controller.wait({activity, bound, [&] { return known_share(controller); }},
                       [&] { return joins_ended(controller) >= before + pairs.size(); });
-  return waited != Waited::interrupted;
+  return waited != WaitResult::interrupted;
 }
 
 Pairs pairs_of_round(std::uint32_t engines, std::uint32_t bit) {
@@ -90,7 +90,7 @@ Pairs pairs_of_round(std::uint32_t engines, std::uint32_t bit) {
 
 // Pairs each incomplete engine of the emptier half with a different engine of the fuller half,
 // because an engine can handle only a few large push/pull states at a time.
-Pairs pairs_by_knowledge(const SwarmController& controller) {
+Pairs pairs_by_table_size(const SwarmController& controller) {
   const auto known = [&](std::uint32_t engine) {
     return controller.engines()[engine].stats.members_alive;
   };
@@ -107,22 +107,23 @@ Pairs pairs_by_knowledge(const SwarmController& controller) {
 }
 
 bool fill_gaps(SwarmController& controller, Bootstrap& result, Duration bound) {
-  const std::string doing = "completing member tables";
+  const std::string activity = "completing member tables";
   const Duration end = std::min(controller.elapsed() + bound, controller.plan().timeout);
   while (true) {
     // Gossip may deliver the missing rows.
     const Duration left = std::min<Duration>(std::chrono::seconds(1), end - controller.elapsed());
-    const Waited waited = controller.wait({doing, left, [&] { return known_share(controller); }},
-                                          [&] { return complete(controller); });
-    if (waited == Waited::done) return true;
-    if (waited == Waited::interrupted || controller.elapsed() >= end) return false;
-    if (!exchange(controller, result, pairs_by_knowledge(controller), doing)) return false;
+    const WaitResult waited =
+        controller.wait({activity, left, [&] { return known_share(controller); }},
+                        [&] { return complete(controller); });
+    if (waited == WaitResult::done) return true;
+    if (waited == WaitResult::interrupted || controller.elapsed() >= end) return false;
+    if (!exchange(controller, result, pairs_by_table_size(controller), activity)) return false;
   }
 }
 
 }  // namespace
 
-Bootstrap build_up(SwarmController& controller) {
+Bootstrap bootstrap(SwarmController& controller) {
   Bootstrap result;
   const SwarmPlan& plan = controller.plan();
   const std::uint32_t engines = controller.population().engines();
@@ -132,9 +133,10 @@ Bootstrap build_up(SwarmController& controller) {
   if (!populate(controller, result)) return result;
   result.populated = controller.elapsed();
   for (unsigned round = 0; round < rounds; ++round) {
-    const std::string doing =
+    const std::string activity =
         fmt::format("exchanging member tables, round {} of {}", round + 1, rounds);
-    if (!exchange(controller, result, pairs_of_round(engines, 1u << round), doing)) return result;
+    if (!exchange(controller, result, pairs_of_round(engines, 1u << round), activity))
+      return result;
   }
   result.joined = controller.elapsed();
   result.converged =

@@ -12,6 +12,6 @@
 
 namespace starling::agent::swarm {
 
-Bootstrap build_up(SwarmController& controller);
+Bootstrap bootstrap(SwarmController& controller);
 
 }  // namespace starling::agent::swarm

@@ -19,8 +19,8 @@ SwarmController::SwarmController(const SwarmPlan& plan, Population& population, 
       running_(population.engines(), true),
       living_count_(population.members()),
       begin_(io::MonotonicClock::now()) {
-  picture_.plan = &plan_;
-  picture_.result = &result_;
+  status_.plan = &plan_;
+  status_.result = &result_;
   result_.engines.resize(pool.size());
 }
 
@@ -32,26 +32,28 @@ bool SwarmController::tick() {
   for (std::uint32_t i = 0; i < pool_.size(); ++i) result_.engines[i] = pool_.at(i).snapshot();
   const Instant now = io::MonotonicClock::now();
   result_.timeline.take(now, result_.engines, process_usage());
-  result_.took = picture_.elapsed = now - begin_;
-  if (!on_tick_(picture_)) result_.interrupted = true;
+  result_.took = status_.elapsed = now - begin_;
+  if (!on_tick_(status_)) result_.interrupted = true;
   return !result_.interrupted;
 }
 
-SwarmController::Waited SwarmController::wait(const Wait& what, const std::function<bool()>& done) {
-  if (interrupted()) return Waited::interrupted;
+SwarmController::WaitResult SwarmController::wait(const Wait& what,
+                                                  const std::function<bool()>& done) {
+  if (interrupted()) return WaitResult::interrupted;
   const Instant began = io::MonotonicClock::now();
-  picture_.doing = what.doing;
-  picture_.bound = what.bound;
+  status_.activity = what.activity;
+  status_.bound = what.bound;
   while (true) {
-    picture_.doing_for = io::MonotonicClock::now() - began;
-    picture_.progress =
+    status_.activity_time = io::MonotonicClock::now() - began;
+    status_.progress =
         what.progress ? what.progress()
-                      : static_cast<double>(picture_.doing_for.count()) /
+                      : static_cast<double>(status_.activity_time.count()) /
                             static_cast<double>(std::max<Duration::rep>(1, what.bound.count()));
-    picture_.progress = std::clamp(picture_.progress, 0.0, 1.0);
-    if (!tick()) return Waited::interrupted;
-    if (done()) return Waited::done;
-    if (picture_.doing_for >= what.bound || elapsed() >= plan_.timeout) return Waited::timed_out;
+    status_.progress = std::clamp(status_.progress, 0.0, 1.0);
+    if (!tick()) return WaitResult::interrupted;
+    if (done()) return WaitResult::done;
+    if (status_.activity_time >= what.bound || elapsed() >= plan_.timeout)
+      return WaitResult::timed_out;
     std::this_thread::sleep_for(tick_interval);
   }
 }
@@ -61,7 +63,8 @@ bool SwarmController::agreed_since(Instant since) const {
   return now.agreed() && now.oldest >= since && now.alive == living_count_;
 }
 
-SwarmController::Waited SwarmController::await_agreement(const std::string& doing, Duration bound) {
+SwarmController::WaitResult SwarmController::await_agreement(const std::string& activity,
+                                                             Duration bound) {
   const Duration stable_time =
       std::max<Duration>(plan_.swim.probe_interval, std::chrono::seconds(1));
   Instant began = io::MonotonicClock::now();
@@ -75,7 +78,7 @@ SwarmController::Waited SwarmController::await_agreement(const std::string& doin
     agreed = std::min(agreed, now);
     return now - agreed >= stable_time;
   };
-  return wait({.doing = doing,
+  return wait({.activity = activity,
                .bound = bound + stable_time,
                .progress =
                    [&] {
@@ -85,7 +88,7 @@ SwarmController::Waited SwarmController::await_agreement(const std::string& doin
               holds);
 }
 
-void SwarmController::order_all(const SwarmCommand& command) {
+void SwarmController::submit_all(const SwarmCommand& command) {
   for (std::uint32_t i = 0; i < pool_.size(); ++i) pool_.at(i).submit(command);
 }
 
@@ -97,11 +100,11 @@ std::shared_ptr<StepTracker> SwarmController::track(MemberEventKind expected,
                                                          .engines = population_.engines(),
                                                          .start = io::MonotonicClock::now()},
                                     std::move(subjects));
-  order_all({.kind = SwarmCommand::Kind::track, .tracker = made});
+  submit_all({.kind = SwarmCommand::Kind::track, .tracker = made});
   return made;
 }
 
-void SwarmController::bury(std::uint32_t member) {
+void SwarmController::remove_living(std::uint32_t member) {
   if (!living_[member]) return;
   living_[member] = false;
   --living_count_;
@@ -122,7 +125,7 @@ void SwarmController::end_engine(std::uint32_t engine) {
   running_[engine] = false;
   for (std::uint32_t member = population_.first_of(engine);
        member < population_.first_of(engine + 1); ++member) {
-    bury(member);
+    remove_living(member);
   }
   submit(engine, {.kind = SwarmCommand::Kind::end});
 }

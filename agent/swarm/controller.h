@@ -18,7 +18,7 @@ class SwarmController {
  public:
   static constexpr Duration tick_interval = std::chrono::milliseconds(100);
   // Called on every tick. Returning false interrupts the run.
-  using OnTick = std::function<bool(const Picture&)>;
+  using OnTick = std::function<bool(const RunStatus&)>;
 
   // All arguments must outlive the controller. The pool must already be running.
   SwarmController(const SwarmPlan& plan, Population& population, EnginePool& pool,
@@ -32,14 +32,14 @@ class SwarmController {
   RunResult& result() { return result_; }
   Duration elapsed() const;
 
-  enum class Waited : std::uint8_t { done, timed_out, interrupted };
+  enum class WaitResult : std::uint8_t { done, timed_out, interrupted };
   struct Wait {
-    std::string doing;
+    std::string activity;
     Duration bound{};
     std::function<double()> progress = {};  // 0..1; if empty, the elapsed share of `bound`
   };
   // Ticks until `done` returns true. Times out when the bound or the run's timeout expires.
-  Waited wait(const Wait& what, const std::function<bool()>& done);
+  WaitResult wait(const Wait& what, const std::function<bool()>& done);
   bool interrupted() const { return result_.interrupted; }
 
   // The engines' snapshots as of the last tick.
@@ -49,23 +49,23 @@ class SwarmController {
   // they have the expected number of live members.
   bool agreed_since(Instant since) const;
   // Waits until agreement has held for one probe interval, and for at least one second.
-  Waited await_agreement(const std::string& doing, Duration bound);
+  WaitResult await_agreement(const std::string& activity, Duration bound);
 
   void submit(std::uint32_t engine, SwarmCommand command) {
     pool_.at(engine).submit(std::move(command));
   }
-  void order_all(const SwarmCommand& command);
+  void submit_all(const SwarmCommand& command);
   // Creates a StepTracker and installs it in all engines.
   std::shared_ptr<StepTracker> track(MemberEventKind expected, std::vector<std::uint32_t> subjects);
   // Removes the tracker from all engines.
-  void unwatch() {
-    order_all({.kind = SwarmCommand::Kind::track, .to = {}, .meta = {}, .tracker = {}});
+  void untrack() {
+    submit_all({.kind = SwarmCommand::Kind::track, .to = {}, .meta = {}, .tracker = {}});
   }
 
   // The members that are expected to be alive.
   bool living(std::uint32_t member) const { return living_[member]; }
   std::uint32_t living_count() const { return living_count_; }
-  void bury(std::uint32_t member);
+  void remove_living(std::uint32_t member);
   // Samples `count` distinct live members, or all live members if there are fewer.
   std::vector<std::uint32_t> choose_living(std::uint32_t count);
   const std::vector<bool>& running() const { return running_; }
@@ -84,7 +84,7 @@ class SwarmController {
   std::vector<bool> running_;
   std::uint32_t living_count_;
   Instant begin_;
-  Picture picture_;
+  RunStatus status_;
 };
 
 }  // namespace starling::agent::swarm

@@ -17,22 +17,22 @@ constexpr std::uint32_t slack = 64;
 
 // Measured with 16 engines and 10^4 and 10^5 members: the cost per row, rounded up, and the
 // resident memory of an empty engine.
-constexpr std::uint64_t bytes_a_row = 260;
-constexpr std::uint64_t bytes_an_engine = 12u << 20;
+constexpr std::uint64_t bytes_per_row = 260;
+constexpr std::uint64_t bytes_per_engine = 12u << 20;
 // Each engine's share of the ring network's preallocated packet buffers.
-constexpr std::uint64_t bytes_of_rings = 13u << 20;
-constexpr std::uint64_t bytes_a_hosted_member = 320;
+constexpr std::uint64_t ring_bytes_per_engine = 13u << 20;
+constexpr std::uint64_t bytes_per_hosted_member = 320;
 
 // Bootstrap queues an update for every member. Push/pull has already delivered those updates, so
 // they only waste packet space. The queue is therefore small, but fits the largest step.
 std::size_t queue_bytes(const SwarmOptions& options) {
-  constexpr std::size_t bytes_a_statement = 128;
-  constexpr std::size_t statements_min = 1'024;
-  constexpr std::size_t statements_max = 65'536;
-  std::size_t statements = statements_min;
-  for (const ScenarioStep& step : options.acts)
-    statements = std::max<std::size_t>(statements, step.count);
-  return std::min(statements, statements_max) * bytes_a_statement;
+  constexpr std::size_t bytes_per_update = 128;
+  constexpr std::size_t updates_min = 1'024;
+  constexpr std::size_t updates_max = 65'536;
+  std::size_t updates = updates_min;
+  for (const ScenarioStep& step : options.steps)
+    updates = std::max<std::size_t>(updates, step.count);
+  return std::min(updates, updates_max) * bytes_per_update;
 }
 
 }  // namespace
@@ -82,19 +82,19 @@ io::TransportOptions transport_options(const SwarmOptions& options, const Engine
   // All peers use the same buffer size.
   transport.datagram_bytes_max = transport.tx_buffer_bytes;
   transport.streams_max = engine.capacity.streams_max;
-  transport.lasting_max = engine.capacity.streams_max;
+  transport.long_lived_max = engine.capacity.streams_max;
   return transport;
 }
 
 std::uint64_t memory_needed(const SwarmOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.members} * options.engines;
   const std::uint64_t rings =
-      options.transport == SwarmTransport::rings ? bytes_of_rings * options.engines : 0;
-  return rows * bytes_a_row + rings + std::uint64_t{options.engines} * bytes_an_engine +
-         std::uint64_t{options.members} * bytes_a_hosted_member;
+      options.transport == SwarmTransport::rings ? ring_bytes_per_engine * options.engines : 0;
+  return rows * bytes_per_row + rings + std::uint64_t{options.engines} * bytes_per_engine +
+         std::uint64_t{options.members} * bytes_per_hosted_member;
 }
 
-std::optional<std::string> memory_problem(const SwarmOptions& options, std::uint64_t available) {
+std::optional<std::string> validate_memory(const SwarmOptions& options, std::uint64_t available) {
   const bool given = options.memory_bytes_max > 0;
   if (!given && available == 0) return std::nullopt;
   const std::uint64_t limit = given ? options.memory_bytes_max : available / 10 * 9;
@@ -104,7 +104,7 @@ std::optional<std::string> memory_problem(const SwarmOptions& options, std::uint
   return fmt::format(
       "{} members on {} engines need about {:.1f} GiB ({} bytes per member per engine), but {} "
       "{:.1f} GiB; use fewer engines",
-      options.members, options.engines, gib(needed), bytes_a_row,
+      options.members, options.engines, gib(needed), bytes_per_row,
       given ? "-limit-memory allows" : "90 % of free memory is", gib(limit));
 }
 

@@ -21,6 +21,6 @@ io::TransportOptions transport_options(const SwarmOptions& options, const Engine
 // Estimates the resident (not the reserved) memory in bytes once all member tables are full.
 std::uint64_t memory_needed(const SwarmOptions& options);
 // Returns an error message with the estimate and the limit if the swarm does not fit into memory.
-std::optional<std::string> memory_problem(const SwarmOptions& options, std::uint64_t available);
+std::optional<std::string> validate_memory(const SwarmOptions& options, std::uint64_t available);
 
 }  // namespace starling::agent::swarm

@@ -71,9 +71,9 @@ std::expected<std::unique_ptr<EnginePool>, std::string> EnginePool::create(
     }
     auto transport = opener(requested);
     if (!transport) return fail(transport.error());
-    pool->port_name_ = (*transport)->name();
+    pool->transport_name_ = (*transport)->name();
     auto cut = std::make_unique<FaultyTransport>(
-        std::move(*transport), pool->cuts_,
+        std::move(*transport), pool->faults_,
         FaultyTransport::Options{.engine = index, .seed = engine.seed ^ 0x6375'7473});
     auto made = SwarmEngine::create(engine, std::move(cut), population, index, start);
     if (!made) return fail(made.error());
@@ -104,7 +104,7 @@ void EnginePool::stop() {
   threads_.clear();
 }
 
-void EnginePool::let_others_run(Duration worked, Duration& owed) {
+void EnginePool::simulate_starvation(Duration worked, Duration& owed) {
   // The time slice of a typical scheduler.
   constexpr Duration slice = std::chrono::milliseconds(4);
   const double share = starved_share_.load(std::memory_order_relaxed);
@@ -127,7 +127,7 @@ void EnginePool::run(unsigned number) {
     for (std::uint32_t i = number; i < size(); i += thread_count_) {
       const Instant poll_began = io::MonotonicClock::now();
       busy = engines_[i]->poll(poll_began).busy || busy;
-      let_others_run(io::MonotonicClock::now() - poll_began, owed);
+      simulate_starvation(io::MonotonicClock::now() - poll_began, owed);
     }
     if (busy) continue;
     const Duration left = rest - (io::MonotonicClock::now() - began);

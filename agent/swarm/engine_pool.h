@@ -37,22 +37,22 @@ class EnginePool {
 
   std::uint32_t size() const { return static_cast<std::uint32_t>(engines_.size()); }
   SwarmEngine& at(std::uint32_t index) { return *engines_[index]; }
-  NetworkFaults& faults() { return cuts_; }
+  NetworkFaults& faults() { return faults_; }
   // Withholds this share of CPU time from the engines from now on. 0 ends the starvation.
   void starve(double share) { starved_share_.store(share, std::memory_order_relaxed); }
   // The CPU time withheld so far, summed over all threads.
   Duration starved() const { return Duration(starved_for_.load(std::memory_order_relaxed)); }
   // "memory", "rings", "io_uring", "sockets".
-  const std::string& port_name() const { return port_name_; }
+  const std::string& transport_name() const { return transport_name_; }
 
  private:
   EnginePool() = default;
   void run(unsigned number);
   // Sleeps to simulate starvation. `owed` accumulates the sleep time that is still due.
-  void let_others_run(Duration worked, Duration& owed);
+  void simulate_starvation(Duration worked, Duration& owed);
 
-  NetworkFaults cuts_;
-  std::string port_name_;
+  NetworkFaults faults_;
+  std::string transport_name_;
   unsigned thread_count_ = 1;
   std::vector<std::unique_ptr<SwarmEngine>> engines_;
   std::atomic<bool> stop_ = false;

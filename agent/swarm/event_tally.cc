@@ -8,33 +8,33 @@ void EventTally::on_event(const Event& event) {
   const auto* const trace = event.as<events::Trace>();
   const bool suspicion = trace != nullptr && trace->kind == TraceKind::suspect_started;
   if (member == nullptr && !suspicion) return;
-  ++sightings_.events;
+  ++event_counts_.events;
   const std::optional<std::uint32_t> number =
       number_from_name(suspicion ? trace->name : member->name);
   if (!number || *number >= population_->members()) {
-    ++sightings_.unknown_members;
+    ++event_counts_.unknown_members;
     return;
   }
   if (!suspicion) return on_member(event.at, *member, *number);
-  ++sightings_.suspected;
-  if (watch_ != nullptr) watch_->suspected(*number, event.at);
+  ++event_counts_.suspected;
+  if (tracker_ != nullptr) tracker_->suspected(*number, event.at);
 }
 
 // A user event has the name of the member that sent it.
 void EventTally::on_user_event(Instant at, std::string_view name) {
-  ++sightings_.events;
+  ++event_counts_.events;
   const std::optional<std::uint32_t> number = number_from_name(name);
-  if (!number || *number >= population_->members() || watch_ == nullptr) return;
-  watch_->reported(engine_, *number, MemberEventKind::update, at);
+  if (!number || *number >= population_->members() || tracker_ == nullptr) return;
+  tracker_->reported(engine_, *number, MemberEventKind::update, at);
 }
 
 void EventTally::on_member(Instant at, const events::Member& event, std::uint32_t member) {
   if (!event.change) return;
   if (*event.change == MemberEventKind::failed) {
-    ++sightings_.failed;
-    if (!population_->excused(member)) ++sightings_.false_failures;
+    ++event_counts_.failed;
+    if (!population_->excused(member)) ++event_counts_.false_failures;
   }
-  if (watch_ != nullptr) watch_->reported(engine_, member, *event.change, at);
+  if (tracker_ != nullptr) tracker_->reported(engine_, member, *event.change, at);
 }
 
 }  // namespace starling::agent::swarm

@@ -13,7 +13,7 @@
 
 namespace starling::agent::swarm {
 
-struct Sightings {
+struct EventCounts {
   std::uint64_t events = 0;
   std::uint64_t failed = 0;
   std::uint64_t false_failures = 0;   // failures of members that no step affected
@@ -30,12 +30,12 @@ class EventTally {
       : population_(&population), engine_(engine) {}
 
   // Sets the tracker that also records later events; nullptr removes it.
-  void set_tracker(std::shared_ptr<StepTracker> tracker) { watch_ = std::move(tracker); }
-  StepTracker* tracker() { return watch_.get(); }
+  void set_tracker(std::shared_ptr<StepTracker> tracker) { tracker_ = std::move(tracker); }
+  StepTracker* tracker() { return tracker_.get(); }
 
   // Handles member events, user events and suspicion traces. Ignores all other events.
   void on_event(const Event& event);
-  const Sightings& sightings() const { return sightings_; }
+  const EventCounts& event_counts() const { return event_counts_; }
 
  private:
   void on_user_event(Instant at, std::string_view name);
@@ -43,8 +43,8 @@ class EventTally {
 
   const Population* population_;
   std::uint32_t engine_;
-  std::shared_ptr<StepTracker> watch_;
-  Sightings sightings_;
+  std::shared_ptr<StepTracker> tracker_;
+  EventCounts event_counts_;
 };
 
 }  // namespace starling::agent::swarm

@@ -13,7 +13,7 @@ constexpr std::uint16_t port = 7'946;
 }  // namespace
 
 MemberName::MemberName(std::uint32_t number) {
-  CHECK(number < numbers_end);
+  CHECK(number < member_index_limit);
   text_[0] = 'm';
   for (std::size_t at = name_bytes; at-- > 1; number /= 10) {
     text_[at] = static_cast<char>('0' + number % 10);
@@ -50,7 +50,7 @@ std::optional<std::uint32_t> engine_at(const Endpoint& endpoint) {
 
 Population::Population(std::uint32_t members, std::uint32_t engines)
     : members_(members), engines_(engines), excused_(members) {
-  CHECK(engines > 0 && members >= engines && members <= MemberName::numbers_end);
+  CHECK(engines > 0 && members >= engines && members <= MemberName::member_index_limit);
 }
 
 std::uint32_t Population::engine_of(std::uint32_t member) const {

@@ -18,7 +18,7 @@ namespace starling::agent::swarm {
 class MemberName {
  public:
   static constexpr std::size_t name_bytes = 8;
-  static constexpr std::uint32_t numbers_end = 10'000'000;
+  static constexpr std::uint32_t member_index_limit = 10'000'000;
 
   explicit MemberName(std::uint32_t number);
   std::string_view text() const { return {text_.data(), text_.size()}; }
@@ -54,17 +54,17 @@ class Population {
     excused_[member].store(excused, std::memory_order_relaxed);
   }
   bool excused(std::uint32_t member) const {
-    return everybody_.load(std::memory_order_relaxed) ||
+    return all_excused_.load(std::memory_order_relaxed) ||
            excused_[member].load(std::memory_order_relaxed);
   }
   // Set during a fault that can make any member appear dead.
-  void excuse_everybody(bool excused) { everybody_.store(excused, std::memory_order_relaxed); }
+  void excuse_all(bool excused) { all_excused_.store(excused, std::memory_order_relaxed); }
 
  private:
   std::uint32_t members_;
   std::uint32_t engines_;
   std::vector<std::atomic<bool>> excused_;
-  std::atomic<bool> everybody_ = false;
+  std::atomic<bool> all_excused_ = false;
 };
 
 }  // namespace starling::agent::swarm

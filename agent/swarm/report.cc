@@ -48,7 +48,7 @@ Json options_json(const SwarmPlan& plan) {
   return {{"members", options.members},
           {"engines", options.engines},
           {"threads", plan.threads},
-          {"transport", plan.port_name},
+          {"transport", plan.transport_name},
           {"profile", name_of(options.profile)},
           {"encrypt", options.encrypt},
           {"compress", options.compress},
@@ -71,19 +71,19 @@ Json bounds_json(const Bounds& bounds) {
           {"exchange_s", in_seconds(bounds.exchange)}};
 }
 
-Json build_up_json(const Bootstrap& build_up) {
-  return {{"converged", build_up.converged},
-          {"populated_s", in_seconds(build_up.populated)},
-          {"joined_s", in_seconds(build_up.joined)},
-          {"converged_s", in_seconds(build_up.took)},
-          {"bound_s", in_seconds(build_up.bound)},
-          {"exchanges", build_up.exchanges},
-          {"exchanges_failed", build_up.exchanges_failed},
-          {"resident_bytes", build_up.bytes_resident},
-          {"error", build_up.error}};
+Json bootstrap_json(const Bootstrap& bootstrap) {
+  return {{"converged", bootstrap.converged},
+          {"populated_s", in_seconds(bootstrap.populated)},
+          {"joined_s", in_seconds(bootstrap.joined)},
+          {"converged_s", in_seconds(bootstrap.took)},
+          {"bound_s", in_seconds(bootstrap.bound)},
+          {"exchanges", bootstrap.exchanges},
+          {"exchanges_failed", bootstrap.exchanges_failed},
+          {"resident_bytes", bootstrap.bytes_resident},
+          {"error", bootstrap.error}};
 }
 
-Json act_json(const StepResult& outcome) {
+Json step_json(const StepResult& outcome) {
   Json json = {{"step", outcome.step.text},
                {"kind", to_text(outcome.step.kind)},
                {"subjects", outcome.subjects},
@@ -97,7 +97,7 @@ Json act_json(const StepResult& outcome) {
                {"false_failures", outcome.false_failures},
                {"suspicions", outcome.suspicions},
                {"refutations", outcome.refutations},
-               {"views_max", outcome.views_most}};
+               {"views_max", outcome.views_max}};
   if (outcome.step.kind == StepKind::kill_engine) json["engine"] = outcome.engine;
   if (outcome.step.kind == StepKind::event) {
     json["gossip"] = to_text(outcome.step.gossip);
@@ -126,7 +126,7 @@ Json timeline_json(const Timeline& timeline) {
                     {"packets_per_s", sample.packets},
                     {"bytes_per_s", sample.bytes},
                     {"probes_per_s", sample.probes},
-                    {"cores", sample.processors},
+                    {"cores", sample.cpu_cores},
                     {"queued", sample.queued},
                     {"suspicions", sample.suspicions},
                     {"failures", sample.failures},
@@ -152,11 +152,11 @@ Json counters_json(const std::vector<Snapshot>& engines) {
   return json;
 }
 
-std::string act_lines(const StepResult& outcome, bool coloured) {
-  const std::string icon = coloured ? (outcome.passed ? "\x1b[32m✓\x1b[0m" : "\x1b[31m✗\x1b[0m")
-                                    : (outcome.passed ? "✓" : "✗");
+std::string step_lines(const StepResult& outcome, bool colored) {
+  const std::string icon = colored ? (outcome.passed ? "\x1b[32m✓\x1b[0m" : "\x1b[31m✗\x1b[0m")
+                                   : (outcome.passed ? "✓" : "✗");
   std::string text =
-      fmt::format("  {} {}  {}\n", icon, fitted(outcome.step.text, 18), outcome.verdict);
+      fmt::format("  {} {}  {}\n", icon, fit_to_width(outcome.step.text, 18), outcome.verdict);
   const auto line = [&](std::string_view name, const Histogram& times) {
     if (times.count() == 0) return;
     text += fmt::format("      {:<32}{:>10}{:>10}{:>10}\n", name, time_text(times.percentile(0.5)),
@@ -173,46 +173,46 @@ std::string act_lines(const StepResult& outcome, bool coloured) {
 }  // namespace
 
 bool RunResult::passed() const {
-  if (interrupted || !build_up.converged) return false;
-  for (const StepResult& outcome : acts) {
+  if (interrupted || !bootstrap.converged) return false;
+  for (const StepResult& outcome : steps) {
     if (!outcome.passed) return false;
   }
   return timeline.newest().false_failures == 0 && agreement.agreed();
 }
 
-std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloured) {
+std::string summary(const SwarmPlan& plan, const RunResult& result, bool colored) {
   const SwarmOptions& options = plan.options;
   const double rows = static_cast<double>(options.members) * options.engines;
-  const Bootstrap& build_up = result.build_up;
+  const Bootstrap& bootstrap = result.bootstrap;
   std::string text =
       fmt::format("\n{} members on {} engines, {} threads; transport {}; probe interval {}\n\n",
-                  grouped(options.members), options.engines, plan.threads, plan.port_name,
+                  grouped(options.members), options.engines, plan.threads, plan.transport_name,
                   format_duration(plan.probe_interval.interval));
-  if (build_up.converged) {
+  if (bootstrap.converged) {
     text += fmt::format("  converged        after {}: {} exchanges, {} failed\n",
-                        time_text(build_up.took), build_up.exchanges, build_up.exchanges_failed);
+                        time_text(bootstrap.took), bootstrap.exchanges, bootstrap.exchanges_failed);
   } else {
-    text += fmt::format("  NOT CONVERGED    {}\n", build_up.error);
+    text += fmt::format("  NOT CONVERGED    {}\n", bootstrap.error);
   }
-  const double resident = static_cast<double>(build_up.bytes_resident);
+  const double resident = static_cast<double>(bootstrap.bytes_resident);
   text += fmt::format("  memory           {}, {:.0f} bytes per member per engine\n",
                       bytes_text(resident), resident / rows);
   text += fmt::format("  false positives  {}\n", result.timeline.newest().false_failures);
-  if (!result.acts.empty())
+  if (!result.steps.empty())
     text += fmt::format("\n{:38}{:>10}{:>10}{:>10}\n", "", "p50", "p99", "max");
-  for (const StepResult& outcome : result.acts) text += act_lines(outcome, coloured);
+  for (const StepResult& outcome : result.steps) text += step_lines(outcome, colored);
   text += "\n";
   if (result.interrupted) return text + "interrupted\n";
   text += result.passed() ? "passed" : "FAILED";
   return text + fmt::format(": {} of {} steps met their bounds, {} engines, {}\n",
-                            std::ranges::count(result.acts, true, &StepResult::passed),
-                            options.acts.size(), result.agreement.engines,
+                            std::ranges::count(result.steps, true, &StepResult::passed),
+                            options.steps.size(), result.agreement.engines,
                             result.agreement.agreed() ? "all agree" : "views differ");
 }
 
 Json report_json(const SwarmPlan& plan, const RunResult& result) {
-  Json acts = Json::array();
-  for (const StepResult& outcome : result.acts) acts.push_back(act_json(outcome));
+  Json steps = Json::array();
+  for (const StepResult& outcome : result.steps) steps.push_back(step_json(outcome));
   const Agreement& agreement = result.agreement;
   return {{"schema", report_schema},
           {"passed", result.passed()},
@@ -220,8 +220,8 @@ Json report_json(const SwarmPlan& plan, const RunResult& result) {
           {"took_s", in_seconds(result.took)},
           {"options", options_json(plan)},
           {"bounds", bounds_json(plan.bounds)},
-          {"bootstrap", build_up_json(result.build_up)},
-          {"steps", std::move(acts)},
+          {"bootstrap", bootstrap_json(result.bootstrap)},
+          {"steps", std::move(steps)},
           {"agreement",
            {{"engines", agreement.engines},
             {"views", agreement.views},

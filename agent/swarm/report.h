@@ -14,7 +14,7 @@ namespace starling::agent::swarm {
 // Incremented when a field is removed, renamed or changes its meaning, but not when one is added.
 inline constexpr int report_schema = 3;
 
-std::string summary(const SwarmPlan& plan, const RunResult& result, bool coloured);
+std::string summary(const SwarmPlan& plan, const RunResult& result, bool colored);
 nlohmann::ordered_json report_json(const SwarmPlan& plan, const RunResult& result);
 
 }  // namespace starling::agent::swarm

@@ -19,13 +19,13 @@ namespace starling::agent::swarm {
 struct SwarmPlan {
   SwarmOptions options;
   unsigned threads = 1;
-  PeriodChoice probe_interval;
+  ProbeIntervalChoice probe_interval;
   SwimOptions swim;
   SerfOptions serf;
   Bounds bounds{SwimOptions{}, SerfOptions{}, Size{1, 1}};
   Duration loss_length{};  // duration of a "loss" step that specifies none
   Duration timeout{};
-  std::string port_name;
+  std::string transport_name;
 };
 
 struct StepResult {
@@ -43,9 +43,9 @@ struct StepResult {
   std::uint64_t false_failures = 0;
   std::uint64_t refutations = 0;
   std::uint64_t suspicions = 0;
-  std::uint32_t views_most = 0;  // the largest number of distinct views at one time
-  double copies = 0, ids = 0;    // event: mean number sent per engine and event
-  Duration starved{};            // starve: CPU time withheld from the engines
+  std::uint32_t views_max = 0;  // the largest number of distinct views at one time
+  double copies = 0, ids = 0;   // event: mean number sent per engine and event
+  Duration starved{};           // starve: CPU time withheld from the engines
 };
 
 struct Bootstrap {
@@ -61,8 +61,8 @@ struct Bootstrap {
 };
 
 struct RunResult {
-  Bootstrap build_up;
-  std::vector<StepResult> acts;
+  Bootstrap bootstrap;
+  std::vector<StepResult> steps;
   Timeline timeline;
   Agreement agreement;  // at the end
   std::vector<Snapshot> engines;
@@ -72,13 +72,13 @@ struct RunResult {
 };
 
 // The state that the view displays during a run.
-struct Picture {
+struct RunStatus {
   const SwarmPlan* plan = nullptr;
   const RunResult* result = nullptr;
   Duration elapsed{};
-  std::string doing;    // the current activity, such as "kill 1000"
-  double progress = 0;  // 0..1
-  Duration doing_for{};
+  std::string activity;  // the current activity, such as "kill 1000"
+  double progress = 0;   // 0..1
+  Duration activity_time{};
   Duration bound{};  // zero: no bound
 };
 

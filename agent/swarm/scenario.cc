@@ -131,14 +131,14 @@ std::string_view to_text(StepKind kind) {
 }
 
 std::expected<std::vector<ScenarioStep>, std::string> parse_scenario(std::string_view script) {
-  std::vector<ScenarioStep> acts;
+  std::vector<ScenarioStep> steps;
   while (!script.empty()) {
     const std::size_t end = std::min(script.find(';'), script.size());
     const std::string_view text = trimmed(script.substr(0, end));
     script.remove_prefix(std::min(end + 1, script.size()));
     if (text.empty()) continue;
-    if (acts.size() == acts_max) {
-      return std::unexpected("scenario has more than " + std::to_string(acts_max) + " steps");
+    if (steps.size() == steps_max) {
+      return std::unexpected("scenario has more than " + std::to_string(steps_max) + " steps");
     }
     const std::size_t space = std::min(text.find(' '), text.size());
     ScenarioStep step{.text = std::string(text)};
@@ -152,9 +152,9 @@ std::expected<std::vector<ScenarioStep>, std::string> parse_scenario(std::string
     if (const auto error = read_arguments(trimmed(text.substr(space)), step)) {
       return std::unexpected("step \"" + step.text + "\": " + *error);
     }
-    acts.push_back(std::move(step));
+    steps.push_back(std::move(step));
   }
-  return acts;
+  return steps;
 }
 
 }  // namespace starling::agent::swarm

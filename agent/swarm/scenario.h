@@ -41,7 +41,7 @@ struct ScenarioStep {
 };
 
 // Limits the size of the report.
-inline constexpr std::size_t acts_max = 64;
+inline constexpr std::size_t steps_max = 64;
 
 // Parses a scenario. The error names the invalid step and the reason.
 std::expected<std::vector<ScenarioStep>, std::string> parse_scenario(std::string_view script);

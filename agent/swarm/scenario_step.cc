@@ -12,7 +12,7 @@
 namespace starling::agent::swarm {
 namespace {
 
-using Waited = SwarmController::Waited;
+using WaitResult = SwarmController::WaitResult;
 
 // Encodes metadata with the single tag "generation".
 std::string meta_of_generation(std::uint64_t generation) {
@@ -29,23 +29,23 @@ void await_reports(SwarmController& controller, StepResult& result, const StepTr
   const Instant began = io::MonotonicClock::now();
   const std::vector<bool>& required = controller.running();
   const auto min_reported = [&] {
-    std::uint32_t fewest = tracker.happened_count();
+    std::uint32_t fewest = tracker.applied_count();
     for (std::uint32_t engine = 0; engine < required.size(); ++engine) {
       if (required[engine]) fewest = std::min(fewest, tracker.reported_count(engine));
     }
     return fewest;
   };
   const auto all = [&] {
-    result.views_most = std::max(result.views_most, controller.agreement().views);
-    return tracker.happened_count() == count && min_reported() == count &&
+    result.views_max = std::max(result.views_max, controller.agreement().views);
+    return tracker.applied_count() == count && min_reported() == count &&
            controller.agreed_since(began);
   };
-  const Waited waited = controller.wait(
+  const WaitResult waited = controller.wait(
       {result.step.text, result.bound, [&] { return static_cast<double>(min_reported()) / count; }},
       all);
   result.times = tracker.result(required);
   const auto engines = std::ranges::count(required, true);
-  result.passed = waited == Waited::done;
+  result.passed = waited == WaitResult::done;
   result.verdict =
       result.passed
           ? fmt::format("all {} reported by all {} engines after {:.2f} s", count, engines,
@@ -107,7 +107,7 @@ void end_members(SwarmController& controller, StepResult& result) {
   if (!leaves && controller.plan().options.detect) announce_detection(controller, subjects);
   for (const std::uint32_t member : subjects) {
     controller.population().excuse(member, true);
-    controller.bury(member);
+    controller.remove_living(member);
   }
   const auto tracker = controller.track(leaves ? MemberEventKind::leave : MemberEventKind::failed,
                                         std::move(subjects));
@@ -159,10 +159,10 @@ void change_members(SwarmController& controller, StepResult& result) {
   await_reports(controller, result, *tracker);
 }
 
-void let_time_pass(SwarmController& controller, StepResult& result, const std::string& doing,
-                   Duration length) {
-  controller.wait({doing, length}, [&] {
-    result.views_most = std::max(result.views_most, controller.agreement().views);
+void wait_and_count_views(SwarmController& controller, StepResult& result,
+                          const std::string& activity, Duration length) {
+  controller.wait({activity, length}, [&] {
+    result.views_max = std::max(result.views_max, controller.agreement().views);
     return false;
   });
 }
@@ -193,8 +193,8 @@ void send_events(SwarmController& controller, StepResult& result) {
   }
   await_reports(controller, result, *tracker);
   // Some stop rules keep sending after every engine has the event.
-  let_time_pass(controller, result, "waiting for event gossip to stop",
-                controller.plan().bounds.gossip);
+  wait_and_count_views(controller, result, "waiting for event gossip to stop",
+                       controller.plan().bounds.gossip);
   const EventCost after = event_cost(controller);
   const double each = static_cast<double>(result.subjects) * controller.agreement().engines;
   result.copies = static_cast<double>(after.copies - before.copies) / each;
@@ -206,10 +206,10 @@ void send_events(SwarmController& controller, StepResult& result) {
 // Waits for agreement after a fault that can affect any member, and records the verdict.
 void await_repair(SwarmController& controller, StepResult& result) {
   const Instant began = io::MonotonicClock::now();
-  const Waited waited =
+  const WaitResult waited =
       controller.await_agreement(result.step.text + ": waiting for agreement", result.bound);
   const Agreement now = controller.agreement();
-  result.passed = waited == Waited::done;
+  result.passed = waited == WaitResult::done;
   result.verdict =
       result.passed
           ? fmt::format("all {} engines agree on {} live members {:.2f} s after the end",
@@ -224,12 +224,12 @@ void partition(SwarmController& controller, StepResult& result) {
   result.expected =
       "all views are equal and complete, within 14 reconnect intervals + 2 exchanges + probe sweep "
       "+ longest suspicion + gossip";
-  controller.population().excuse_everybody(true);
+  controller.population().excuse_all(true);
   controller.faults().split(controller.population().engines() / 2);
-  let_time_pass(controller, result, result.step.text, result.step.length);
+  wait_and_count_views(controller, result, result.step.text, result.step.length);
   controller.faults().split(0);
   await_repair(controller, result);
-  controller.population().excuse_everybody(false);
+  controller.population().excuse_all(false);
 }
 
 void loss(SwarmController& controller, StepResult& result) {
@@ -239,7 +239,7 @@ void loss(SwarmController& controller, StepResult& result) {
   result.bound = controller.plan().bounds.detection(0);
   result.expected = "no member is reported as failed, and all views converge";
   controller.faults().lose(result.step.probability);
-  let_time_pass(controller, result, result.step.text, length);
+  wait_and_count_views(controller, result, result.step.text, length);
   controller.faults().lose(0);
   await_repair(controller, result);
 }
@@ -251,7 +251,7 @@ void starve(SwarmController& controller, StepResult& result) {
   result.expected = "no member is reported as failed, and all views converge";
   const Duration before = controller.pool().starved();
   controller.pool().starve(result.step.probability);
-  let_time_pass(controller, result, result.step.text, result.step.length);
+  wait_and_count_views(controller, result, result.step.text, result.step.length);
   controller.pool().starve(0);
   result.starved = controller.pool().starved() - before;
   await_repair(controller, result);
@@ -305,14 +305,14 @@ void churn(SwarmController& controller, StepResult& result) {
   }
 }
 
-void rest(SwarmController& controller, StepResult& result) {
+void wait_step(SwarmController& controller, StepResult& result) {
   result.expected = "no member is reported as failed";
-  let_time_pass(controller, result, result.step.text, result.step.length);
+  wait_and_count_views(controller, result, result.step.text, result.step.length);
   result.bound = controller.plan().bounds.gossip;
   await_repair(controller, result);
 }
 
-void play(SwarmController& controller, StepResult& result) {
+void dispatch_step(SwarmController& controller, StepResult& result) {
   switch (result.step.kind) {
     case StepKind::kill:
     case StepKind::leave:
@@ -332,24 +332,24 @@ void play(SwarmController& controller, StepResult& result) {
     case StepKind::update:
       return change_members(controller, result);
     case StepKind::wait:
-      return rest(controller, result);
+      return wait_step(controller, result);
   }
 }
 
 }  // namespace
 
-StepResult perform(SwarmController& controller, const ScenarioStep& step) {
+StepResult run_step(SwarmController& controller, const ScenarioStep& step) {
   StepResult result{.step = step};
   const Sample before = controller.result().timeline.newest();
   const auto suspicions = [&] {
     std::uint64_t sum = 0;
-    for (const Snapshot& engine : controller.engines()) sum += engine.sightings.suspected;
+    for (const Snapshot& engine : controller.engines()) sum += engine.event_counts.suspected;
     return sum;
   };
   const std::uint64_t suspected = suspicions();
   result.began = controller.elapsed();
-  play(controller, result);
-  controller.unwatch();
+  dispatch_step(controller, result);
+  controller.untrack();
   result.took = controller.elapsed() - result.began;
   const Sample& after = controller.result().timeline.newest();
   result.failures = after.failures - before.failures;

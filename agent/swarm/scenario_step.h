@@ -8,6 +8,6 @@
 
 namespace starling::agent::swarm {
 
-StepResult perform(SwarmController& controller, const ScenarioStep& step);
+StepResult run_step(SwarmController& controller, const ScenarioStep& step);
 
 }  // namespace starling::agent::swarm

@@ -10,7 +10,7 @@ StepTracker::StepTracker(const Setting& setting, std::vector<std::uint32_t> subj
     : setting_(setting),
       subjects_(std::move(subjects)),
       ordinals_(setting.members, no_ordinal),
-      happened_(subjects_.size()),
+      applied_(subjects_.size()),
       suspected_(subjects_.size()),
       reported_(subjects_.size() * setting.engines),
       reported_count_(setting.engines) {
@@ -28,9 +28,9 @@ std::uint32_t StepTracker::since_start(Instant now) const {
 
 void StepTracker::applied(std::uint32_t member, Instant now) {
   const std::uint32_t at = ordinal(member);
-  if (at == no_ordinal || happened_[at].load(std::memory_order_relaxed) != 0) return;
-  happened_[at].store(since_start(now), std::memory_order_relaxed);
-  happened_count_.fetch_add(1, std::memory_order_relaxed);
+  if (at == no_ordinal || applied_[at].load(std::memory_order_relaxed) != 0) return;
+  applied_[at].store(since_start(now), std::memory_order_relaxed);
+  applied_count_.fetch_add(1, std::memory_order_relaxed);
 }
 
 void StepTracker::suspected(std::uint32_t member, Instant now) {
@@ -49,7 +49,7 @@ void StepTracker::reported(std::uint32_t engine, std::uint32_t member, MemberEve
   const std::uint32_t at = ordinal(member);
   if (at == no_ordinal) return;
   // A report that precedes the change has a different cause.
-  if (happened_[at].load(std::memory_order_relaxed) == 0) return;
+  if (applied_[at].load(std::memory_order_relaxed) == 0) return;
   Slot& slot = reported_[std::size_t{engine} * subjects_.size() + at];
   if (slot.load(std::memory_order_relaxed) != 0) return;
   slot.store(since_start(now), std::memory_order_relaxed);
@@ -63,7 +63,7 @@ StepTracker::Result StepTracker::result(const std::vector<bool>& required) const
   };
   std::vector<std::uint32_t> times;
   for (std::size_t at = 0; at < subjects_.size(); ++at) {
-    const std::uint32_t began = happened_[at].load(std::memory_order_relaxed);
+    const std::uint32_t began = applied_[at].load(std::memory_order_relaxed);
     if (began == 0) continue;
     ++result.applied;
     const std::uint32_t suspected = suspected_[at].load(std::memory_order_relaxed);

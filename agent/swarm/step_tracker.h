@@ -35,7 +35,7 @@ class StepTracker {
   void reported(std::uint32_t engine, std::uint32_t member, MemberEventKind kind, Instant now);
 
   // The number of subjects applied, and the number that an engine has reported. Any thread.
-  std::uint32_t happened_count() const { return happened_count_.load(std::memory_order_relaxed); }
+  std::uint32_t applied_count() const { return applied_count_.load(std::memory_order_relaxed); }
   std::uint32_t reported_count(std::uint32_t engine) const {
     return reported_count_[engine].load(std::memory_order_relaxed);
   }
@@ -65,11 +65,11 @@ class StepTracker {
   Setting setting_;
   std::vector<std::uint32_t> subjects_;
   std::vector<std::uint32_t> ordinals_;  // by member
-  std::vector<Slot> happened_;           // by ordinal
+  std::vector<Slot> applied_;            // by ordinal
   std::vector<Slot> suspected_;          // by ordinal: the earliest of all engines
   std::vector<Slot> reported_;           // by engine, then ordinal
   std::vector<Slot> reported_count_;     // by engine
-  Slot happened_count_ = 0;
+  Slot applied_count_ = 0;
 };
 
 }  // namespace starling::agent::swarm

@@ -15,16 +15,16 @@ namespace starling::agent::swarm {
 
 // Derives the plan from the options. `cores` is this machine's core count. `measured_cost` is the
 // result of measure_probe_cost(), or zero.
-SwarmPlan make_plan(const SwarmOptions& options, unsigned cores, Duration rehearsed = {});
+SwarmPlan make_plan(const SwarmOptions& options, unsigned cores, Duration measured_cost = {});
 
 // Measures the CPU time per probe on this machine in a small swarm with similar options. Takes
 // about two seconds. Returns zero if that swarm does not converge.
-Duration rehearse(const SwarmOptions& options, unsigned cores);
+Duration measure_probe_cost(const SwarmOptions& options, unsigned cores);
 
 struct SwarmConsole {
   std::ostream& out;
   bool json = false;  // write only the JSON report to `out`
-  bool coloured = false;
+  bool colored = false;
   bool page = false;  // `out` is a terminal that supports the full-screen view
   std::function<bool()> interrupted = nullptr;  // called on every tick; optional
 };

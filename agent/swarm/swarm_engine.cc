@@ -57,7 +57,7 @@ Snapshot SwarmEngine::snapshot() const {
 
 SwarmEngine::PollStatus SwarmEngine::poll(Instant now) {
   if (engine_ == nullptr) return {.next_due = Instant::max()};
-  take_orders(now);
+  process_commands(now);
   if (engine_ == nullptr) return {.next_due = Instant::max()};
   const bool populating = populate();
   if (stats_due_ <= now) {
@@ -90,7 +90,7 @@ SwarmEngine::PollStatus SwarmEngine::poll(Instant now) {
           .next_due = result.next_due};
 }
 
-void SwarmEngine::take_orders(Instant now) {
+void SwarmEngine::process_commands(Instant now) {
   {
     const std::lock_guard lock(mutex_);
     for (SwarmCommand& command : submitted_) waiting_.push_back(std::move(command));
@@ -154,9 +154,9 @@ bool SwarmEngine::execute(Instant now, SwarmCommand& command) {
     case SwarmCommand::Kind::end:
       return true;
   }
-  if (broadcast && broadcasts_waited_for_ == broadcasts_max) return false;
+  if (broadcast && pending_broadcasts_ == broadcasts_max) return false;
   if (!engine_->commands().send({to_number(request_id), engine_command})) return false;
-  if (broadcast) ++broadcasts_waited_for_;
+  if (broadcast) ++pending_broadcasts_;
   // The shard processes the command in this same poll.
   if (applies && event_tally_.tracker() != nullptr)
     event_tally_.tracker()->applied(command.member, now);
@@ -191,19 +191,19 @@ void SwarmEngine::on_done(const events::Done& event) {
   const auto request_id = static_cast<RequestKind>(event.request_id);
   const bool succeeded = event.result == CommandResult::ok;
   if (request_id == RequestKind::leave || request_id == RequestKind::set_meta)
-    --broadcasts_waited_for_;
+    --pending_broadcasts_;
   if (request_id == RequestKind::join) ++(succeeded ? draft_.joins_done : draft_.joins_failed);
   // A broadcast timeout does not count as a rejected command.
   if (succeeded || event.result == CommandResult::broadcast_timeout) return;
-  if (request_id != RequestKind::join) ++draft_.orders_refused;
-  draft_.last_problem = std::string(to_text(event.result));
-  if (!event.text.empty()) draft_.last_problem += ": " + std::string(event.text);
+  if (request_id != RequestKind::join) ++draft_.commands_rejected;
+  draft_.last_error = std::string(to_text(event.result));
+  if (!event.text.empty()) draft_.last_error += ": " + std::string(event.text);
 }
 
 void SwarmEngine::publish(Instant at, const Stats& stats) {
   draft_.at = at;
   draft_.stats = stats;
-  draft_.sightings = event_tally_.sightings();
+  draft_.event_counts = event_tally_.event_counts();
   const std::uint32_t share = population_->first_of(index_ + 1) - population_->first_of(index_);
   draft_.populated = draft_.populated || stats.hosted == share;
   const std::lock_guard lock(mutex_);

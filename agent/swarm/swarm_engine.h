@@ -44,12 +44,12 @@ struct Snapshot {
   Instant at{};
   bool ended = false;
   Stats stats;
-  Sightings sightings;
+  EventCounts event_counts;
   std::uint64_t joins_done = 0;  // successful joins
   std::uint64_t joins_failed = 0;
-  std::uint64_t orders_refused = 0;
-  std::string last_problem;  // the error of the most recent failed command
-  bool populated = false;    // the engine has added all its hosted members
+  std::uint64_t commands_rejected = 0;
+  std::string last_error;  // the error of the most recent failed command
+  bool populated = false;  // the engine has added all its hosted members
 };
 
 class SwarmEngine {
@@ -82,7 +82,7 @@ class SwarmEngine {
   SwarmEngine(const Population& population, std::uint32_t index)
       : population_(&population), index_(index), event_tally_(population, index) {}
 
-  void take_orders(Instant now);
+  void process_commands(Instant now);
   bool execute(Instant now, SwarmCommand& command);
   // Sends commands that add the remaining hosted members. Returns true if more remain.
   bool populate();
@@ -98,7 +98,7 @@ class SwarmEngine {
   std::unique_ptr<io::Transport> transport_;
   std::unique_ptr<Engine> engine_;
 
-  std::array<RxPacket, Shard::burst_wanted> rx_;
+  std::array<RxPacket, Shard::rx_burst_preferred> rx_;
   std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx_;
   std::size_t held_ = 0;  // packets received but not yet consumed by the shard
   std::size_t lent_ = 0;  // tx buffers borrowed but not yet used
@@ -106,7 +106,7 @@ class SwarmEngine {
   std::uint32_t next_to_host_ = 0;
   Instant stats_due_{};
   std::deque<SwarmCommand> waiting_;
-  unsigned broadcasts_waited_for_ = 0;  // commands that are waiting for their broadcast to finish
+  unsigned pending_broadcasts_ = 0;  // commands that are waiting for their broadcast to finish
   Snapshot draft_;
 
   mutable std::mutex mutex_;  // guards the members below

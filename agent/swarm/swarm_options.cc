@@ -116,7 +116,7 @@ FlagSet SwarmFlags::flags() {
             "churn R/s:20s; loss 5%:30s; starve 50%:5m; update K; leave K;\n"
             "event K RULE; kill-engine\". RULE is as in 'starling event\n"
             "-gossip'. A loss without a duration lasts 20 probe intervals."},
-           acts_);
+           scenario_);
   set.text({"json", "file",
             "Write the results to this file as JSON.\nSee docs/reference/swarm-json.md."},
            options_.json_path);
@@ -133,9 +133,9 @@ FlagSet SwarmFlags::flags() {
 }
 
 std::expected<SwarmOptions, std::string> SwarmFlags::finish() {
-  auto acts = parse_scenario(acts_);
-  if (!acts) return std::unexpected(acts.error());
-  options_.acts = std::move(*acts);
+  auto steps = parse_scenario(scenario_);
+  if (!steps) return std::unexpected(steps.error());
+  options_.steps = std::move(*steps);
   options_.view = !no_view_;
   if (auto error = validate(options_)) return std::unexpected(*std::move(error));
   return options_;
@@ -148,7 +148,7 @@ std::optional<std::string> validate(const SwarmOptions& options) {
   if (options.engines < 2 || options.engines > engines_limit) {
     return sentence("engines", options.engines, "between 2 and " + std::to_string(engines_limit));
   }
-  if (options.members < options.engines || options.members > MemberName::numbers_end) {
+  if (options.members < options.engines || options.members > MemberName::member_index_limit) {
     return sentence("members", options.members, "between the number of engines and 10000000");
   }
   if (options.threads > threads_max) return sentence("threads", options.threads, "at most 256");
@@ -158,7 +158,7 @@ std::optional<std::string> validate(const SwarmOptions& options) {
   }
   std::uint64_t gone = 0;
   std::uint64_t engines_gone = 0;
-  for (const ScenarioStep& step : options.acts) {
+  for (const ScenarioStep& step : options.steps) {
     const bool ends = step.kind == StepKind::kill || step.kind == StepKind::leave;
     if (ends) gone += step.count;
     if (step.kind == StepKind::kill_engine) {

@@ -34,7 +34,7 @@ struct SwarmOptions {
   bool encrypt = false;
   bool compress = false;  // takes half of the CPU time, and bandwidth is not scarce here
   std::uint64_t seed = 1;
-  std::vector<ScenarioStep> acts;
+  std::vector<ScenarioStep> steps;
   std::string json_path;  // empty: write no file
   bool view = true;
   std::uint64_t memory_bytes_max = 0;  // 0: 90 % of the free memory
@@ -54,7 +54,7 @@ class SwarmFlags {
 
  private:
   SwarmOptions options_;
-  std::string acts_;
+  std::string scenario_;
   bool no_view_ = false;
 };
 

@@ -23,7 +23,7 @@ ProcessUsage process_usage() {
   ProcessUsage usage;
   rusage used{};
   if (::getrusage(RUSAGE_SELF, &used) == 0) {
-    usage.processor = from_timeval(used.ru_utime) + from_timeval(used.ru_stime);
+    usage.cpu_time = from_timeval(used.ru_utime) + from_timeval(used.ru_stime);
   }
   std::ifstream file("/proc/self/statm");
   std::uint64_t whole = 0;
@@ -40,7 +40,7 @@ const Sample& Timeline::take(Instant now, std::span<const Snapshot> engines,
   Sample sample;
   sample.at = now - begin_;
   sample.resident_bytes = usage.resident_bytes;
-  Totals totals{.processor = usage.processor, .at = now};
+  Totals totals{.cpu_time = usage.cpu_time, .at = now};
   Duration reports_age{};
   std::uint64_t known = 0;
   std::uint32_t running = 0;
@@ -49,8 +49,8 @@ const Sample& Timeline::take(Instant now, std::span<const Snapshot> engines,
     totals.packets += counters.packets_out;
     totals.bytes += counters.bytes_out;
     totals.probes += counters.probes_sent;
-    sample.failures += engine.sightings.failed;
-    sample.false_failures += engine.sightings.false_failures;
+    sample.failures += engine.event_counts.failed;
+    sample.false_failures += engine.event_counts.false_failures;
     sample.refutations += counters.refutations;
     sample.packets_lost += counters.packets_not_sent + counters.packets_dropped;
     if (engine.ended) continue;
@@ -71,7 +71,7 @@ const Sample& Timeline::take(Instant now, std::span<const Snapshot> engines,
     sample.packets = newest_.packets;
     sample.bytes = newest_.bytes;
     sample.probes = newest_.probes;
-    sample.processors = newest_.processors;
+    sample.cpu_cores = newest_.cpu_cores;
   } else {
     if (begun_) {
       const double seconds = std::chrono::duration<double>(passed).count();
@@ -83,8 +83,8 @@ const Sample& Timeline::take(Instant now, std::span<const Snapshot> engines,
       sample.packets = rate(totals.packets, before_.packets);
       sample.bytes = rate(totals.bytes, before_.bytes);
       sample.probes = rate(totals.probes, before_.probes);
-      sample.processors =
-          std::chrono::duration<double>(totals.processor - before_.processor).count() / seconds;
+      sample.cpu_cores =
+          std::chrono::duration<double>(totals.cpu_time - before_.cpu_time).count() / seconds;
     }
     before_ = totals;
   }

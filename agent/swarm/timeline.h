@@ -14,7 +14,7 @@ namespace starling::agent::swarm {
 // The resident memory and CPU time of this process.
 struct ProcessUsage {
   std::uint64_t resident_bytes = 0;
-  Duration processor{};
+  Duration cpu_time{};
 };
 ProcessUsage process_usage();
 
@@ -24,7 +24,7 @@ struct Sample {
   std::uint32_t known_min = 0, known_max = 0;
   double known_mean = 0;
   double packets = 0, bytes = 0, probes = 0;  // sent per second, summed over all engines
-  double processors = 0;                      // CPU use, in cores
+  double cpu_cores = 0;                       // CPU use, in cores
   std::uint64_t queued = 0;                   // updates waiting in the gossip queues
   std::uint64_t suspicions = 0;               // currently active, summed over all engines
   std::uint64_t failures = 0, false_failures = 0, refutations = 0;  // cumulative
@@ -46,7 +46,7 @@ class Timeline {
  private:
   struct Totals {
     std::uint64_t packets = 0, bytes = 0, probes = 0;
-    Duration processor{};
+    Duration cpu_time{};
     Instant at{};
     Instant reports_at{};  // the mean time of the engines' snapshots
   };

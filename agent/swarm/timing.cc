@@ -15,7 +15,7 @@ using std::chrono::seconds;
 
 constexpr double busy_share = 0.6;
 // The number of memberlist updates with short names that fit into a 1400-byte packet.
-constexpr std::int64_t statements_a_packet = 16;
+constexpr std::int64_t updates_per_packet = 16;
 
 Duration scaled(Duration time, double by) {
   return Duration(static_cast<Duration::rep>(static_cast<double>(time.count()) * by));
@@ -38,16 +38,16 @@ double stretch(Profile profile, Duration probe_interval) {
 
 }  // namespace
 
-Duration probe_cost(std::uint32_t members, bool encrypted, Duration rehearsed) {
+Duration probe_cost(std::uint32_t members, bool encrypted, Duration measured_cost) {
   // With tens of thousands of members, the rows no longer fit into the CPU caches.
   const Duration plain = std::chrono::microseconds(members > 50'000 ? 12 : 10);
   const Duration fast = encrypted ? plain + std::chrono::microseconds(4) : plain;
   // Double the measured cost: the small swarm fits into the caches and has no tables to fill.
-  return std::max<Duration>(fast, std::chrono::ceil<std::chrono::microseconds>(2 * rehearsed));
+  return std::max<Duration>(fast, std::chrono::ceil<std::chrono::microseconds>(2 * measured_cost));
 }
 
-PeriodChoice choose_period(Profile profile, std::uint32_t members, unsigned threads,
-                           Duration cost) {
+ProbeIntervalChoice choose_probe_interval(Profile profile, std::uint32_t members, unsigned threads,
+                                          Duration cost) {
   const Duration profile_interval = SwimOptions::of(profile).probe_interval;
   const double needed = static_cast<double>(cost.count()) * members / (busy_share * threads);
   // Round up to tenths of a second for readability.
@@ -97,10 +97,10 @@ Bounds::Bounds(const SwimOptions& swim, const SerfOptions& serf, const Size& siz
   exchange = swim.stream_timeout + gossip;
 }
 
-Duration Bounds::drain(std::uint32_t statements) const {
+Duration Bounds::drain(std::uint32_t updates) const {
   const std::int64_t transmits = retransmit_limit(swim_.retransmit_mult, size_.members);
-  const std::int64_t a_tick = statements_a_packet * std::max(1u, swim_.gossip_nodes);
-  return swim_.gossip_interval * (std::int64_t{statements} * transmits / a_tick + 1);
+  const std::int64_t a_tick = updates_per_packet * std::max(1u, swim_.gossip_nodes);
+  return swim_.gossip_interval * (std::int64_t{updates} * transmits / a_tick + 1);
 }
 
 Duration Bounds::detection(std::uint32_t victims) const {

@@ -16,17 +16,18 @@ struct Size {
   std::uint32_t engines = 0;
 };
 
-struct PeriodChoice {
+struct ProbeIntervalChoice {
   Duration interval{};
   std::string reason;
 };
 // Returns the shortest interval in which one probe per member uses at most 60 % of `threads` cores,
 // but at least the profile's interval. `cost` is the CPU time per probe; see probe_cost().
-PeriodChoice choose_period(Profile profile, std::uint32_t members, unsigned threads, Duration cost);
+ProbeIntervalChoice choose_probe_interval(Profile profile, std::uint32_t members, unsigned threads,
+                                          Duration cost);
 
 // Estimates the CPU time of one probe (ping and ack, both sides). Returns the cost on a fast
 // machine, unless `measured_cost`, from a small swarm, shows that this machine is slower.
-Duration probe_cost(std::uint32_t members, bool encrypted, Duration rehearsed = {});
+Duration probe_cost(std::uint32_t members, bool encrypted, Duration measured_cost = {});
 
 // Returns the profile with its timings scaled to the given probe interval. Also lowers the
 // retransmit count to the number needed to reach the swarm's few engines.
@@ -50,7 +51,7 @@ struct Bounds {
   Duration exchange{};
 
   // The time to drain that many updates from the gossip queues, including all retransmissions.
-  Duration drain(std::uint32_t statements) const;
+  Duration drain(std::uint32_t updates) const;
   // From a crash until every engine has reported it.
   Duration detection(std::uint32_t victims) const;
   // From a change until every engine has reported it.

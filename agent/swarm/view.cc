@@ -16,10 +16,10 @@ constexpr Duration page_interval = std::chrono::milliseconds(200);
 constexpr Duration line_interval = std::chrono::seconds(5);
 
 // The page's colors. Numbers are plain, labels are gray, and only status is colored.
-class Brush {
+class Palette {
  public:
-  explicit Brush(bool coloured) : coloured_(coloured) {}
-  std::string grey(std::string_view text) const { return paint("90", text); }
+  explicit Palette(bool colored) : coloured_(colored) {}
+  std::string gray(std::string_view text) const { return paint("90", text); }
   std::string bold(std::string_view text) const { return paint("1", text); }
   std::string good(std::string_view text) const { return paint("32", text); }
   std::string bad(std::string_view text) const { return paint("31", text); }
@@ -44,21 +44,21 @@ std::string between(const std::string& left, const std::string& right, std::size
   return left + std::string(gap, ' ') + right;
 }
 
-std::string title(const Picture& picture, const Brush& brush, std::size_t columns) {
-  const SwarmPlan& plan = *picture.plan;
+std::string title(const RunStatus& status, const Palette& palette, std::size_t columns) {
+  const SwarmPlan& plan = *status.plan;
   const std::string left =
-      fmt::format(" {}  {} members {} {} engines", brush.bold("starling swarm"),
-                  grouped(plan.options.members), brush.grey("on"), plan.options.engines);
+      fmt::format(" {}  {} members {} {} engines", palette.bold("starling swarm"),
+                  grouped(plan.options.members), palette.gray("on"), plan.options.engines);
   const std::string right =
-      fmt::format("{} {}  {} ", brush.grey("probe interval"),
-                  format_duration(plan.probe_interval.interval), clock_text(picture.elapsed));
+      fmt::format("{} {}  {} ", palette.gray("probe interval"),
+                  format_duration(plan.probe_interval.interval), clock_text(status.elapsed));
   return between(left, right, columns);
 }
 
-std::string agreement_text(const Picture& picture, const Brush& brush) {
-  const Agreement agreement = swarm::agreement(picture.result->engines);
+std::string agreement_text(const RunStatus& status, const Palette& palette) {
+  const Agreement agreement = swarm::agreement(status.result->engines);
   if (agreement.agreed()) {
-    return brush.good(fmt::format("all {} engines agree", agreement.engines));
+    return palette.good(fmt::format("all {} engines agree", agreement.engines));
   }
   return fmt::format("{} views; the most common is held by {} of {} engines", agreement.views,
                      agreement.holders, agreement.engines);
@@ -69,15 +69,15 @@ struct Row {
   std::vector<double> history;
 };
 
-std::string text_of(const Row& row, const Brush& brush, std::size_t columns) {
-  std::string line = " " + brush.grey(fitted(row.label, 13));
+std::string text_of(const Row& row, const Palette& palette, std::size_t columns) {
+  std::string line = " " + palette.gray(fit_to_width(row.label, 13));
   line += std::string(columns_of(row.value) < 14 ? 14 - columns_of(row.value) : 0, ' ') +
           row.value + "  ";
   if (row.history.empty()) return line + row.detail;
   // Limit the sparkline to the right edge of the page.
   const std::size_t used = columns_of(line) + 26;
   const std::size_t space = columns > used ? std::min<std::size_t>(columns - used - 1, 60) : 0;
-  return line + fitted(row.detail, 26) + brush.busy(sparkline(row.history, space));
+  return line + fit_to_width(row.detail, 26) + palette.busy(sparkline(row.history, space));
 }
 
 std::vector<double> history(const Timeline& timeline, double Sample::*value) {
@@ -91,62 +91,64 @@ std::vector<double> history(const Timeline& timeline, double Sample::*value) {
   return values;
 }
 
-std::vector<Row> rows_of(const Picture& picture, const Brush& brush) {
-  const Timeline& timeline = picture.result->timeline;
+std::vector<Row> rows_of(const RunStatus& status, const Palette& palette) {
+  const Timeline& timeline = status.result->timeline;
   const Sample& now = timeline.newest();
-  const SwarmPlan& plan = *picture.plan;
+  const SwarmPlan& plan = *status.plan;
   const double rows = static_cast<double>(plan.options.members) * plan.options.engines;
   const auto rate = [](double value) { return grouped(static_cast<std::uint64_t>(value)) + "/s"; };
   const auto alarm = [&](std::uint64_t count) {
-    return count == 0 ? grouped(count) : brush.bad(grouped(count));
+    return count == 0 ? grouped(count) : palette.bad(grouped(count));
   };
   return {
       {"known",
        grouped(static_cast<std::uint64_t>(now.known_mean)),
-       fmt::format("{} {} {} {}", grouped(now.known_min), brush.grey("to"), grouped(now.known_max),
-                   brush.grey("members per engine")),
+       fmt::format("{} {} {} {}", grouped(now.known_min), palette.gray("to"),
+                   grouped(now.known_max), palette.gray("members per engine")),
        {}},
-      {"views", "", agreement_text(picture, brush), {}},
+      {"views", "", agreement_text(status, palette), {}},
       {},
       {"probes", rate(now.probes), "", history(timeline, &Sample::probes)},
       {"packets", rate(now.packets), "", history(timeline, &Sample::packets)},
       {"traffic", bytes_text(now.bytes) + "/s", "", history(timeline, &Sample::bytes)},
-      {"CPU", fmt::format("{:.2f}", now.processors),
-       brush.grey(fmt::format("of {} cores", plan.threads)),
-       history(timeline, &Sample::processors)},
+      {"CPU", fmt::format("{:.2f}", now.cpu_cores),
+       palette.gray(fmt::format("of {} cores", plan.threads)),
+       history(timeline, &Sample::cpu_cores)},
       {"memory",
        bytes_text(static_cast<double>(now.resident_bytes)),
        fmt::format("{:.0f} {}", static_cast<double>(now.resident_bytes) / rows,
-                   brush.grey("bytes per member per engine")),
+                   palette.gray("bytes per member per engine")),
        {}},
       {},
-      {"queued", grouped(now.queued), brush.grey("updates to gossip"), {}},
+      {"queued", grouped(now.queued), palette.gray("updates to gossip"), {}},
       {"suspicions",
        grouped(now.suspicions),
-       fmt::format("{} {}", grouped(now.refutations), brush.grey("refuted so far")),
+       fmt::format("{} {}", grouped(now.refutations), palette.gray("refuted so far")),
        {}},
       {"failures",
        grouped(now.failures),
-       fmt::format("{} {}", alarm(now.false_failures), brush.grey("false positives")),
+       fmt::format("{} {}", alarm(now.false_failures), palette.gray("false positives")),
        {}},
   };
 }
 
-std::vector<std::string> acts_of(const Picture& picture, const Brush& brush, std::size_t rows) {
+std::vector<std::string> step_rows(const RunStatus& status, const Palette& palette,
+                                   std::size_t rows) {
   std::vector<std::string> lines;
-  const auto& acts = picture.plan->options.acts;
-  const auto& done = picture.result->acts;
+  const auto& steps = status.plan->options.steps;
+  const auto& done = status.result->steps;
   // Show the most recent steps, then as many upcoming steps as fit.
   const std::size_t first = done.size() + 1 > rows ? done.size() + 1 - rows : 0;
-  for (std::size_t i = first; i < acts.size() && lines.size() < rows; ++i) {
-    const std::string name = fitted(acts[i].text, 20);
+  for (std::size_t i = first; i < steps.size() && lines.size() < rows; ++i) {
+    const std::string name = fit_to_width(steps[i].text, 20);
     if (i < done.size()) {
-      lines.push_back(fmt::format(" {} {} {}", done[i].passed ? brush.good("✓") : brush.bad("✗"),
-                                  name, done[i].verdict));
-    } else if (i == done.size() && picture.result->build_up.converged) {
-      lines.push_back(fmt::format(" {} {}", brush.busy("▸"), name));
+      lines.push_back(fmt::format(" {} {} {}",
+                                  done[i].passed ? palette.good("✓") : palette.bad("✗"), name,
+                                  done[i].verdict));
+    } else if (i == done.size() && status.result->bootstrap.converged) {
+      lines.push_back(fmt::format(" {} {}", palette.busy("▸"), name));
     } else {
-      lines.push_back("   " + brush.grey(name));
+      lines.push_back("   " + palette.gray(name));
     }
   }
   return lines;
@@ -154,36 +156,36 @@ std::vector<std::string> acts_of(const Picture& picture, const Brush& brush, std
 
 }  // namespace
 
-std::vector<std::string> frame(const Picture& picture, const FrameSize& size, bool coloured) {
-  const Brush brush(coloured);
+std::vector<std::string> frame(const RunStatus& status, const FrameSize& size, bool colored) {
+  const Palette palette(colored);
   std::vector<std::string> lines;
-  lines.push_back(title(picture, brush, size.columns));
+  lines.push_back(title(status, palette, size.columns));
   lines.emplace_back();
-  std::string time = time_text(picture.doing_for);
-  if (picture.bound > Duration::zero())
-    time += brush.grey(" of at most ") + time_text(picture.bound);
-  lines.push_back(between(" " + picture.doing, time + " ", size.columns));
-  const std::string percent = fmt::format("{:5.1f} %", 100 * picture.progress);
+  std::string time = time_text(status.activity_time);
+  if (status.bound > Duration::zero())
+    time += palette.gray(" of at most ") + time_text(status.bound);
+  lines.push_back(between(" " + status.activity, time + " ", size.columns));
+  const std::string percent = fmt::format("{:5.1f} %", 100 * status.progress);
   const std::size_t width = size.columns > 12 ? size.columns - 11 : 1;
-  lines.push_back(" " + brush.busy(bar(picture.progress, width)) + "  " + percent);
+  lines.push_back(" " + palette.busy(bar(status.progress, width)) + "  " + percent);
   lines.emplace_back();
-  for (const Row& row : rows_of(picture, brush)) {
-    lines.push_back(row.label.empty() ? "" : text_of(row, brush, size.columns));
+  for (const Row& row : rows_of(status, palette)) {
+    lines.push_back(row.label.empty() ? "" : text_of(row, palette, size.columns));
   }
   lines.emplace_back();
   const std::size_t left = size.rows > lines.size() ? size.rows - lines.size() : 0;
-  for (std::string& line : acts_of(picture, brush, left)) lines.push_back(std::move(line));
+  for (std::string& line : step_rows(status, palette, left)) lines.push_back(std::move(line));
   if (lines.size() > size.rows) lines.resize(size.rows);
-  for (std::string& line : lines) line = fitted(line, size.columns);
+  for (std::string& line : lines) line = fit_to_width(line, size.columns);
   return lines;
 }
 
-std::string progress_line(const Picture& picture) {
-  const Sample& now = picture.result->timeline.newest();
+std::string progress_line(const RunStatus& status) {
+  const Sample& now = status.result->timeline.newest();
   return fmt::format(
       "{}  {}: {:.1f} %, known {} to {}, {:.0f} packets/s, {} suspicions, {:.2f} cores, {}",
-      clock_text(picture.elapsed), picture.doing, 100 * picture.progress, now.known_min,
-      now.known_max, now.packets, now.suspicions, now.processors,
+      clock_text(status.elapsed), status.activity, 100 * status.progress, now.known_min,
+      now.known_max, now.packets, now.suspicions, now.cpu_cores,
       bytes_text(static_cast<double>(now.resident_bytes)));
 }
 
@@ -196,14 +198,14 @@ void View::close() {
   out_ << "\x1b[?1049l\x1b[?25h" << std::flush;
 }
 
-void View::show(const Picture& picture, Instant now) {
-  if (!options_.page) return show_lines(picture, now);
+void View::show(const RunStatus& status, Instant now) {
+  if (!options_.page) return show_lines(status, now);
   if (now < next_) return;
   next_ = now + page_interval;
-  show_page(picture);
+  show_page(status);
 }
 
-void View::show_page(const Picture& picture) {
+void View::show_page(const RunStatus& status) {
   winsize window{};
   FrameSize size;
   if (::ioctl(options_.descriptor, TIOCGWINSZ, &window) == 0 && window.ws_col > 0) {
@@ -212,7 +214,7 @@ void View::show_page(const Picture& picture) {
   if (!open_) out_ << "\x1b[?1049h\x1b[?25l\x1b[2J";
   open_ = true;
   std::string page = "\x1b[H";
-  const std::vector<std::string> lines = frame(picture, size, options_.coloured);
+  const std::vector<std::string> lines = frame(status, size, options_.colored);
   for (std::size_t i = 0; i < lines.size(); ++i) {
     page += lines[i];
     if (i + 1 < lines.size()) page += "\r\n";
@@ -221,17 +223,17 @@ void View::show_page(const Picture& picture) {
   out_ << page << "\x1b[J" << std::flush;
 }
 
-void View::show_lines(const Picture& picture, Instant now) {
-  const std::vector<StepResult>& acts = picture.result->acts;
-  for (; acts_shown_ < acts.size(); ++acts_shown_) {
-    const StepResult& outcome = acts[acts_shown_];
-    out_ << fmt::format("{}  {} {}: {}\n", clock_text(picture.elapsed),
+void View::show_lines(const RunStatus& status, Instant now) {
+  const std::vector<StepResult>& steps = status.result->steps;
+  for (; steps_shown_ < steps.size(); ++steps_shown_) {
+    const StepResult& outcome = steps[steps_shown_];
+    out_ << fmt::format("{}  {} {}: {}\n", clock_text(status.elapsed),
                         outcome.passed ? "passed" : "FAILED", outcome.step.text, outcome.verdict);
   }
-  if (picture.doing == last_doing_ && now < next_) return;
-  last_doing_ = picture.doing;
+  if (status.activity == last_activity_ && now < next_) return;
+  last_activity_ = status.activity;
   next_ = now + line_interval;
-  out_ << progress_line(picture) << "\n" << std::flush;
+  out_ << progress_line(status) << "\n" << std::flush;
 }
 
 }  // namespace starling::agent::swarm

@@ -28,7 +28,7 @@ std::string_view to_text(CommandResult result) {
       return "timed out";
     case CommandResult::peer_error:
       return "peer returned an error";
-    case CommandResult::bad_answer:
+    case CommandResult::bad_response:
       return "cannot decode the peer's response";
     case CommandResult::versions:
       return "protocol versions do not overlap";
@@ -50,13 +50,13 @@ std::string_view to_text(CommandResult result) {
       return "key refused";
     case CommandResult::no_capacity:
       return "capacity reached";
-    case CommandResult::already_answered:
+    case CommandResult::already_responded:
       return "response already sent";
     case CommandResult::too_late:
       return "response is past the deadline";
     case CommandResult::hosting_full:
       return "hosted member limit reached";
-    case CommandResult::no_reader:
+    case CommandResult::no_recipient:
       return "no matching live starling peer";
   }
   std::unreachable();
@@ -118,11 +118,11 @@ std::string_view to_text(TraceKind kind) {
       return "event-dropped";
     case TraceKind::query_seen:
       return "query-seen";
-    case TraceKind::answer_seen:
+    case TraceKind::reply_received:
       return "reply-received";
-    case TraceKind::answer_stray:
+    case TraceKind::reply_unmatched:
       return "reply-unmatched";
-    case TraceKind::answer_relayed:
+    case TraceKind::reply_relayed:
       return "reply-relayed";
     case TraceKind::flap:
       return "flap";
@@ -132,15 +132,15 @@ std::string_view to_text(TraceKind kind) {
       return "query-for-others";
     case TraceKind::quorum_result:
       return "quorum-result";
-    case TraceKind::silence_failed:
+    case TraceKind::heartbeat_failed:
       return "heartbeat-failed";
     case TraceKind::host_failed:
       return "host-failed";
-    case TraceKind::silence_ended:
+    case TraceKind::heartbeat_resumed:
       return "heartbeat-resumed";
     case TraceKind::dry_run_failure:
       return "dry-run-failure";
-    case TraceKind::too_far:
+    case TraceKind::rtt_too_long:
       return "rtt-too-long";
     case TraceKind::process_ended:
       return "process-ended";

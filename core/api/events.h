@@ -33,12 +33,12 @@ namespace starling {
 // The outcome of a command. `number`, `text` and `error` refer to the fields of events::Done.
 enum class CommandResult : std::uint8_t {
   ok,
-  refused,     // connection failed (`number` is the errno), or response not allowed (see `text`)
-  timed_out,   // the peer did not respond before the deadline
-  peer_error,  // the peer returned the error in `text`
-  bad_answer,  // the peer's response could not be decoded: see `error` and `text`
-  versions,    // protocol versions do not overlap
-  not_alive,   // the node is leaving or has left
+  refused,       // connection failed (`number` is the errno), or response not allowed (see `text`)
+  timed_out,     // the peer did not respond before the deadline
+  peer_error,    // the peer returned the error in `text`
+  bad_response,  // the peer's response could not be decoded: see `error` and `text`
+  versions,      // protocol versions do not overlap
+  not_alive,     // the node is leaving or has left
   leave_in_progress,  // a leave has already started
   already_left,       // the member has already left
   broadcast_timeout,  // the broadcast was not sent within SerfOptions::broadcast_timeout
@@ -47,10 +47,10 @@ enum class CommandResult : std::uint8_t {
   name_taken,         // a live member already has this name
   no_capacity,        // a capacity limit was reached; `text` names it
   key_refused,        // the keyring is unchanged; `text` gives the reason
-  already_answered,   // Respond: this member has already responded to the query
+  already_responded,  // Respond: this member has already responded to the query
   too_late,           // Respond: the query has expired or was evicted by newer ones
   hosting_full,       // Host: CapacityOptions::hosted_max is reached
-  no_reader,          // DirectMessage: no matching live starling peer
+  no_recipient,       // DirectMessage: no matching live starling peer
 };
 // Returns a static error message for `result`.
 std::string_view to_text(CommandResult result);
@@ -84,18 +84,18 @@ enum class TraceKind : std::uint8_t {
   intent_refuted,      // a join intent refuted a stale leave intent for a hosted member
   event_dropped,       // a user event was too old; `number`: its Lamport time
   query_seen,          // the new query `name` was seen
-  answer_seen,         // a query ack or response was received from `from`
-  answer_stray,        // a reply matched no query; `text`: reason; `number`: Lamport time
-  answer_relayed,      // a query ack or response was relayed to `endpoint`
+  reply_received,      // a query ack or response was received from `from`
+  reply_unmatched,     // a reply matched no query; `text`: reason; `number`: Lamport time
+  reply_relayed,       // a query ack or response was relayed to `endpoint`
   flap,                // `name` rejoined shortly after failing
   reconnect,           // reconnecting to the failed member `name` at `endpoint`
   query_for_others,    // the query last seen, `name`, matches no hosted member
   quorum_result,       // quorum probe of `name`; `text`: result; `number`: voters responding
-  silence_failed,      // `name` failed by heartbeat timeout; `number`: voters responding
+  heartbeat_failed,    // `name` failed by heartbeat timeout; `number`: voters responding
   host_failed,         // `name` failed because its host is unreachable
-  silence_ended,       // `name` acks heartbeats again; `number`: the gap in ns
+  heartbeat_resumed,   // `name` acks heartbeats again; `number`: the gap in ns
   dry_run_failure,     // like heartbeat_resumed, but only dry-run mode prevented a failure
-  too_far,             // RTT to `name`, `number` ns, is too long for its detection time
+  rtt_too_long,        // RTT to `name`, `number` ns, is too long for its detection time
   process_ended,       // `name` failed because its machine refuses connections to it
 };
 // Returns the static, hyphenated name of `kind`.
@@ -225,7 +225,7 @@ struct DeliveryReport {
   bool has = false;   // the node has the event; if false, the fields below are unset
   Instant came{};     // arrival time, on this node's clock
   Duration within{};  // maximum error of the arrival time
-  DeliveryStats account;
+  DeliveryStats delivery_stats;
   // The remaining fields are set only in this node's own report.
   LamportTime time{};
   std::uint32_t payload_bytes = 0;
@@ -272,7 +272,7 @@ class EventWriter {
   bool send_record(Bytes record);
   // Returns whether `event` fits into an empty ring.
   template <class Kind>
-  bool ever_takes(const Kind& event) const {
+  bool can_ever_fit(const Kind& event) const {
     return EventRecords::bytes(event) <= ring_.record_bytes_max();
   }
   // Returns whether any event was sent since the last call.

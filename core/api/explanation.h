@@ -33,7 +33,7 @@ struct Explanation {
   LamportTime status_time{};
   Instant gone_since{};  // when the status became leaving, left or failed
   Endpoint endpoint;
-  bool event_ids = false;  // the member is a starling peer and accepts events by id
+  bool supports_extensions = false;  // the member is a starling peer and accepts events by id
 
   // An intent that arrived before the member was known; see RecentIntents.
   bool has_intent = false;
@@ -49,9 +49,9 @@ struct Explanation {
   // The member's detection time, and its heartbeat state if this node is one of its observers
   // (core/swim/heartbeat_table.h).
   DetectTime detect;
-  bool watched = false;  // this node sends it heartbeats; the fields below are valid
-  Instant answered{};    // time of the last heartbeat ack
-  Duration round_trip{}, longest_silence{};  // smoothed RTT, and the longest heartbeat gap
+  bool observed = false;  // this node sends it heartbeats; the fields below are valid
+  Instant answered{};     // time of the last heartbeat ack
+  Duration round_trip{}, longest_heartbeat_gap{};  // smoothed RTT, and the longest heartbeat gap
   Instant verdict{};  // when the heartbeat failure was decided; zero if there is none
   std::uint32_t voters = 0, voters_responded = 0;  // of the quorum probe behind that decision
 

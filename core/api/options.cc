@@ -63,17 +63,17 @@ std::optional<std::string> validate(const EngineOptions& options) {
            std::to_string(bound);
   };
   if (options.name.empty()) return "name is empty";
-  if (auto problem = at_most("name length", options.name.size(), capacity.name_bytes_max)) {
-    return problem;
+  if (auto error = at_most("name length", options.name.size(), capacity.name_bytes_max)) {
+    return error;
   }
-  if (auto problem = at_most("name_bytes_max", capacity.name_bytes_max, 1024)) return problem;
+  if (auto error = at_most("name_bytes_max", capacity.name_bytes_max, 1024)) return error;
   if (options.advertise.address.empty()) return "advertise has no address";
   if (options.advertise.port == 0) return "advertise has no port";
   if (options.meta.size() > meta_bytes_max) {
     return "Encoded length of tags exceeds limit of 512 bytes";
   }
-  if (auto problem = at_most("label length", options.label.size(), label_bytes_max)) {
-    return problem;
+  if (auto error = at_most("label length", options.label.size(), label_bytes_max)) {
+    return error;
   }
   if (!options.keyring.empty() && options.entropy == Entropy{}) {
     return "entropy is missing: a keyring requires 32 fresh random bytes at every start";
@@ -83,68 +83,68 @@ std::optional<std::string> validate(const EngineOptions& options) {
            " is not in 1..5";
   }
   if (capacity.members_max < 1) return "members_max is 0";
-  if (auto problem = at_most("members_max", capacity.members_max, 1u << 24)) return problem;
+  if (auto error = at_most("members_max", capacity.members_max, 1u << 24)) return error;
   if (options.shards < 1) return "shards is 0";
-  if (auto problem = at_most("shards", options.shards, shards_max)) return problem;
+  if (auto error = at_most("shards", options.shards, shards_max)) return error;
   if (options.shards > 1 && capacity.shard_queue_bytes < (std::size_t{64} << 10)) {
     return "shard_queue_bytes is below 65536";
   }
-  if (auto problem = at_most("coordinates_max", capacity.coordinates_max, 1u << 24)) return problem;
+  if (auto error = at_most("coordinates_max", capacity.coordinates_max, 1u << 24)) return error;
   // Leaves headroom for restarts and refutations.
-  if (auto problem = at_most("earlier_incarnation", to_number(options.earlier_incarnation),
-                             earlier_incarnation_max)) {
-    return problem;
+  if (auto error = at_most("earlier_incarnation", to_number(options.earlier_incarnation),
+                           earlier_incarnation_max)) {
+    return error;
   }
   if (capacity.hosted_max < 1) return "hosted_max is 0";
-  if (auto problem = at_most("hosted_max", capacity.hosted_max, 1u << 20)) return problem;
-  if (auto problem = at_most("hosted members", options.hosted.size() + 1, capacity.hosted_max)) {
-    return problem;
+  if (auto error = at_most("hosted_max", capacity.hosted_max, 1u << 20)) return error;
+  if (auto error = at_most("hosted members", options.hosted.size() + 1, capacity.hosted_max)) {
+    return error;
   }
-  if (auto problem = at_most("hosted members", options.hosted.size() + 1, capacity.members_max)) {
-    return problem;
+  if (auto error = at_most("hosted members", options.hosted.size() + 1, capacity.members_max)) {
+    return error;
   }
   for (const HostedMember& member : options.hosted) {
-    const std::string_view problem = validate(HostedView(member), capacity);
-    if (!problem.empty()) return "hosted member \"" + member.name + "\": " + std::string(problem);
+    const std::string_view error = validate(HostedView(member), capacity);
+    if (!error.empty()) return "hosted member \"" + member.name + "\": " + std::string(error);
   }
   if (!options.swim.streams && !options.swim.digests) {
     return "digests must be enabled when streams are disabled";
   }
   if (capacity.heartbeat_targets_max < 1) return "heartbeat_targets_max is 0";
-  if (auto problem = at_most("heartbeat_targets_max", capacity.heartbeat_targets_max, 1u << 20))
-    return problem;
+  if (auto error = at_most("heartbeat_targets_max", capacity.heartbeat_targets_max, 1u << 20))
+    return error;
   if (capacity.open_queries_max < 1) return "open_queries_max is 0";
-  if (auto problem = at_most("open_queries_max", capacity.open_queries_max, 1u << 16)) {
-    return problem;
+  if (auto error = at_most("open_queries_max", capacity.open_queries_max, 1u << 16)) {
+    return error;
   }
   if (capacity.answerable_queries_max < 1) return "answerable_queries_max is 0";
-  if (auto problem = at_most("answerable_queries_max", capacity.answerable_queries_max, 1u << 20)) {
-    return problem;
+  if (auto error = at_most("answerable_queries_max", capacity.answerable_queries_max, 1u << 20)) {
+    return error;
   }
   if (capacity.streams_max < 4) return "streams_max is below 4";
-  if (auto problem = at_most("streams_max", capacity.streams_max, 4096)) return problem;
-  if (auto problem = at_most("streams_per_source_max", capacity.streams_per_source_max,
-                             capacity.streams_max)) {
-    return problem;
+  if (auto error = at_most("streams_max", capacity.streams_max, 4096)) return error;
+  if (auto error = at_most("streams_per_source_max", capacity.streams_per_source_max,
+                           capacity.streams_max)) {
+    return error;
   }
-  if (auto problem = at_most("stream_frame_bytes_max", capacity.stream_frame_bytes_max,
-                             capacity.stream_frames_bytes_max)) {
-    return problem;
+  if (auto error = at_most("stream_frame_bytes_max", capacity.stream_frame_bytes_max,
+                           capacity.stream_frames_bytes_max)) {
+    return error;
   }
   if (capacity.relays_max < 1) return "relays_max is 0";
-  if (auto problem = at_most("relays_max", capacity.relays_max, 1u << 20)) return problem;
+  if (auto error = at_most("relays_max", capacity.relays_max, 1u << 20)) return error;
   if (swim.udp_buffer_bytes < 512) return "udp_buffer_bytes is below 512";
-  if (auto problem = at_most("udp_buffer_bytes", swim.udp_buffer_bytes, 60'000)) return problem;
+  if (auto error = at_most("udp_buffer_bytes", swim.udp_buffer_bytes, 60'000)) return error;
   if (swim.suspicion_mult < 1) return "suspicion_mult is 0";
-  if (auto problem = at_most("suspicion_mult", swim.suspicion_mult, 10)) return problem;
+  if (auto error = at_most("suspicion_mult", swim.suspicion_mult, 10)) return error;
   if (swim.suspicion_max_timeout_mult < 1) return "suspicion_max_timeout_mult is 0";
   if (swim.awareness_max_multiplier < 1) return "awareness_max_multiplier is 0";
-  if (auto problem = at_most("gossip_nodes", swim.gossip_nodes, 14)) return problem;
-  if (auto problem = at_most("gossip_bytes_per_second_max", swim.gossip_bytes_per_second_max,
-                             TokenBucket::bytes_per_second_max)) {
-    return problem;
+  if (auto error = at_most("gossip_nodes", swim.gossip_nodes, 14)) return error;
+  if (auto error = at_most("gossip_bytes_per_second_max", swim.gossip_bytes_per_second_max,
+                           TokenBucket::bytes_per_second_max)) {
+    return error;
   }
-  if (auto problem = at_most("indirect_checks", swim.indirect_checks, 14)) return problem;
+  if (auto error = at_most("indirect_checks", swim.indirect_checks, 14)) return error;
   if (swim.probe_interval.count() > 0 && swim.probe_timeout.count() <= 0) {
     return "probe_timeout is not positive";
   }
@@ -160,12 +160,12 @@ std::optional<std::string> validate(const EngineOptions& options) {
     return std::string(user_event_limit_error);
   }
   // Queries and responses are encoded in a 64 KiB scratch buffer.
-  if (auto problem = at_most("query_bytes_max", options.serf.query_bytes_max, 32'768)) {
-    return problem;
+  if (auto error = at_most("query_bytes_max", options.serf.query_bytes_max, 32'768)) {
+    return error;
   }
-  if (auto problem =
+  if (auto error =
           at_most("query_response_bytes_max", options.serf.query_response_bytes_max, 32'768)) {
-    return problem;
+    return error;
   }
   if (options.serf.event_slots < 1 || options.serf.query_slots < 1) {
     return "event_slots or query_slots is 0";

@@ -13,7 +13,7 @@ namespace starling {
 
 // The preferred number of datagrams per poll. If many consecutive polls pass at least this many,
 // the shard assumes a backlog and gossips less, so that the cluster can catch up.
-inline constexpr std::size_t burst_usual = 64;
+inline constexpr std::size_t rx_burst_size = 64;
 
 // A received datagram.
 struct RxPacket {

@@ -24,7 +24,7 @@ inline IpAddress unmapped(const IpAddress& address) {
   return is_mapped_ipv4(address) ? IpAddress(address.bytes().last(4)) : address;
 }
 
-inline bool same_place(const Endpoint& one, const Endpoint& other) {
+inline bool same_endpoint(const Endpoint& one, const Endpoint& other) {
   return one == other ||
          (one.port == other.port && unmapped(one.address) == unmapped(other.address));
 }

@@ -48,10 +48,10 @@ struct Chacha {
     step(a, b, d, 8);
     step(c, d, b, 7);
   }
-  void step(std::size_t to, std::size_t from, std::size_t turned, int by) {
+  void step(std::size_t to, std::size_t from, std::size_t rotated, int by) {
     state[to] += state[from];
-    const Word mixed = state[turned] ^ state[to];
-    state[turned] = mixed << by | mixed >> (32 - by);
+    const Word mixed = state[rotated] ^ state[to];
+    state[rotated] = mixed << by | mixed >> (32 - by);
   }
 };
 
@@ -64,11 +64,11 @@ KeystreamBlock keystream_block(const Entropy& key, const std::array<std::uint32_
   return block;
 }
 
-void Keystream::make_blocks() {
+void Keystream::refill() {
   Words low{}, high{};
-  for (std::size_t block = 0; block < blocks_at_once; ++block, ++made_) {
-    low[block] = static_cast<std::uint32_t>(made_);
-    high[block] = static_cast<std::uint32_t>(made_ >> 32);
+  for (std::size_t block = 0; block < blocks_at_once; ++block, ++blocks_generated_) {
+    low[block] = static_cast<std::uint32_t>(blocks_generated_);
+    high[block] = static_cast<std::uint32_t>(blocks_generated_ >> 32);
   }
   const Chacha<Words> chacha(key_, {low, high, Words{} + shard_, Words{} + purpose_});
   for (std::size_t block = 0; block < blocks_at_once; ++block) {
@@ -80,7 +80,7 @@ void Keystream::make_blocks() {
 
 void Keystream::fill(MutableBytes out) {
   CHECK(out.size() <= blocks_.size());
-  if (blocks_.size() - used_ < out.size()) make_blocks();
+  if (blocks_.size() - used_ < out.size()) refill();
   std::ranges::copy(Bytes(blocks_).subspan(used_, out.size()), out.begin());
   used_ += out.size();
 }

@@ -33,11 +33,11 @@ class Keystream {
   void fill(MutableBytes out);
 
  private:
-  void make_blocks();
+  void refill();
 
   Entropy key_;
   std::uint32_t purpose_, shard_;
-  std::uint64_t made_ = 0;
+  std::uint64_t blocks_generated_ = 0;
   std::array<std::byte, blocks_at_once * sizeof(KeystreamBlock)> blocks_{};
   std::size_t used_ = sizeof blocks_;
 };

@@ -13,10 +13,10 @@
 namespace starling {
 
 // Minimum message buffer size: the largest record plus the message header.
-inline constexpr std::size_t sync_room_min = 900;
+inline constexpr std::size_t sync_buffer_bytes_min = 900;
 
 // Responds to a message that the initiator at `from` sent (header.from_responder is false). `space`
-// is the maximum size of a response, at least sync_room_min.
+// is the maximum size of a response, at least sync_buffer_bytes_min.
 void answer(const Endpoint& from, const SyncMessage& message, std::size_t space,
             RecordSource& source);
 // Handles the part of a message that concerns this shard's rows. Another shard either received the

@@ -7,14 +7,14 @@ namespace starling {
 namespace {
 
 // Header of a coded-symbols message: type, kind, exchange, cookie, root, first.
-constexpr std::size_t cells_head_bytes = 1 + 1 + 4 + 4 + 8 + 4;
+constexpr std::size_t coded_symbols_header_bytes = 1 + 1 + 4 + 4 + 8 + 4;
 
 // Coded symbols per source symbol. The overhead in the rateless IBLT paper is 1.45 at 100 symbols
 // and falls to 1.35. The margin covers the variance of that overhead and of the estimate.
 constexpr double few_factor = 1.5;
 constexpr double many_factor = 1.4;
 constexpr double many_symbols = 1000;
-constexpr double extra_cells = 12;
+constexpr double extra_coded_symbols = 12;
 
 }  // namespace
 
@@ -22,45 +22,45 @@ bool is_saturated(std::uint32_t differing, std::uint32_t groups) {
   return differing * 100ULL > groups * 97ULL;
 }
 
-std::uint32_t cells_for(double rows, std::uint32_t count, std::uint32_t other_count) {
+std::uint32_t coded_symbols_for(double rows, std::uint32_t count, std::uint32_t other_count) {
   const std::uint32_t lacking = count > other_count ? count - other_count : other_count - count;
   const double differing = std::max(rows, static_cast<double>(lacking));
   const double symbols = 2 * differing - lacking;
   const double factor = symbols < many_symbols ? few_factor : many_factor;
   // Counts are below 2^32, so the product is below 2^34. Clamping is safe: no prefix is that long.
-  return static_cast<std::uint32_t>(std::min(factor * symbols + extra_cells, 4e9));
+  return static_cast<std::uint32_t>(std::min(factor * symbols + extra_coded_symbols, 4e9));
 }
 
-std::uint32_t cells_of_a_request(std::size_t space) {
-  const std::size_t bytes = std::min(space, sync_message_bytes_max) - cells_head_bytes;
-  return static_cast<std::uint32_t>(request_messages * (bytes / sync_cell_bytes));
+std::uint32_t coded_symbols_per_request(std::size_t space) {
+  const std::size_t bytes = std::min(space, sync_message_bytes_max) - coded_symbols_header_bytes;
+  return static_cast<std::uint32_t>(request_messages * (bytes / sync_coded_symbol_bytes));
 }
 
-void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
-                std::span<const CodedSymbol> cells, SyncOutbox& out) {
-  while (!cells.empty()) {
+void send_coded_symbols(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
+                        std::span<const CodedSymbol> coded_symbols, SyncOutbox& out) {
+  while (!coded_symbols.empty()) {
     Writer message = out.tx_buffer();
-    encode(header, SyncCellsPart{.root = root, .first = first}, message);
-    while (!cells.empty() && message.space() >= sync_cell_bytes) {
-      put_cell(wire_cell(cells.front()), message);
-      cells = cells.subspan(1);
+    encode(header, SyncCodedSymbolsPart{.root = root, .first = first}, message);
+    while (!coded_symbols.empty() && message.space() >= sync_coded_symbol_bytes) {
+      put_coded_symbol(coded_symbol_to_wire(coded_symbols.front()), message);
+      coded_symbols = coded_symbols.subspan(1);
       ++first;
     }
     out.send(message.written());
   }
 }
 
-void send_cells(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
-                SyncOutbox& out) {
+void send_coded_symbols(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
+                        SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
   // Read once: another shard may drop its coded symbols concurrently.
-  const std::uint32_t held = digest.cells();
+  const std::uint32_t held = digest.coded_symbols();
   if (first >= held) return;
-  std::array<CodedSymbol, request_cells_max> buffer;
-  const std::span<CodedSymbol> cells =
-      std::span(buffer).first(std::min({count, held - first, request_cells_max}));
-  const Root root = digest.copy_cells(first, cells);
-  send_cells(header, root.sum, first, cells, out);
+  std::array<CodedSymbol, request_coded_symbols_max> buffer;
+  const std::span<CodedSymbol> coded_symbols =
+      std::span(buffer).first(std::min({count, held - first, request_coded_symbols_max}));
+  const Root root = digest.copy_coded_symbols(first, coded_symbols);
+  send_coded_symbols(header, root.sum, first, coded_symbols, out);
 }
 
 }  // namespace starling

@@ -9,11 +9,11 @@
 
 namespace starling {
 
-inline SyncCell wire_cell(const CodedSymbol& cell) {
-  return {cell.sum, cell.check, static_cast<std::uint8_t>(cell.count & 0xff)};
+inline SyncCodedSymbol coded_symbol_to_wire(const CodedSymbol& coded) {
+  return {coded.sum, coded.check, static_cast<std::uint8_t>(coded.count & 0xff)};
 }
-inline CodedSymbol cell_of(const SyncCell& cell) {
-  return {cell.sum, cell.check, cell.count};
+inline CodedSymbol coded_symbol_from_wire(const SyncCodedSymbol& coded) {
+  return {coded.sum, coded.check, coded.count};
 }
 
 // Returns true if so many groups differ that their count no longer estimates the differing rows.
@@ -23,21 +23,21 @@ bool is_saturated(std::uint32_t differing, std::uint32_t groups);
 // between tables of `count` and `other_count` rows. That is 1.5 per source symbol (less for large
 // differences) plus a constant. A changed row is two source symbols; a row missing on one side is
 // one. The number of missing rows is at least the difference in table size.
-std::uint32_t cells_for(double rows, std::uint32_t count, std::uint32_t other_count);
+std::uint32_t coded_symbols_for(double rows, std::uint32_t count, std::uint32_t other_count);
 
 // Returns the maximum number of coded symbols in response to one request: about eight datagrams.
-std::uint32_t cells_of_a_request(std::size_t space);
+std::uint32_t coded_symbols_per_request(std::size_t space);
 inline constexpr std::uint32_t request_messages = 8;
-inline constexpr std::uint32_t request_cells_max =
-    request_messages * (sync_message_bytes_max / sync_cell_bytes);
+inline constexpr std::uint32_t request_coded_symbols_max =
+    request_messages * (sync_message_bytes_max / sync_coded_symbol_bytes);
 
 // Sends coded symbols in as many messages as needed. `first` is the index of the first one, and
 // `root` identifies the table they were computed from.
-void send_cells(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
-                std::span<const CodedSymbol> cells, SyncOutbox& out);
+void send_coded_symbols(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
+                        std::span<const CodedSymbol> coded_symbols, SyncOutbox& out);
 // Sends the local coded symbols [first, first + count), limited to those that exist and to
-// request_cells_max.
-void send_cells(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
-                SyncOutbox& out);
+// request_coded_symbols_max.
+void send_coded_symbols(const SyncHeader& header, std::uint32_t first, std::uint32_t count,
+                        SyncOutbox& out);
 
 }  // namespace starling

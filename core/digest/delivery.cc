@@ -74,7 +74,7 @@ void Delivery::send_burst(const SyncHeader& header, SyncOutbox& out) {
       }
     }
     const std::span<const Symbol> own =
-        source.keep_own(std::span(ours).first(ours_count), header, out.to());
+        source.keep_owned(std::span(ours).first(ours_count), header, out.to());
     rows_of_others += ours_count - own.size();
     send_records_of(own, source, sender);
   }

@@ -22,9 +22,9 @@ Root DigestSum::root() const {
   return sum;
 }
 
-std::uint32_t DigestSum::cells() const {
-  std::uint32_t fewest = DigestTable::cells_most;
-  for (const DigestTable* table : tables_) fewest = std::min(fewest, table->cells_held());
+std::uint32_t DigestSum::coded_symbols() const {
+  std::uint32_t fewest = DigestTable::coded_symbols_limit;
+  for (const DigestTable* table : tables_) fewest = std::min(fewest, table->coded_symbols_held());
   return fewest;
 }
 
@@ -56,13 +56,14 @@ void DigestSum::fold(std::uint32_t log2, std::uint32_t first_group,
   fold_to(log2, first_group, 0, out);
 }
 
-Root DigestSum::copy_cells(std::uint32_t first, std::span<CodedSymbol> out) const {
+Root DigestSum::copy_coded_symbols(std::uint32_t first, std::span<CodedSymbol> out) const {
   Root root;
   for (int copies = 0; copies < copies_max; ++copies) {
     std::ranges::fill(out, CodedSymbol{});
     root = {};
     bool whole = true;
-    for (const DigestTable* table : tables_) whole &= table->add_cells(first, out, root);
+    for (const DigestTable* table : tables_)
+      whole &= table->sum_coded_symbols_into(first, out, root);
     if (whole) break;
   }
   return root;

@@ -33,11 +33,11 @@ class DigestSum {
   void fold(std::uint32_t log2, std::uint32_t first_group, std::span<std::uint16_t> out) const;
 
   // Returns the number of coded symbols, or 0 while those of any table are incomplete.
-  std::uint32_t cells() const;
+  std::uint32_t coded_symbols() const;
   // Copies the coded symbols from index `first` on and returns the root of the rows they encode. If
   // rows change continuously the copy may be inconsistent; the peer's decoder then finds a
   // contradiction or decodes nothing.
-  Root copy_cells(std::uint32_t first, std::span<CodedSymbol> out) const;
+  Root copy_coded_symbols(std::uint32_t first, std::span<CodedSymbol> out) const;
 
  private:
   template <class Number>

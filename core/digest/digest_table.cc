@@ -6,20 +6,20 @@ namespace {
 
 // Number of source symbols whose index walks are interleaved. Each walk is a dependency chain of
 // slow divisions and square roots, and interleaving hides that latency.
-constexpr std::size_t in_step = 4;
+constexpr std::size_t interleaved_walks = 4;
 
 // Only the table's owner writes. It makes the version odd and then stores each word with release. A
 // reader that loads a new word with acquire therefore sees an odd or later version afterwards. The
 // owner reads its own writes with plain loads.
 template <class Word>
-void put(Word& place, Word value) {
+void put(Word& word, Word value) {
   // Pairs with the acquire load in get().
-  std::atomic_ref(place).store(value, std::memory_order_release);
+  std::atomic_ref(word).store(value, std::memory_order_release);
 }
 template <class Word>
-Word get(Word& place) {
+Word get(Word& word) {
   // Pairs with the release store in put().
-  return std::atomic_ref(place).load(std::memory_order_acquire);
+  return std::atomic_ref(word).load(std::memory_order_acquire);
 }
 
 struct Signed {
@@ -28,8 +28,8 @@ struct Signed {
 };
 
 template <std::size_t count>
-void accumulate_in_step(const DigestKey& key, const std::array<Signed, count>& symbols,
-                        std::span<CodedSymbol> cells) {
+void accumulate_interleaved(const DigestKey& key, const std::array<Signed, count>& symbols,
+                            std::span<CodedSymbol> coded_symbols) {
   struct Walker {
     CodedSymbolWalk walk;
     std::uint64_t symbol;
@@ -48,8 +48,8 @@ void accumulate_in_step(const DigestKey& key, const std::array<Signed, count>& s
   for (bool any = true; any;) {
     any = false;
     for (Walker& one : walkers) {
-      if (one.walk.index() >= cells.size()) continue;
-      CodedSymbol& coded = cells[one.walk.index()];
+      if (one.walk.index() >= coded_symbols.size()) continue;
+      CodedSymbol& coded = coded_symbols[one.walk.index()];
       put(coded.sum, coded.sum ^ one.symbol);
       put(coded.check, coded.check ^ one.check);
       put(coded.count, coded.count + one.sign);
@@ -68,7 +68,7 @@ class DigestTable::Change {
     // Visible to any reader that sees a word stored by a later put().
     table_.version_.store(version_ + 1, std::memory_order_relaxed);
   }
-  // Pairs with the first acquire load in add_cells().
+  // Pairs with the first acquire load in sum_coded_symbols_into().
   ~Change() { table_.version_.store(version_ + 2, std::memory_order_release); }
   Change(const Change&) = delete;
   Change& operator=(const Change&) = delete;
@@ -78,94 +78,95 @@ class DigestTable::Change {
   std::uint32_t version_;
 };
 
-DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t cells)
+DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols)
     : key_(key),
       leaves_(arena.make_zeroed<Leaf>(bucket_count)),
-      coded_symbols_(arena.make_zeroed<CodedSymbol>(cells)) {
-  CHECK(cells <= cells_most);
+      coded_symbols_(arena.make_zeroed<CodedSymbol>(coded_symbols)) {
+  CHECK(coded_symbols <= coded_symbols_limit);
 }
 
-std::size_t DigestTable::footprint(std::uint32_t cells) {
+std::size_t DigestTable::footprint(std::uint32_t coded_symbols) {
   Footprint sum;
   sum.make_zeroed<Leaf>(bucket_count);
-  sum.make_zeroed<CodedSymbol>(cells);
+  sum.make_zeroed<CodedSymbol>(coded_symbols);
   return sum.total();
 }
 
-inline void DigestTable::add_to_leaf(const DigestTerm& mark) {
-  Leaf& leaf = leaves_[to_number(bucket_of(mark.symbol))];
-  put(leaf.sum, leaf.sum + mark.weight);
+inline void DigestTable::add_to_leaf(const DigestTerm& term) {
+  Leaf& leaf = leaves_[to_number(bucket_of(term.symbol))];
+  put(leaf.sum, leaf.sum + term.weight);
   ++leaf.count;
   const Root before = root();
-  put_root({before.sum + mark.weight, before.count + 1});
+  put_root({before.sum + term.weight, before.count + 1});
 }
 
-inline void DigestTable::remove_from_leaf(const DigestTerm& mark) {
-  Leaf& leaf = leaves_[to_number(bucket_of(mark.symbol))];
+inline void DigestTable::remove_from_leaf(const DigestTerm& term) {
+  Leaf& leaf = leaves_[to_number(bucket_of(term.symbol))];
   DCHECK(leaf.count > 0);
-  put(leaf.sum, leaf.sum - mark.weight);
+  put(leaf.sum, leaf.sum - term.weight);
   --leaf.count;
   const Root before = root();
-  put_root({before.sum - mark.weight, before.count - 1});
+  put_root({before.sum - term.weight, before.count - 1});
 }
 
-void DigestTable::add(const DigestTerm& mark, InCells cells) {
+void DigestTable::add(const DigestTerm& term, InCodedSymbols coded_symbols) {
   const Change change(*this);
-  add_to_leaf(mark);
-  if (coded_symbols_.empty() || cells == InCells::no) return;
-  accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, coded_symbols_);
+  add_to_leaf(term);
+  if (coded_symbols_.empty() || coded_symbols == InCodedSymbols::no) return;
+  accumulate_interleaved<1>(key_, {{{term.symbol, Sign::in}}}, coded_symbols_);
 }
 
-void DigestTable::remove(const DigestTerm& mark, InCells cells) {
+void DigestTable::remove(const DigestTerm& term, InCodedSymbols coded_symbols) {
   const Change change(*this);
-  remove_from_leaf(mark);
-  if (coded_symbols_.empty() || cells == InCells::no) return;
-  accumulate_in_step<1>(key_, {{{mark.symbol, Sign::out}}}, coded_symbols_);
+  remove_from_leaf(term);
+  if (coded_symbols_.empty() || coded_symbols == InCodedSymbols::no) return;
+  accumulate_interleaved<1>(key_, {{{term.symbol, Sign::out}}}, coded_symbols_);
 }
 
-void DigestTable::replace(const DigestTerm& before, const DigestTerm& after, InCells cells) {
+void DigestTable::replace(const DigestTerm& before, const DigestTerm& after,
+                          InCodedSymbols coded_symbols) {
   if (before == after) return;
   const Change change(*this);
   remove_from_leaf(before);
   add_to_leaf(after);
-  if (coded_symbols_.empty() || cells == InCells::no) return;
-  accumulate_in_step<2>(key_, {{{before.symbol, Sign::out}, {after.symbol, Sign::in}}},
-                        coded_symbols_);
+  if (coded_symbols_.empty() || coded_symbols == InCodedSymbols::no) return;
+  accumulate_interleaved<2>(key_, {{{before.symbol, Sign::out}, {after.symbol, Sign::in}}},
+                            coded_symbols_);
 }
 
-void DigestTable::add_all(std::span<const DigestTerm> marks) {
+void DigestTable::add_all(std::span<const DigestTerm> terms) {
   const Change change(*this);
-  for (const DigestTerm& mark : marks) add_to_leaf(mark);
-  accumulate_all(marks);
+  for (const DigestTerm& term : terms) add_to_leaf(term);
+  accumulate_all(terms);
 }
 
-void DigestTable::add_to_cells(std::span<const DigestTerm> marks) {
+void DigestTable::add_to_coded_symbols(std::span<const DigestTerm> terms) {
   const Change change(*this);
-  accumulate_all(marks);
+  accumulate_all(terms);
 }
 
-void DigestTable::accumulate_all(std::span<const DigestTerm> marks) {
+void DigestTable::accumulate_all(std::span<const DigestTerm> terms) {
   if (coded_symbols_.empty()) return;
-  for (; marks.size() >= in_step; marks = marks.subspan(in_step)) {
-    std::array<Signed, in_step> symbols;
-    for (std::size_t i = 0; i < in_step; ++i) symbols[i].symbol = marks[i].symbol;
-    accumulate_in_step(key_, symbols, coded_symbols_);
+  for (; terms.size() >= interleaved_walks; terms = terms.subspan(interleaved_walks)) {
+    std::array<Signed, interleaved_walks> symbols;
+    for (std::size_t i = 0; i < interleaved_walks; ++i) symbols[i].symbol = terms[i].symbol;
+    accumulate_interleaved(key_, symbols, coded_symbols_);
   }
-  for (const DigestTerm& mark : marks) {
-    accumulate_in_step<1>(key_, {{{mark.symbol, Sign::in}}}, coded_symbols_);
+  for (const DigestTerm& term : terms) {
+    accumulate_interleaved<1>(key_, {{{term.symbol, Sign::in}}}, coded_symbols_);
   }
 }
 
-void DigestTable::drop_cells() {
+void DigestTable::drop_coded_symbols() {
   const Change change(*this);
   // A reader that already saw the complete flag finds a new version or empty coded symbols.
-  cells_complete_.store(false, std::memory_order_relaxed);
+  coded_symbols_complete_.store(false, std::memory_order_relaxed);
   // The coded symbols of an empty table are already zero. In a new table, clearing them would also
   // fault in untouched pages.
-  if (count() > 0) clear_cells();
+  if (count() > 0) clear_coded_symbols();
 }
 
-void DigestTable::clear_cells() {
+void DigestTable::clear_coded_symbols() {
   for (CodedSymbol& coded : coded_symbols_) {
     put(coded.sum, std::uint64_t{0});
     put(coded.check, std::uint32_t{0});
@@ -179,7 +180,7 @@ void DigestTable::clear() {
     put(leaf.sum, std::uint64_t{0});
     leaf.count = 0;
   }
-  clear_cells();
+  clear_coded_symbols();
   put_root({});
 }
 
@@ -194,7 +195,8 @@ std::uint64_t DigestTable::sum(Bucket first, std::uint32_t buckets) const {
   return total;
 }
 
-bool DigestTable::add_cells(std::uint32_t first, std::span<CodedSymbol> out, Root& sum) const {
+bool DigestTable::sum_coded_symbols_into(std::uint32_t first, std::span<CodedSymbol> out,
+                                         Root& sum) const {
   CHECK(first <= coded_symbols_.size() && out.size() <= coded_symbols_.size() - first);
   // Pairs with the release store in ~Change().
   const std::uint32_t version = version_.load(std::memory_order_acquire);

@@ -30,37 +30,38 @@ struct Root {
 class DigestTable {
  public:
   // 65536 coded symbols can decode a difference of about 24000 rows.
-  static constexpr std::uint32_t cells_most = 65'536;
+  static constexpr std::uint32_t coded_symbols_limit = 65'536;
 
-  // The last parameter is the length of the coded-symbol prefix, from 0 to cells_most. A row change
-  // updates about 15 coded symbols, regardless of that length.
-  DigestTable(Arena& arena, const DigestKey& key, std::uint32_t cells);
-  static std::size_t footprint(std::uint32_t cells);
+  // The last parameter is the length of the coded-symbol prefix, from 0 to coded_symbols_limit. A
+  // row change updates about 15 coded symbols, regardless of that length.
+  DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols);
+  static std::size_t footprint(std::uint32_t coded_symbols);
   DigestTable(const DigestTable&) = delete;
   DigestTable& operator=(const DigestTable&) = delete;
 
   const DigestKey& key() const { return key_; }
 
   // Whether a change also updates the coded symbols, or only the sums.
-  enum class InCells : bool { no, yes };
-  void add(const DigestTerm& mark, InCells cells = InCells::yes);
+  enum class InCodedSymbols : bool { no, yes };
+  void add(const DigestTerm& term, InCodedSymbols coded_symbols = InCodedSymbols::yes);
   // The term must have been added before.
-  void remove(const DigestTerm& mark, InCells cells = InCells::yes);
-  void replace(const DigestTerm& before, const DigestTerm& after, InCells cells = InCells::yes);
+  void remove(const DigestTerm& term, InCodedSymbols coded_symbols = InCodedSymbols::yes);
+  void replace(const DigestTerm& before, const DigestTerm& after,
+               InCodedSymbols coded_symbols = InCodedSymbols::yes);
   // Prefetches the bucket that a change of this member's row writes. For batch processing.
   void prefetch(NameHash hash) const { prefetch_to_write(&leaves_[to_number(bucket_of(hash))]); }
   // Faster than repeated add() if the table has coded symbols.
-  void add_all(std::span<const DigestTerm> marks);
+  void add_all(std::span<const DigestTerm> terms);
 
   // Coded symbols cost many times more to maintain than the sums, and only exchanges between
   // differing tables read them. The owner may drop them, after which readers see none. To rebuild
-  // them, the owner passes the terms of all rows to add_to_cells() in batches and then calls
-  // complete_cells().
-  void drop_cells();
-  void add_to_cells(std::span<const DigestTerm> marks);
-  void complete_cells() {
-    // Pairs with the acquire load in cells_held().
-    cells_complete_.store(true, std::memory_order_release);
+  // them, the owner passes the terms of all rows to add_to_coded_symbols() in batches and then
+  // calls complete_coded_symbols().
+  void drop_coded_symbols();
+  void add_to_coded_symbols(std::span<const DigestTerm> terms);
+  void complete_coded_symbols() {
+    // Pairs with the acquire load in coded_symbols_held().
+    coded_symbols_complete_.store(true, std::memory_order_release);
   }
 
   void clear();
@@ -77,16 +78,16 @@ class DigestTable {
   // Any thread. Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
-  std::span<const CodedSymbol> cells() const { return coded_symbols_; }
+  std::span<const CodedSymbol> coded_symbols() const { return coded_symbols_; }
   // Any thread. Returns the number of coded symbols, or 0 while they are incomplete.
-  std::uint32_t cells_held() const {
-    // Pairs with the release store in complete_cells().
-    const bool complete = cells_complete_.load(std::memory_order_acquire);
+  std::uint32_t coded_symbols_held() const {
+    // Pairs with the release store in complete_coded_symbols().
+    const bool complete = coded_symbols_complete_.load(std::memory_order_acquire);
     return complete ? static_cast<std::uint32_t>(coded_symbols_.size()) : 0;
   }
   // Any thread. Adds the coded symbols from index `first` on to `out`, and this table's root to
   // `root`. Returns false if a row changed concurrently; the added values may then be inconsistent.
-  bool add_cells(std::uint32_t first, std::span<CodedSymbol> out, Root& root) const;
+  bool sum_coded_symbols_into(std::uint32_t first, std::span<CodedSymbol> out, Root& root) const;
 
  private:
   struct Leaf {
@@ -102,17 +103,17 @@ class DigestTable {
     root_sum_.store(root.sum, std::memory_order_release);
     root_count_.store(root.count, std::memory_order_release);
   }
-  void add_to_leaf(const DigestTerm& mark);
-  void remove_from_leaf(const DigestTerm& mark);
-  void accumulate_all(std::span<const DigestTerm> marks);
-  void clear_cells();
+  void add_to_leaf(const DigestTerm& term);
+  void remove_from_leaf(const DigestTerm& term);
+  void accumulate_all(std::span<const DigestTerm> terms);
+  void clear_coded_symbols();
 
   DigestKey key_;
   std::span<Leaf> leaves_;
   std::span<CodedSymbol> coded_symbols_;
   std::atomic<std::uint64_t> root_sum_{0};
   std::atomic<std::uint32_t> root_count_{0};
-  std::atomic<bool> cells_complete_{true};
+  std::atomic<bool> coded_symbols_complete_{true};
   // Odd while a row changes; see digest_table.cc.
   std::atomic<std::uint32_t> version_{0};
 };

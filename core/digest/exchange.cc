@@ -13,13 +13,13 @@ namespace {
 // The opening has 512 bucket groups and coded symbols for about nine source symbols: 750 bytes.
 constexpr std::uint32_t coarse_log2 = 9;
 constexpr std::uint32_t coarse_groups = 1U << coarse_log2;
-constexpr std::uint32_t opening_cells = 16;
+constexpr std::uint32_t opening_coded_symbols = 16;
 // Refining sends all buckets, in parts that fit the minimum buffer size.
 constexpr std::uint32_t fine_parts = 8;
 constexpr std::uint32_t fine_part_groups = bucket_count / fine_parts;
 constexpr std::uint32_t all_parts = (1U << fine_parts) - 1;
 // Maximum coded-symbol requests in flight. Each response is about eight datagrams.
-constexpr std::uint32_t cell_requests_max = 4;
+constexpr std::uint32_t coded_symbol_requests_max = 4;
 // Maximum gaps to request again per timeout.
 constexpr std::uint32_t gaps_max = 16;
 // Maximum row requests from the responder to serve per round. A correct responder sends one.
@@ -36,13 +36,15 @@ constexpr std::uint32_t found_streaming = UINT32_MAX / 2;
 }  // namespace
 
 Exchange::Exchange(Arena& arena, const ExchangeOptions& options)
-    : options_(options), decoder_(DecoderSpace::make(arena, options.cells_max)), stream_(arena) {
-  CHECK(options.space >= sync_room_min);
+    : options_(options),
+      decoder_(DecoderSpace::make(arena, options.coded_symbols_max)),
+      stream_(arena) {
+  CHECK(options.space >= sync_buffer_bytes_min);
 }
 
 std::size_t Exchange::footprint(const ExchangeOptions& options) {
   Footprint sum;
-  sum.add(DecoderSpace::footprint(options.cells_max));
+  sum.add(DecoderSpace::footprint(options.coded_symbols_max));
   sum.add(RangeStream::footprint());
   return sum.total();
 }
@@ -81,10 +83,10 @@ void Exchange::on_time(Instant now, RecordSource& source) {
   if (phase_ == Phase::streaming) {
     if (!stream_.on_time(now, header(), out)) end(ExchangeEnd::silent);
   } else if (now >= due_) {
-    if (++asks_ >= options_.asks_max) return end(ExchangeEnd::silent);
-    due_ = now + options_.answer_wait;
-    ++outcome_.asked_again;
-    ask_again(out);
+    if (++retry_count_ >= options_.asks_max) return end(ExchangeEnd::silent);
+    due_ = now + options_.response_timeout;
+    ++outcome_.retries;
+    send_pending_request(out);
   }
   count(out);
 }
@@ -100,21 +102,21 @@ void Exchange::count(const SyncOutbox& out) {
   outcome_.bytes_out += out.traffic().bytes;
 }
 
-void Exchange::wait_in(Phase phase, Instant now) {
+void Exchange::await_response(Phase phase, Instant now) {
   phase_ = phase;
-  due_ = now + options_.answer_wait;
-  asks_ = 0;
+  due_ = now + options_.response_timeout;
+  retry_count_ = 0;
   ++outcome_.round_trips;
 }
 
-void Exchange::ask_again(SyncOutbox& out) {
+void Exchange::send_pending_request(SyncOutbox& out) {
   switch (phase_) {
     case Phase::opening:
       return send_opening(out);
     case Phase::refining:
       return send_refining(out);
     case Phase::fetching:
-      return ask_for_gaps(out);
+      return request_gaps(out);
     case Phase::delivering: {
       const Root root = out.source().digest().root();
       return out.send(header(), SyncFinished{serial_, root.sum, root.count});
@@ -136,24 +138,24 @@ void Exchange::open(Instant now, SyncOutbox& out) {
   found_ = 0;
   wants_ = 0;
   stream_.clear();
-  wait_in(Phase::opening, now);
+  await_response(Phase::opening, now);
   send_opening(out);
 }
 
-std::uint32_t Exchange::cells_usable(const DigestSum& digest) const {
-  return std::min(digest.cells(), options_.cells_max);
+std::uint32_t Exchange::coded_symbols_usable(const DigestSum& digest) const {
+  return std::min(digest.coded_symbols(), options_.coded_symbols_max);
 }
 
-void Exchange::begin_decoding(const DigestSum& digest, std::uint32_t cells) {
-  digest.copy_cells(0, decoder_.begin(digest.key(), cells));
+void Exchange::begin_decoding(const DigestSum& digest, std::uint32_t coded_symbols) {
+  digest.copy_coded_symbols(0, decoder_.begin(digest.key(), coded_symbols));
 }
 
 void Exchange::send_opening(SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
-  std::array<CodedSymbol, opening_cells> buffer;
-  const std::span<CodedSymbol> cells =
-      std::span(buffer).first(std::min(opening_cells, cells_usable(digest)));
-  opened_ = digest.copy_cells(0, cells);
+  std::array<CodedSymbol, opening_coded_symbols> buffer;
+  const std::span<CodedSymbol> coded_symbols =
+      std::span(buffer).first(std::min(opening_coded_symbols, coded_symbols_usable(digest)));
+  opened_ = digest.copy_coded_symbols(0, coded_symbols);
   std::array<std::uint8_t, coarse_groups> sums;
   digest.fold(coarse_log2, 0, byte_of_round(), sums);
   Writer message = out.tx_buffer();
@@ -164,7 +166,8 @@ void Exchange::send_opening(SyncOutbox& out) {
                     .fold_log2 = coarse_log2,
                     .sums = std::as_bytes(std::span(sums))},
          message);
-  for (const CodedSymbol& coded : cells) put_cell(wire_cell(coded), message);
+  for (const CodedSymbol& coded : coded_symbols)
+    put_coded_symbol(coded_symbol_to_wire(coded), message);
   CHECK(message.ok());
   out.send(message.written());
 }
@@ -182,7 +185,7 @@ void Exchange::on(Instant now, const SyncDiffering& message, SyncOutbox& out) {
 void Exchange::on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
   peer_root_ = {message.root, message.count};
-  peer_cells_ = message.cells_held;
+  peer_coded_symbols_ = message.coded_symbols_held;
   std::uint32_t differing = 0;
   for (std::uint32_t group = 0; group < coarse_groups; ++group) {
     if (!message.differs(group)) continue;
@@ -191,21 +194,22 @@ void Exchange::on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& 
   }
   const double rows = estimate_difference(differing, coarse_groups);
   const bool saturated = is_saturated(differing, coarse_groups);
-  if (too_many_for_cells(rows)) return stream(now, out);
+  if (too_many_to_decode(rows)) return stream(now, out);
   if (saturated) {
     parts_answered_ = fine_differing_ = 0;
     stream_.clear();
-    wait_in(Phase::refining, now);
+    await_response(Phase::refining, now);
     return send_refining(out);
   }
   // The responder sends these unsolicited, but the local coded symbols may have been dropped.
-  const bool cells_come = message.cells.size() > 0 && cells_usable(digest) > 0;
-  if (!cells_come) return choose(now, rows, out);
+  const bool coded_symbols_follow =
+      message.coded_symbols.size() > 0 && coded_symbols_usable(digest) > 0;
+  if (!coded_symbols_follow) return choose(now, rows, out);
   // The responder makes the same estimate, so this many coded symbols are in flight.
-  const std::uint32_t target = cells_for(rows, opened_.count, message.count);
-  fetch(now, std::min(target, cells_of_a_request(out.space())), target, out);
-  begin_decoding(digest, std::min(peer_cells_, cells_usable(digest)));
-  take_cells(now, 0, message.cells, out);
+  const std::uint32_t target = coded_symbols_for(rows, opened_.count, message.count);
+  fetch(now, std::min(target, coded_symbols_per_request(out.space())), target, out);
+  begin_decoding(digest, std::min(peer_coded_symbols_, coded_symbols_usable(digest)));
+  receive_coded_symbols(now, 0, message.coded_symbols, out);
 }
 
 void Exchange::on(Instant now, const SyncRecords& message, SyncOutbox& out) {
@@ -229,7 +233,7 @@ void Exchange::on(Instant now, const SyncWant& message, SyncOutbox& out) {
   std::sort(symbols.begin(), symbols.begin() + static_cast<std::ptrdiff_t>(count));
   RecordSender sender(out, header(), 0);
   RecordSource& source = out.source();
-  send_records_of(source.keep_own(std::span(symbols).first(count), header(), out.to()), source,
+  send_records_of(source.keep_owned(std::span(symbols).first(count), header(), out.to()), source,
                   sender);
   sender.finish(false);
   found_ += static_cast<std::uint32_t>(count);
@@ -257,9 +261,9 @@ void Exchange::on_fine(Instant now, const SyncDiffering& message, SyncOutbox& ou
   const std::uint32_t part = message.first_bucket / fine_part_groups;
   if (message.first_bucket % fine_part_groups != 0 || (parts_answered_ >> part & 1) != 0) return;
   parts_answered_ |= 1U << part;
-  asks_ = 0;
+  retry_count_ = 0;
   peer_root_ = {message.root, message.count};
-  peer_cells_ = message.cells_held;
+  peer_coded_symbols_ = message.coded_symbols_held;
   for (std::uint32_t group = 0; group < message.buckets; ++group) {
     if (!message.differs(group)) continue;
     stream_.select(bucket_bits, message.first_bucket + group);
@@ -272,74 +276,78 @@ void Exchange::on_fine(Instant now, const SyncDiffering& message, SyncOutbox& ou
 
 // --- Fetching coded symbols ---
 
-bool Exchange::too_many_for_cells(double rows) const {
+bool Exchange::too_many_to_decode(double rows) const {
   const std::uint32_t larger = std::max(opened_.count, peer_root_.count);
   const std::uint32_t lacking = larger - std::min(opened_.count, peer_root_.count);
   const double differing = std::max(rows, static_cast<double>(lacking));
   return differing >= options_.stream_rows_min ||
          differing * 100 >= static_cast<double>(larger) * options_.stream_percent_min ||
-         cells_for(rows, opened_.count, peer_root_.count) >
-             std::min(peer_cells_, options_.cells_max);
+         coded_symbols_for(rows, opened_.count, peer_root_.count) >
+             std::min(peer_coded_symbols_, options_.coded_symbols_max);
 }
 
 void Exchange::choose(Instant now, double rows, SyncOutbox& out) {
   const DigestSum& digest = out.source().digest();
-  const std::uint32_t usable = std::min(peer_cells_, cells_usable(digest));
-  const std::uint32_t target = cells_for(rows, opened_.count, peer_root_.count);
-  if (too_many_for_cells(rows) || target > usable) return stream(now, out);
+  const std::uint32_t usable = std::min(peer_coded_symbols_, coded_symbols_usable(digest));
+  const std::uint32_t target = coded_symbols_for(rows, opened_.count, peer_root_.count);
+  if (too_many_to_decode(rows) || target > usable) return stream(now, out);
   fetch(now, 0, target, out);
   begin_decoding(digest, usable);
-  ask_for_cells(out);
+  request_coded_symbols(out);
 }
 
-void Exchange::fetch(Instant now, std::uint32_t asked, std::uint32_t target,
+void Exchange::fetch(Instant now, std::uint32_t requested, std::uint32_t target,
                      const SyncOutbox& out) {
-  cells_asked_ = asked;
-  cells_target_ = target;
-  cells_waited_for_ = asked > 0 ? asked : cell_requests_max * cells_of_a_request(out.space());
-  wait_in(Phase::fetching, now);
+  coded_symbols_requested_ = requested;
+  coded_symbols_target_ = target;
+  coded_symbols_awaited_ = requested > 0
+                               ? requested
+                               : coded_symbol_requests_max * coded_symbols_per_request(out.space());
+  await_response(Phase::fetching, now);
 }
 
-void Exchange::ask_for_cells(SyncOutbox& out) {
+void Exchange::request_coded_symbols(SyncOutbox& out) {
   // A peer may send more than was requested.
-  cells_asked_ = std::max(cells_asked_, decoder_.first_missing());
-  const std::uint32_t request = cells_of_a_request(out.space());
-  const std::uint32_t target = std::min(cells_target_, decoder_.cells_max());
-  while (cells_asked_ < target &&
-         cells_asked_ - decoder_.first_missing() < cell_requests_max * request) {
-    const std::uint32_t wanted = std::min(request, target - cells_asked_);
-    out.send(header(), SyncCellsWanted{.first = cells_asked_, .count = wanted});
-    cells_asked_ += wanted;
+  coded_symbols_requested_ = std::max(coded_symbols_requested_, decoder_.first_missing());
+  const std::uint32_t request = coded_symbols_per_request(out.space());
+  const std::uint32_t target = std::min(coded_symbols_target_, decoder_.coded_symbols_max());
+  while (coded_symbols_requested_ < target && coded_symbols_requested_ - decoder_.first_missing() <
+                                                  coded_symbol_requests_max * request) {
+    const std::uint32_t batch = std::min(request, target - coded_symbols_requested_);
+    out.send(header(), SyncCodedSymbolsRequest{.first = coded_symbols_requested_, .count = batch});
+    coded_symbols_requested_ += batch;
   }
 }
 
-void Exchange::ask_for_gaps(SyncOutbox& out) {
-  const std::uint32_t end = std::min(cells_asked_, decoder_.cells_max());
+void Exchange::request_gaps(SyncOutbox& out) {
+  const std::uint32_t end = std::min(coded_symbols_requested_, decoder_.coded_symbols_max());
   std::uint32_t gaps = 0;
   for (std::uint32_t i = decoder_.first_missing(); i < end && gaps < gaps_max; ++gaps) {
     const std::uint32_t first = i;
-    while (i < end && i - first < cells_of_a_request(out.space()) && !decoder_.has(i)) ++i;
-    out.send(header(), SyncCellsWanted{.first = first, .count = i - first});
+    while (i < end && i - first < coded_symbols_per_request(out.space()) && !decoder_.has(i)) ++i;
+    out.send(header(), SyncCodedSymbolsRequest{.first = first, .count = i - first});
     while (i < end && decoder_.has(i)) ++i;
   }
 }
 
-void Exchange::on(Instant now, const SyncCellsPart& message, SyncOutbox& out) {
+void Exchange::on(Instant now, const SyncCodedSymbolsPart& message, SyncOutbox& out) {
   if (phase_ != Phase::fetching) return;
   // The peer's table changed, so its new coded symbols do not match those already received.
-  if (message.root != peer_root_.sum) return start_over(now, out);
-  take_cells(now, message.first, message.cells, out);
+  if (message.root != peer_root_.sum) return restart_round(now, out);
+  receive_coded_symbols(now, message.first, message.coded_symbols, out);
 }
 
-void Exchange::take_cells(Instant now, std::uint32_t first, const SyncCells& cells,
-                          SyncOutbox& out) {
-  if (first >= decoder_.cells_max()) return;
-  const std::size_t count = std::min<std::size_t>(cells.size(), decoder_.cells_max() - first);
-  const std::uint32_t had = decoder_.cells();
-  for (std::uint32_t i = 0; i < count; ++i) decoder_.add_remote(first + i, cell_of(cells[i]));
-  if (decoder_.cells() == had) return;  // duplicate
-  due_ = now + options_.answer_wait;
-  asks_ = 0;
+void Exchange::receive_coded_symbols(Instant now, std::uint32_t first,
+                                     const SyncCodedSymbols& coded_symbols, SyncOutbox& out) {
+  if (first >= decoder_.coded_symbols_max()) return;
+  const std::size_t count =
+      std::min<std::size_t>(coded_symbols.size(), decoder_.coded_symbols_max() - first);
+  const std::uint32_t had = decoder_.coded_symbols();
+  for (std::uint32_t i = 0; i < count; ++i)
+    decoder_.add_remote(first + i, coded_symbol_from_wire(coded_symbols[i]));
+  if (decoder_.coded_symbols() == had) return;  // duplicate
+  due_ = now + options_.response_timeout;
+  retry_count_ = 0;
   switch (decoder_.peel()) {
     case Decoder::Progress::decoded: {
       found_ = static_cast<std::uint32_t>(decoder_.differences().size());
@@ -347,34 +355,35 @@ void Exchange::take_cells(Instant now, std::uint32_t first, const SyncCells& cel
       delivery_.begin(decoder_.differences());
       return deliver(now, out);
     }
-    case Decoder::Progress::hopeless:
-      return decoder_.cells() == decoder_.cells_max() ? stream(now, out) : start_over(now, out);
+    case Decoder::Progress::failed:
+      return decoder_.coded_symbols() == decoder_.coded_symbols_max() ? stream(now, out)
+                                                                      : restart_round(now, out);
     case Decoder::Progress::more:
       break;
   }
-  if (decoder_.first_missing() >= cells_target_) {
+  if (decoder_.first_missing() >= coded_symbols_target_) {
     // Grow by a few percent at a time: too many coded symbols cost bytes, too few cost round trips.
-    cells_target_ += std::max(64U, cells_target_ / 32);
+    coded_symbols_target_ += std::max(64U, coded_symbols_target_ / 32);
   }
-  if (decoder_.first_missing() >= cells_waited_for_) {
-    cells_waited_for_ = std::max(cells_asked_, decoder_.first_missing() + 1);
+  if (decoder_.first_missing() >= coded_symbols_awaited_) {
+    coded_symbols_awaited_ = std::max(coded_symbols_requested_, decoder_.first_missing() + 1);
     ++outcome_.round_trips;
   }
-  ask_for_cells(out);
+  request_coded_symbols(out);
 }
 
 // --- Delivering and verifying ---
 
 void Exchange::deliver(Instant now, SyncOutbox& out) {
   if (!delivery_.done()) delivery_.send_burst(header(), out);
-  say_where_we_stand(now, out);
+  send_root(now, out);
 }
 
-void Exchange::say_where_we_stand(Instant now, SyncOutbox& out) {
+void Exchange::send_root(Instant now, SyncOutbox& out) {
   ++serial_;
   if (serial_ == 0) ++serial_;  // serial 0 is reserved for the response to a digest
-  wait_in(Phase::delivering, now);
-  ask_again(out);
+  await_response(Phase::delivering, now);
+  send_pending_request(out);
 }
 
 void Exchange::on(Instant now, const SyncFinished& message, SyncOutbox& out) {
@@ -401,7 +410,7 @@ void Exchange::next_round(Instant now, SyncOutbox& out) {
 }
 
 // This round produced no result, so it does not count toward the progress check.
-void Exchange::start_over(Instant now, SyncOutbox& out) {
+void Exchange::restart_round(Instant now, SyncOutbox& out) {
   if (outcome_.rounds >= options_.rounds_max) return end(ExchangeEnd::differing);
   found_ = found_before_;
   open(now, out);
@@ -414,8 +423,9 @@ void Exchange::stream(Instant now, SyncOutbox& out) {
   // failed attempt.
   found_ = UINT32_MAX - 1;
   phase_ = Phase::streaming;
-  const RangeStream::Pace pace{.answer_wait = options_.answer_wait, .asks_max = options_.asks_max};
-  stream_.begin(now, pace, std::max(opened_.count, peer_root_.count), header(), out);
+  const RangeStream::RetryPolicy policy{.response_timeout = options_.response_timeout,
+                                        .asks_max = options_.asks_max};
+  stream_.begin(now, policy, std::max(opened_.count, peer_root_.count), header(), out);
   if (stream_.done()) after_stream(now, out);
 }
 
@@ -424,9 +434,9 @@ void Exchange::after_stream(Instant now, SyncOutbox& out) {
   outcome_.ranges += stream_.ranges();
   // Streaming again counts as progress if it needs about half as many ranges.
   found_ = found_streaming + static_cast<std::uint32_t>(std::bit_width(stream_.ranges()));
-  outcome_.asked_again += stream_.asked_again();
+  outcome_.retries += stream_.retries();
   delivery_.begin({});
-  say_where_we_stand(now, out);
+  send_root(now, out);
 }
 
 }  // namespace starling

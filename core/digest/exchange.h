@@ -37,12 +37,12 @@ namespace starling {
 struct ExchangeOptions {
   // Maximum coded symbols to decode, at 40 bytes of memory each. A value above the table's prefix
   // length has no benefit.
-  std::uint32_t cells_max = 4096;
-  // Maximum message size, including the type byte. At least sync_room_min; values above
+  std::uint32_t coded_symbols_max = 4096;
+  // Maximum message size, including the type byte. At least sync_buffer_bytes_min; values above
   // sync_message_bytes_max have no effect.
   std::size_t space = sync_message_bytes_max;
   // Time to wait for a response before retrying, and the maximum number of attempts.
-  Duration answer_wait = std::chrono::milliseconds(300);
+  Duration response_timeout = std::chrono::milliseconds(300);
   std::uint32_t asks_max = 5;
   // The exchange is aborted after this time, in any phase. Streaming a million rows takes seconds.
   Duration deadline = std::chrono::seconds(60);
@@ -74,7 +74,7 @@ struct ExchangeOutcome {
   std::uint32_t rounds = 0;       // passes through the phases
   std::uint32_t differences = 0;  // decoded source symbols that only one side had, in all rounds
   std::uint32_t ranges = 0;       // bucket ranges streamed
-  std::uint32_t asked_again = 0;  // retries after a timeout
+  std::uint32_t retries = 0;      // retries after a timeout
   bool converged() const { return end == ExchangeEnd::converged; }
 };
 
@@ -111,41 +111,42 @@ class Exchange {
   void open(Instant now, SyncOutbox& out);
   void send_opening(SyncOutbox& out);
   void on(Instant now, const SyncDiffering& message, SyncOutbox& out);
-  void on(Instant now, const SyncCellsPart& message, SyncOutbox& out);
+  void on(Instant now, const SyncCodedSymbolsPart& message, SyncOutbox& out);
   void on(Instant now, const SyncRecords& message, SyncOutbox& out);
   void on(Instant now, const SyncWant& message, SyncOutbox& out);
   void on(Instant now, const SyncFinished& message, SyncOutbox& out);
   // Ignored: only an initiator sends these messages.
   void on(Instant, const SyncDigest&, SyncOutbox&) {}
-  void on(Instant, const SyncCellsWanted&, SyncOutbox&) {}
-  void on(Instant, const SyncRangeWanted&, SyncOutbox&) {}
+  void on(Instant, const SyncCodedSymbolsRequest&, SyncOutbox&) {}
+  void on(Instant, const SyncRangeRequest&, SyncOutbox&) {}
 
   void on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& out);
   void on_fine(Instant now, const SyncDiffering& message, SyncOutbox& out);
   void send_refining(SyncOutbox& out);
   // Chooses between fetching and streaming for an estimated `rows` differing rows.
   void choose(Instant now, double rows, SyncOutbox& out);
-  bool too_many_for_cells(double rows) const;
-  void fetch(Instant now, std::uint32_t asked, std::uint32_t target, const SyncOutbox& out);
-  void ask_for_cells(SyncOutbox& out);
-  void ask_for_gaps(SyncOutbox& out);
-  void take_cells(Instant now, std::uint32_t first, const SyncCells& cells, SyncOutbox& out);
+  bool too_many_to_decode(double rows) const;
+  void fetch(Instant now, std::uint32_t requested, std::uint32_t target, const SyncOutbox& out);
+  void request_coded_symbols(SyncOutbox& out);
+  void request_gaps(SyncOutbox& out);
+  void receive_coded_symbols(Instant now, std::uint32_t first,
+                             const SyncCodedSymbols& coded_symbols, SyncOutbox& out);
   void deliver(Instant now, SyncOutbox& out);
-  void say_where_we_stand(Instant now, SyncOutbox& out);
+  void send_root(Instant now, SyncOutbox& out);
   void stream(Instant now, SyncOutbox& out);
   void after_stream(Instant now, SyncOutbox& out);
   void next_round(Instant now, SyncOutbox& out);
-  void start_over(Instant now, SyncOutbox& out);
-  void ask_again(SyncOutbox& out);
-  void wait_in(Phase phase, Instant now);
+  void restart_round(Instant now, SyncOutbox& out);
+  void send_pending_request(SyncOutbox& out);
+  void await_response(Phase phase, Instant now);
   void end(ExchangeEnd how) { outcome_.end = how; }
   void count(const SyncOutbox& out);
   // Each round compares another byte of the sums, so a chance collision does not persist.
   std::uint8_t byte_of_round() const {
     return static_cast<std::uint8_t>((outcome_.rounds - 1) % 8);
   }
-  std::uint32_t cells_usable(const DigestSum& digest) const;
-  void begin_decoding(const DigestSum& digest, std::uint32_t cells);
+  std::uint32_t coded_symbols_usable(const DigestSum& digest) const;
+  void begin_decoding(const DigestSum& digest, std::uint32_t coded_symbols);
   SyncHeader header() const {
     return {.exchange = id_, .from_responder = false, .cookie = cookie_};
   }
@@ -161,13 +162,13 @@ class Exchange {
   Phase phase_ = Phase::idle;
   Instant due_{};
   Instant deadline_{};
-  std::uint32_t asks_ = 0;
+  std::uint32_t retry_count_ = 0;
   ExchangeOutcome outcome_;
 
   Root opened_;  // local root at the start of this round
   // Values that the peer reported in this round.
   Root peer_root_;
-  std::uint32_t peer_cells_ = 0;
+  std::uint32_t peer_coded_symbols_ = 0;
   // Opening: number of row requests received.
   std::uint32_t wants_ = 0;
   // Refining: bit mask of the answered parts, and the number of differing buckets in them.
@@ -175,9 +176,9 @@ class Exchange {
   std::uint32_t fine_differing_ = 0;
   // Fetching, in coded symbols: requested so far, requested when the last round trip was counted,
   // and expected to suffice.
-  std::uint32_t cells_asked_ = 0;
-  std::uint32_t cells_waited_for_ = 0;
-  std::uint32_t cells_target_ = 0;
+  std::uint32_t coded_symbols_requested_ = 0;
+  std::uint32_t coded_symbols_awaited_ = 0;
+  std::uint32_t coded_symbols_target_ = 0;
   // Delivering: matches a response to its request.
   std::uint8_t serial_ = 0;
   // Differences found in this round and in the previous one.

@@ -14,25 +14,25 @@ constexpr std::uint64_t page_bit(std::uint32_t page) {
 
 void RangeStream::clear() {
   window_.clear();
-  marks_ = {};
+  selected_ = {};
   next_bucket_ = bucket_count;
-  waves_ = ranges_ = asked_again_ = 0;
+  waves_ = ranges_ = retries_ = 0;
 }
 
 void RangeStream::select(std::uint32_t fold_log2, std::uint32_t group) {
   const std::uint32_t buckets = 1U << (bucket_bits - fold_log2);
   for (std::uint32_t bucket = group * buckets; bucket < (group + 1) * buckets; ++bucket) {
-    marks_[bucket / 8] |= static_cast<std::uint8_t>(1U << bucket % 8);
+    selected_[bucket / 8] |= static_cast<std::uint8_t>(1U << bucket % 8);
   }
 }
 
-void RangeStream::begin(Instant now, const Pace& pace, std::uint32_t rows, const SyncHeader& header,
-                        SyncOutbox& out) {
+void RangeStream::begin(Instant now, const RetryPolicy& policy, std::uint32_t rows,
+                        const SyncHeader& header, SyncOutbox& out) {
   window_.clear();
-  pace_ = pace;
+  policy_ = policy;
   next_bucket_ = 0;
   waves_ = 1;
-  ranges_ = asked_again_ = 0;
+  ranges_ = retries_ = 0;
   const std::uint64_t buckets = std::uint64_t{range_rows} * bucket_count / std::max(rows, 1U);
   range_buckets_ = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(buckets, 1, bucket_count));
   fill(now, 1, header, out);
@@ -40,19 +40,19 @@ void RangeStream::begin(Instant now, const Pace& pace, std::uint32_t rows, const
 
 void RangeStream::fill(Instant now, std::uint32_t wave, const SyncHeader& header, SyncOutbox& out) {
   for (;;) {
-    while (next_bucket_ < bucket_count && !marked(next_bucket_)) ++next_bucket_;
+    while (next_bucket_ < bucket_count && !is_selected(next_bucket_)) ++next_bucket_;
     if (next_bucket_ == bucket_count) return;
     std::uint32_t end = next_bucket_;
-    while (end < bucket_count && end - next_bucket_ < range_buckets_ && marked(end)) ++end;
+    while (end < bucket_count && end - next_bucket_ < range_buckets_ && is_selected(end)) ++end;
     const Bucket first{static_cast<std::uint16_t>(next_bucket_)};
     RangeSlot* const slot = window_.open(first, end - next_bucket_);
     if (slot == nullptr) return;
     next_bucket_ = end;
     ++ranges_;
     slot->wave = wave;
-    slot->sum_asked = out.source().digest().sum(first, slot->buckets);
-    slot->pages_asked = page_bit(0);
-    slot->due = now + pace_.answer_wait;
+    slot->sum_at_request = out.source().digest().sum(first, slot->buckets);
+    slot->pages_requested = page_bit(0);
+    slot->due = now + policy_.response_timeout;
     request_page(*slot, 0, header, out);
   }
 }
@@ -60,16 +60,17 @@ void RangeStream::fill(Instant now, std::uint32_t wave, const SyncHeader& header
 void RangeStream::request_page(const RangeSlot& slot, std::uint32_t page, const SyncHeader& header,
                                SyncOutbox& out) {
   out.send(header,
-           SyncRangeWanted{.first_bucket = static_cast<std::uint16_t>(to_number(slot.first)),
-                           .buckets = static_cast<std::uint16_t>(slot.buckets),
-                           .page = static_cast<std::uint16_t>(page),
-                           .sum = slot.sum_asked});
+           SyncRangeRequest{.first_bucket = static_cast<std::uint16_t>(to_number(slot.first)),
+                            .buckets = static_cast<std::uint16_t>(slot.buckets),
+                            .page = static_cast<std::uint16_t>(page),
+                            .sum = slot.sum_at_request});
 }
 
-void RangeStream::ask_on(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out) {
+void RangeStream::request_remaining_pages(RangeSlot& slot, const SyncHeader& header,
+                                          SyncOutbox& out) {
   for (std::uint32_t page = 0; page < slot.pages; ++page) {
-    if ((slot.pages_asked & page_bit(page)) != 0) continue;
-    slot.pages_asked |= page_bit(page);
+    if ((slot.pages_requested & page_bit(page)) != 0) continue;
+    slot.pages_requested |= page_bit(page);
     request_page(slot, page, header, out);
   }
 }
@@ -79,22 +80,22 @@ void RangeStream::on_page(Instant now, const SyncRecords& message, const SyncHea
   const SyncRange& range = message.range;
   RangeSlot* const slot = window_.find(Bucket{range.first_bucket}, range.buckets);
   if (slot == nullptr || range.page >= range_pages_max) return;
-  if ((slot->pages_asked & page_bit(range.page)) == 0) return;
-  if ((slot->pages_come & page_bit(range.page)) != 0) return;
-  slot->pages_come |= page_bit(range.page);
+  if ((slot->pages_requested & page_bit(range.page)) == 0) return;
+  if ((slot->pages_received & page_bit(range.page)) != 0) return;
+  slot->pages_received |= page_bit(range.page);
   slot->sum_peer = range.sum;
-  slot->due = now + pace_.answer_wait;
+  slot->due = now + policy_.response_timeout;
   slot->asks = 0;
   const std::uint32_t wave_before = slot->wave;
-  if (range.sum == slot->sum_asked) {
+  if (range.sum == slot->sum_at_request) {
     // The range was equal at the time of the request, so the peer sent no rows.
     window_.close(*slot);
   } else {
-    apply_records(message, header, out, [&](NameHash name) { RangeWindow::saw(*slot, name); });
+    apply_records(message, header, out, [&](NameHash name) { RangeWindow::add_seen(*slot, name); });
     const std::uint32_t pages = std::min(range.last_page + 1U, range_pages_max);
     if (slot->pages == 0 && pages > 1) ++slot->wave;
     slot->pages = std::max(slot->pages, pages);
-    ask_on(*slot, header, out);
+    request_remaining_pages(*slot, header, out);
     waves_ = std::max(waves_, slot->wave);
     if (!slot->complete()) return;
     finish(*slot, header, out);
@@ -116,8 +117,8 @@ void RangeStream::finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& 
   };
   source.for_each_in_buckets(slot.first, slot.buckets, RecordVisitor(visit));
   sender.finish(false);
-  const RecordSource::PageShare turn = source.turn_at(slot.first, slot.buckets);
-  if (turn.of == 1 && turn.position == 0) return;  // this shard owns the whole range
+  const RecordSource::PageShare share = source.page_share_of(slot.first, slot.buckets);
+  if (share.of == 1 && share.position == 0) return;  // this shard owns the whole range
   std::array<std::uint32_t, RangeSlot::fingerprints_max> buffer;
   source.send_unseen_of_others(slot.first, slot.buckets, RangeWindow::list(slot, buffer), header,
                                out.to());
@@ -126,11 +127,11 @@ void RangeStream::finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& 
 bool RangeStream::on_time(Instant now, const SyncHeader& header, SyncOutbox& out) {
   for (RangeSlot& slot : window_.slots()) {
     if (!slot.used || now < slot.due) continue;
-    if (++slot.asks >= pace_.asks_max) return false;
-    slot.due = now + pace_.answer_wait;
-    ++asked_again_;
+    if (++slot.asks >= policy_.asks_max) return false;
+    slot.due = now + policy_.response_timeout;
+    ++retries_;
     for (std::uint32_t page = 0; page < std::max(slot.pages, 1U); ++page) {
-      if ((slot.pages_come & page_bit(page)) == 0) request_page(slot, page, header, out);
+      if ((slot.pages_received & page_bit(page)) == 0) request_page(slot, page, header, out);
     }
   }
   return true;

@@ -24,12 +24,12 @@ class RangeStream {
   void clear();
   void select(std::uint32_t fold_log2, std::uint32_t group);
 
-  struct Pace {
-    Duration answer_wait{};
+  struct RetryPolicy {
+    Duration response_timeout{};
     std::uint32_t asks_max = 0;
   };
   // Sends the first requests. `rows` is the size of the larger table.
-  void begin(Instant now, const Pace& pace, std::uint32_t rows, const SyncHeader& header,
+  void begin(Instant now, const RetryPolicy& policy, std::uint32_t rows, const SyncHeader& header,
              SyncOutbox& out);
   void on_page(Instant now, const SyncRecords& message, const SyncHeader& header, SyncOutbox& out);
   // Retries overdue requests. Returns false if a range has timed out asks_max times.
@@ -40,25 +40,27 @@ class RangeStream {
   // Number of sequential round trips.
   std::uint32_t waves() const { return waves_; }
   std::uint32_t ranges() const { return ranges_; }
-  std::uint32_t asked_again() const { return asked_again_; }
+  std::uint32_t retries() const { return retries_; }
 
  private:
-  bool marked(std::uint32_t bucket) const { return (marks_[bucket / 8] >> bucket % 8 & 1) != 0; }
+  bool is_selected(std::uint32_t bucket) const {
+    return (selected_[bucket / 8] >> bucket % 8 & 1) != 0;
+  }
   void fill(Instant now, std::uint32_t wave, const SyncHeader& header, SyncOutbox& out);
   void request_page(const RangeSlot& slot, std::uint32_t page, const SyncHeader& header,
                     SyncOutbox& out);
   // Requests the pages that have not been requested yet.
-  void ask_on(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
+  void request_remaining_pages(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
   void finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
 
   RangeWindow window_;
-  std::array<std::uint8_t, bucket_count / 8> marks_{};
-  Pace pace_;
+  std::array<std::uint8_t, bucket_count / 8> selected_{};
+  RetryPolicy policy_;
   std::uint32_t next_bucket_ = 0;
   std::uint32_t range_buckets_ = 1;
   std::uint32_t waves_ = 0;
   std::uint32_t ranges_ = 0;
-  std::uint32_t asked_again_ = 0;
+  std::uint32_t retries_ = 0;
 };
 
 }  // namespace starling

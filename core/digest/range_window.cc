@@ -13,7 +13,7 @@ constexpr std::uint32_t table_size = 2 * RangeSlot::fingerprints_max;
 std::uint32_t fingerprint(NameHash name) {
   return static_cast<std::uint32_t>(to_number(name)) | 1U;
 }
-std::uint32_t place(NameHash name) {
+std::uint32_t home_index(NameHash name) {
   return static_cast<std::uint32_t>(to_number(name) >> 32) % table_size;
 }
 
@@ -54,9 +54,9 @@ bool RangeWindow::empty() const {
   return std::ranges::none_of(slots_, &RangeSlot::used);
 }
 
-void RangeWindow::saw(RangeSlot& slot, NameHash name) {
+void RangeWindow::add_seen(RangeSlot& slot, NameHash name) {
   if (slot.fingerprints == RangeSlot::fingerprints_max) return;
-  std::uint32_t at = place(name);
+  std::uint32_t at = home_index(name);
   for (; slot.names[at] != 0; at = (at + 1) % table_size) {
     if (slot.names[at] == fingerprint(name)) return;
   }
@@ -65,7 +65,7 @@ void RangeWindow::saw(RangeSlot& slot, NameHash name) {
 }
 
 bool RangeWindow::has_seen(const RangeSlot& slot, NameHash name) {
-  for (std::uint32_t at = place(name); slot.names[at] != 0; at = (at + 1) % table_size) {
+  for (std::uint32_t at = home_index(name); slot.names[at] != 0; at = (at + 1) % table_size) {
     if (slot.names[at] == fingerprint(name)) return true;
   }
   return false;

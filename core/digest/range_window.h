@@ -29,20 +29,20 @@ struct RangeSlot {
   bool used = false;
   Bucket first{};
   std::uint32_t buckets = 0;
-  std::uint32_t pages = 0;        // page count; 0 until the first page arrives
-  std::uint64_t pages_come = 0;   // bit mask of received pages
-  std::uint64_t pages_asked = 0;  // bit mask of requested pages
+  std::uint32_t pages = 0;            // page count; 0 until the first page arrives
+  std::uint64_t pages_received = 0;   // bit mask of received pages
+  std::uint64_t pages_requested = 0;  // bit mask of requested pages
   std::uint32_t asks = 0;
   std::uint32_t wave = 0;  // sequential round trips up to this range's request
   Instant due{};
-  std::uint64_t sum_asked = 0;  // sum of the local rows at the time of the request
-  std::uint64_t sum_peer = 0;   // sum of the peer's rows, as last reported
+  std::uint64_t sum_at_request = 0;  // sum of the local rows at the time of the request
+  std::uint64_t sum_peer = 0;        // sum of the peer's rows, as last reported
   std::uint32_t fingerprints = 0;
   std::span<std::uint32_t> names;
 
   bool complete() const {
     return pages > 0 &&
-           pages_come == (pages == 64 ? ~std::uint64_t{0} : (std::uint64_t{1} << pages) - 1);
+           pages_received == (pages == 64 ? ~std::uint64_t{0} : (std::uint64_t{1} << pages) - 1);
   }
 };
 
@@ -62,7 +62,7 @@ class RangeWindow {
 
   // Records that the peer has this name. Names beyond the slot's capacity are not recorded. That
   // only costs bandwidth: the local rows with those names are sent unnecessarily.
-  static void saw(RangeSlot& slot, NameHash name);
+  static void add_seen(RangeSlot& slot, NameHash name);
   static bool has_seen(const RangeSlot& slot, NameHash name);
   // Returns whether the sorted list `fingerprints` contains the name's fingerprint.
   static bool has_seen(std::span<const std::uint32_t> fingerprints, NameHash name);

@@ -42,21 +42,21 @@ class CodedSymbolWalk {
   // `hash` is DigestKey::hash of the source symbol.
   explicit CodedSymbolWalk(std::uint64_t hash) : state_(hash | 1) {}
 
-  std::uint64_t index() const { return cell_; }
+  std::uint64_t index() const { return index_; }
   void next() {
     state_ *= 0xda942042e4dd58b5;
     // Inverse transform sampling from a uniform value in (0, 1]. The probability of skipping the
     // indices i+1 to i+k is approximately (i+1)(i+2) / ((i+k+1)(i+k+2)).
     const double uniform =
         (static_cast<double>(static_cast<std::int64_t>(state_ >> 11)) + 1) * 0x1.0p-53;
-    const double gap = (static_cast<double>(static_cast<std::int64_t>(cell_)) + 1.5) *
+    const double gap = (static_cast<double>(static_cast<std::int64_t>(index_)) + 1.5) *
                        (1 / std::sqrt(uniform) - 1);
-    cell_ += static_cast<std::uint64_t>(gap) + 1;
+    index_ += static_cast<std::uint64_t>(gap) + 1;
   }
 
  private:
   std::uint64_t state_;
-  std::uint64_t cell_ = 0;
+  std::uint64_t index_ = 0;
 };
 
 constexpr std::uint32_t check_of(std::uint64_t hash) {
@@ -65,9 +65,9 @@ constexpr std::uint32_t check_of(std::uint64_t hash) {
 
 enum class Sign : std::int8_t { in = 1, out = -1 };
 
-// Adds a source symbol to, or removes it from, the coded symbols that start at `first_cell`.
-void accumulate(const DigestKey& key, Symbol symbol, Sign sign, std::uint32_t first_cell,
-                std::span<CodedSymbol> cells);
+// Adds a source symbol to, or removes it from, the coded symbols that start at `first_index`.
+void accumulate(const DigestKey& key, Symbol symbol, Sign sign, std::uint32_t first_index,
+                std::span<CodedSymbol> coded_symbols);
 
 // Estimates the number of differing rows when x = `differing` of B = `buckets` buckets differ: -B
 // ln(1 - x/B). If all buckets differ, x is taken as B - 0.5.
@@ -82,31 +82,31 @@ struct Difference {
 
 // Working memory of a Decoder. The size of the first span is its capacity in coded symbols.
 struct DecoderSpace {
-  std::span<CodedSymbol> cells;
+  std::span<CodedSymbol> coded_symbols;
   std::span<std::uint8_t> flags;      // one per coded symbol
   std::span<std::uint32_t> queue;     // one per coded symbol
   std::span<Difference> differences;  // one per coded symbol
   // Hash set, zeroed. Its size is a power of two and at least twice the capacity.
   std::span<std::uint32_t> found;
 
-  static DecoderSpace make(Arena& arena, std::uint32_t cells_max);
-  static std::size_t footprint(std::uint32_t cells_max);
+  static DecoderSpace make(Arena& arena, std::uint32_t coded_symbols_max);
+  static std::size_t footprint(std::uint32_t coded_symbols_max);
 };
 
 // Inline storage for a DecoderSpace, for use on the stack.
-template <std::size_t cells_max>
+template <std::size_t coded_symbols_max>
 class SmallDecoderSpace {
-  static_assert((cells_max & (cells_max - 1)) == 0);
+  static_assert((coded_symbols_max & (coded_symbols_max - 1)) == 0);
 
  public:
-  DecoderSpace space() { return {coded_symbols_, marks_, queue_, differences_, found_}; }
+  DecoderSpace space() { return {coded_symbols_, flags_, queue_, differences_, found_}; }
 
  private:
-  std::array<CodedSymbol, cells_max> coded_symbols_{};
-  std::array<std::uint8_t, cells_max> marks_{};
-  std::array<std::uint32_t, cells_max> queue_{};
-  std::array<Difference, cells_max> differences_{};
-  std::array<std::uint32_t, 2 * cells_max> found_{};
+  std::array<CodedSymbol, coded_symbols_max> coded_symbols_{};
+  std::array<std::uint8_t, coded_symbols_max> flags_{};
+  std::array<std::uint32_t, coded_symbols_max> queue_{};
+  std::array<Difference, coded_symbols_max> differences_{};
+  std::array<std::uint32_t, 2 * coded_symbols_max> found_{};
 };
 
 // Decodes the difference of two sets from the local coded symbols and the peer's, which may arrive
@@ -120,23 +120,23 @@ class Decoder {
   void begin(const DigestKey& key, std::span<const CodedSymbol> ours);
   // Starts decoding and returns a span of the given length, truncated to the capacity. The caller
   // must fill it with the local coded symbols before calling add_remote().
-  std::span<CodedSymbol> begin(const DigestKey& key, std::uint32_t cells);
+  std::span<CodedSymbol> begin(const DigestKey& key, std::uint32_t coded_symbols);
 
   // Number of coded symbols that the decoder accepts.
-  std::uint32_t cells_max() const { return cells_max_; }
+  std::uint32_t coded_symbols_max() const { return coded_symbols_max_; }
   bool has(std::uint32_t index) const { return (space_.flags[index] & present) != 0; }
-  std::uint32_t cells() const { return given_; }
+  std::uint32_t coded_symbols() const { return received_; }
   // Index of the first coded symbol that has not been received.
   std::uint32_t first_missing() const { return first_missing_; }
 
-  // Adds the peer's coded symbol at `index`, which must be below cells_max(). Duplicates are
-  // ignored. Only the lowest 8 bits of the count are used.
+  // Adds the peer's coded symbol at `index`, which must be below coded_symbols_max(). Duplicates
+  // are ignored. Only the lowest 8 bits of the count are used.
   void add_remote(std::uint32_t index, const CodedSymbol& theirs);
 
   enum class Progress : std::uint8_t {
-    more,      // more coded symbols are needed
-    decoded,   // differences() is complete
-    hopeless,  // the coded symbols are inconsistent, or all were received and do not suffice
+    more,     // more coded symbols are needed
+    decoded,  // differences() is complete
+    failed,   // the coded symbols are inconsistent, or all were received and do not suffice
   };
   Progress peel();
 
@@ -158,13 +158,13 @@ class Decoder {
   }
   void enqueue_if_pure(std::uint32_t index);
   // Peels the coded symbol at `index` if it is pure. Returns false on a contradiction.
-  bool take_out(std::uint32_t index);
+  bool peel_one(std::uint32_t index);
   bool record_difference(Symbol symbol, Holder holder);
 
   DecoderSpace space_;
   const DigestKey* key_ = nullptr;
-  std::uint32_t cells_max_ = 0;
-  std::uint32_t given_ = 0;
+  std::uint32_t coded_symbols_max_ = 0;
+  std::uint32_t received_ = 0;
   std::uint32_t first_missing_ = 0;
   std::uint32_t not_empty_ = 0;  // number of nonempty coded symbols among those received
   std::uint32_t queue_size_ = 0;

@@ -18,7 +18,7 @@ void RecordSender::add(const MemberRecord& record) {
   if (records_->add(wire)) return;
   flush();
   begin();
-  // Any record fits in an empty message; see sync_room_min.
+  // Any record fits in an empty message; see sync_buffer_bytes_min.
   CHECK(records_->add(wire));
 }
 
@@ -37,14 +37,14 @@ void send_records_of(std::span<const Symbol> symbols, RecordSource& source, Reco
     const Bucket bucket = bucket_of(symbols.front());
     std::size_t count = 1;
     while (count < symbols.size() && bucket_of(symbols[count]) == bucket) ++count;
-    const std::span<const Symbol> wanted = symbols.first(count);
+    const std::span<const Symbol> requested = symbols.first(count);
     symbols = symbols.subspan(count);
     std::size_t left = count;
     auto visit = [&](const MemberRecord& record) {
       // Compare the name bits first, to avoid hashing every row.
       const auto name = static_cast<std::uint32_t>(to_number(record.hash) >> 40);
-      for (const Symbol symbol : wanted) {
-        if (name_part(symbol) != name || mark_of(key, record).symbol != symbol) continue;
+      for (const Symbol symbol : requested) {
+        if (name_part(symbol) != name || digest_term_of(key, record).symbol != symbol) continue;
         sender.add(record);
         return --left > 0;
       }
@@ -54,7 +54,7 @@ void send_records_of(std::span<const Symbol> symbols, RecordSource& source, Reco
   }
 }
 
-bool knows_more(const MemberRecord& held, const MemberRecord& received) {
+bool is_newer_record(const MemberRecord& held, const MemberRecord& received) {
   if (held.incarnation != received.incarnation) return held.incarnation > received.incarnation;
   if (is_digested(received.state) && !is_digested(held.state)) return true;
   return held.status_time > received.status_time;

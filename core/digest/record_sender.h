@@ -20,10 +20,10 @@ struct SyncTraffic {
 class SyncOutbox {
  public:
   SyncOutbox(RecordSource& source, const Endpoint& to, std::size_t space)
-      : source_(source), to_(to), room_(std::min(space, sync_message_bytes_max)) {}
+      : source_(source), to_(to), message_bytes_max_(std::min(space, sync_message_bytes_max)) {}
 
   // Returns a writer for an empty message of the permitted size.
-  Writer tx_buffer() { return Writer(MutableBytes(buffer_).first(room_)); }
+  Writer tx_buffer() { return Writer(MutableBytes(buffer_).first(message_bytes_max_)); }
   // Sends an encoded message, typically one written to tx_buffer().
   void send(Bytes message) {
     ++traffic_.messages;
@@ -40,13 +40,13 @@ class SyncOutbox {
 
   RecordSource& source() { return source_; }
   const Endpoint& to() const { return to_; }
-  std::size_t space() const { return room_; }
+  std::size_t space() const { return message_bytes_max_; }
   const SyncTraffic& traffic() const { return traffic_; }
 
  private:
   RecordSource& source_;
   Endpoint to_;
-  std::size_t room_;
+  std::size_t message_bytes_max_;
   SyncTraffic traffic_;
   std::array<std::byte, sync_message_bytes_max> buffer_;
 };
@@ -92,7 +92,7 @@ void apply_records(const SyncRecords& message, const SyncHeader& reply_header, S
                    OnName on_name);
 
 // Returns whether the local record `held` should be sent back to the sender of `received`.
-bool knows_more(const MemberRecord& held, const MemberRecord& received);
+bool is_newer_record(const MemberRecord& held, const MemberRecord& received);
 
 template <class OnName>
 void apply_records(const SyncRecords& message, const SyncHeader& reply_header, SyncOutbox& out,
@@ -104,14 +104,14 @@ void apply_records(const SyncRecords& message, const SyncHeader& reply_header, S
     const MemberRecord record = from_wire(wire);
     on_name(record.hash);
     if (!source.owns(record.hash)) continue;
-    if (is_question(record)) {
+    if (is_left_request(record)) {
       if (const auto left = source.find_left(record.hash, record.name)) replies.add(*left);
       continue;
     }
     source.apply(record, out.to());
     if (message.reply()) continue;
     const std::optional<MemberRecord> held = source.find(record.hash, record.name);
-    if (held && knows_more(*held, record)) replies.add(*held);
+    if (held && is_newer_record(*held, record)) replies.add(*held);
   }
   replies.finish(false);
 }

@@ -68,8 +68,8 @@ class RecordSource {
 
   // Returns the symbols that this shard owns, in their original order. Asks the owners of the other
   // symbols to send their rows to `to`.
-  virtual std::span<const Symbol> keep_own(std::span<Symbol> symbols, const SyncHeader& /*header*/,
-                                           const Endpoint& /*to*/) {
+  virtual std::span<const Symbol> keep_owned(std::span<Symbol> symbols,
+                                             const SyncHeader& /*header*/, const Endpoint& /*to*/) {
     return symbols;
   }
 
@@ -84,7 +84,7 @@ class RecordSource {
   struct PageShare {
     std::uint32_t position = 0, of = 1;
   };
-  virtual PageShare turn_at(Bucket /*first*/, std::uint32_t /*buckets*/) const { return {}; }
+  virtual PageShare page_share_of(Bucket /*first*/, std::uint32_t /*buckets*/) const { return {}; }
 
  protected:
   ~RecordSource() = default;

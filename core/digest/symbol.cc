@@ -19,7 +19,7 @@ constexpr std::size_t name_bytes_max = 255;
 // The hash input of a row. It consists of whole little-endian words, so that equal rows have equal
 // bytes on every machine, and so that the hash's loads match the preceding stores (store
 // forwarding). The name and metadata are hashed in place, and only their hashes are included.
-struct Serialised {
+struct SerializedRow {
   std::uint64_t status_time;
   std::uint64_t incarnation_port_and_meta_bytes;
   std::uint64_t versions_and_sizes;
@@ -27,7 +27,7 @@ struct Serialised {
   std::uint64_t name;
   std::uint64_t meta;
 };
-static_assert(std::has_unique_object_representations_v<Serialised>);
+static_assert(std::has_unique_object_representations_v<SerializedRow>);
 
 constexpr std::uint64_t little_endian(std::uint64_t word) {
   return std::endian::native == std::endian::little ? word : __builtin_bswap64(word);
@@ -72,12 +72,12 @@ DigestKey::DigestKey(Bytes cluster_key) {
   CHECK(made == XXH_OK);
 }
 
-DigestTerm mark_of(const DigestKey& key, const MemberRecord& record) {
-  return mark_of(key, TextHashes(key, record.hash, record.name, record.meta),
-                 {.incarnation = record.incarnation,
-                  .status_time = record.status_time,
-                  .endpoint = record.endpoint,
-                  .versions = record.versions});
+DigestTerm digest_term_of(const DigestKey& key, const MemberRecord& record) {
+  return digest_term_of(key, TextHashes(key, record.hash, record.name, record.meta),
+                        {.incarnation = record.incarnation,
+                         .status_time = record.status_time,
+                         .endpoint = record.endpoint,
+                         .versions = record.versions});
 }
 
 [[gnu::flatten]] TextHashes::TextHashes(const DigestKey& key, NameHash hash, std::string_view text,
@@ -90,9 +90,9 @@ DigestTerm mark_of(const DigestKey& key, const MemberRecord& record) {
   CHECK(text.size() <= name_bytes_max && meta.size() <= meta_bytes_max);
 }
 
-DigestTerm mark_of(const DigestKey& key, const TextHashes& texts, const RowFacts& facts) {
+DigestTerm digest_term_of(const DigestKey& key, const TextHashes& texts, const RowFacts& facts) {
   const IpAddress& address = facts.endpoint.address;
-  const Serialised row{
+  const SerializedRow row{
       .status_time = little_endian(to_number(facts.status_time)),
       .incarnation_port_and_meta_bytes =
           little_endian(to_number(facts.incarnation) | std::uint64_t{facts.endpoint.port} << 32 |

@@ -45,10 +45,10 @@ inline MemberRecord from_wire(const SyncRecord& record) {
 
 // Builds a left request: the sender has the member as failed and asks whether it has left. The
 // record cannot change any state, because its incarnation is 0 and members start at 1.
-inline MemberRecord question_about(std::string_view name, NameHash hash) {
+inline MemberRecord left_request_for(std::string_view name, NameHash hash) {
   return {.name = name, .hash = hash, .state = MemberState::dead};
 }
-inline bool is_question(const MemberRecord& record) {
+inline bool is_left_request(const MemberRecord& record) {
   return record.state == MemberState::dead && record.incarnation == Incarnation{0};
 }
 
@@ -96,7 +96,7 @@ struct DigestTerm {
 };
 
 // The name must be at most 255 bytes and the metadata at most 512.
-DigestTerm mark_of(const DigestKey& key, const MemberRecord& record);
+DigestTerm digest_term_of(const DigestKey& key, const MemberRecord& record);
 
 // Cached hashes of a row's name and metadata, which rarely change. They speed up computing the term
 // of the same row repeatedly.
@@ -112,6 +112,6 @@ struct RowFacts {
   const Endpoint& endpoint;
   const Versions& versions;
 };
-DigestTerm mark_of(const DigestKey& key, const TextHashes& texts, const RowFacts& facts);
+DigestTerm digest_term_of(const DigestKey& key, const TextHashes& texts, const RowFacts& facts);
 
 }  // namespace starling

@@ -39,14 +39,14 @@ std::size_t Engine::footprint(const EngineOptions& options) {
   return options.shards * one + shared + 4 * cache_line_bytes;
 }
 
-std::uint32_t Engine::numbers_end(const EngineOptions& options) {
+std::uint32_t Engine::member_index_limit(const EngineOptions& options) {
   return options.shards * shard_options(options).capacity.members_max;
 }
 
 std::expected<Engine, std::string> Engine::create(const EngineOptions& options, MutableBytes memory,
                                                   Instant start) {
-  if (std::optional<std::string> problem = validate(options)) {
-    return std::unexpected(*std::move(problem));
+  if (std::optional<std::string> error = validate(options)) {
+    return std::unexpected(*std::move(error));
   }
   const std::size_t need = footprint(options);
   if (memory.size() < need) {
@@ -56,24 +56,24 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
   Arena arena(memory);
   const EngineOptions shard_option = shard_options(options);
   Engine engine;
-  engine.numbers_end_ = numbers_end(options);
-  std::vector<ShardQueues> boxes(1);
+  engine.member_index_limit_ = member_index_limit(options);
+  std::vector<ShardQueues> shard_queues(1);
   if (options.shards > 1) {
     engine.view_ = std::make_unique<NodeView>(arena, options.shards, options.capacity.hosted_max);
-    engine.view_->known.emplace(arena, options.capacity.members_max, key_of_known(options));
-    boxes = make_shard_queues(arena, options.shards, options.capacity.shard_queue_bytes);
+    engine.view_->known.emplace(arena, options.capacity.members_max, known_alives_key(options));
+    shard_queues = make_shard_queues(arena, options.shards, options.capacity.shard_queue_bytes);
   }
   std::vector<RingReader> event_readers;
   for (std::uint32_t shard = 0; shard < options.shards; ++shard) {
     auto [event_writer, event_reader] = make_ring(arena, options.capacity.event_ring_bytes);
     auto [command_writer, command_reader] = make_ring(arena, options.capacity.command_ring_bytes);
-    ShardPlacement place{.id = ShardId{static_cast<std::uint8_t>(shard)},
-                         .shards = options.shards,
-                         .view = engine.view_.get(),
-                         .queues = std::move(boxes[shard])};
+    ShardPlacement placement{.id = ShardId{static_cast<std::uint8_t>(shard)},
+                             .shards = options.shards,
+                             .view = engine.view_.get(),
+                             .queues = std::move(shard_queues[shard])};
     engine.impls_.push_back(std::make_unique<ShardImpl>(
         arena, shard_option, start, EventWriter(std::move(event_writer)), std::move(command_reader),
-        std::move(place)));
+        std::move(placement)));
     engine.shards_.emplace_back(*engine.impls_.back());
     event_readers.push_back(std::move(event_reader));
     // Only shard 0 receives commands; the other command rings stay empty.

@@ -50,8 +50,8 @@ class Engine {
 
   // Returns the exclusive upper bound on events::Member::number, for `options` or for this engine.
   // It equals members_max with one shard, and is larger with several. Any thread.
-  static std::uint32_t numbers_end(const EngineOptions& options);
-  std::uint32_t numbers_end() const { return numbers_end_; }
+  static std::uint32_t member_index_limit(const EngineOptions& options);
+  std::uint32_t member_index_limit() const { return member_index_limit_; }
 
   // Return the application's ends of the command ring and of the event rings, valid for the
   // engine's lifetime. One thread may send commands and one thread may drain events; neither has to
@@ -65,7 +65,7 @@ class Engine {
   std::unique_ptr<NodeView> view_;
   std::vector<std::unique_ptr<ShardImpl>> impls_;
   std::vector<Shard> shards_;
-  std::uint32_t numbers_end_ = 0;
+  std::uint32_t member_index_limit_ = 0;
   std::unique_ptr<CommandWriter> commands_;
   std::unique_ptr<EventReader> events_;
 };

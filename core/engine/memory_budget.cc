@@ -6,7 +6,7 @@
 namespace starling {
 
 namespace {
-constexpr std::size_t name_bytes_usual = 16;
+constexpr std::size_t name_bytes_typical = 16;
 }  // namespace
 
 std::size_t MemoryBudget::reserved_bytes() const {
@@ -39,7 +39,7 @@ MemoryBudget budget_of(const EngineOptions& options) {
   MemoryBudget budget;
   budget.parts = {{
       {"member rows", table - slab, MemberTable::row_bytes},
-      {"names and metadata", slab, Slab::block_bytes(name_bytes_usual)},
+      {"names and metadata", slab, Slab::block_bytes(name_bytes_typical)},
       {"probe order", PeerList::footprint(members), sizeof(Slot)},
       {"Serf member state", SerfMembers::footprint(members), SerfMembers::alive_row_bytes},
       {"suspicions", Suspicions::footprint(members), 0},

@@ -13,8 +13,8 @@ bool Shard::on_stream(Instant now, const StreamEvent& event) {
   return impl_->on_stream(now, event);
 }
 
-bool Shard::wants_streams() const {
-  return impl_->wants_streams();
+bool Shard::accepts_stream_events() const {
+  return impl_->accepts_stream_events();
 }
 
 bool Shard::has_shard_messages() const {

@@ -30,7 +30,7 @@ class Shard {
   static constexpr std::size_t tx_buffers_min = 8;
 
   // The preferred number of datagrams per poll().
-  static constexpr std::size_t burst_wanted = burst_usual;
+  static constexpr std::size_t rx_burst_preferred = rx_burst_size;
 
   // Used by Engine. `impl` must outlive the handle.
   explicit Shard(ShardImpl& impl) : impl_(&impl) {}
@@ -55,7 +55,7 @@ class Shard {
 
   // Returns whether on_stream() may be called now. Stream input is forwarded to other shards and
   // would be lost while their queues are full. Always true with one shard.
-  bool wants_streams() const;
+  bool accepts_stream_events() const;
   // Returns whether messages from other shards are waiting for poll(). Check before sleeping.
   bool has_shard_messages() const;
 

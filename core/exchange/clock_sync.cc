@@ -19,18 +19,19 @@ void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
 
 }  // namespace
 
-void ask_for_clocks(ShardState& shard, const Endpoint& peer) {
+void request_clocks(ShardState& shard, const Endpoint& peer) {
   send_clocks(shard, peer, cookie_for(shard, peer.address), {.asks = true});
 }
 
-void tell_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie) {
+void send_clock_response(ShardState& shard, const Endpoint& to, SyncCookie cookie) {
   send_clocks(shard, to, cookie,
               {.members = shard.member_time(),
                .events = shard.events.time(),
                .queries = shard.queries.time()});
 }
 
-void take_clocks(ShardState& shard, Instant now, const ClockSync& theirs, const DialOptions& dial) {
+void apply_clocks(ShardState& shard, Instant now, const ClockSync& theirs,
+                  const DialOptions& dial) {
   if (dial.enter_time) {
     shard.member_clock.join_clock(theirs.members);
     shard.queries.join_clock(theirs.queries);
@@ -38,19 +39,19 @@ void take_clocks(ShardState& shard, Instant now, const ClockSync& theirs, const 
   shard.member_clock.witness_clock(theirs.members);
   shard.queries.witness_clock(theirs.queries);
   shard.publish();  // the other shards validate their members' intents against this clock
-  take_event_clock(shard, now, theirs.events, dial);
+  apply_event_clock(shard, now, theirs.events, dial);
 }
 
-void take_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial) {
-  const bool taken =
+void apply_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial) {
+  const bool accepted =
       dial.enter_time ? time <= LamportClock::joined_max : shard.events.is_plausible(time);
-  if (!taken) return;
-  const bool ignore_old = dial.ignore_old || leaves_past_out(shard);
+  if (!accepted) return;
+  const bool ignore_old = dial.ignore_old || is_ignoring_old_events(shard);
   if (!ignore_old) expect_events(shard, now, time);
   if (dial.enter_time) shard.events.join_clock(time);
   shard.events.witness_clock(time);
   if (ignore_old) shard.events.raise_minimum(time);
-  note_past_known(shard);
+  set_past_known(shard);
 }
 
 }  // namespace starling

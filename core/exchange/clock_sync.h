@@ -9,13 +9,13 @@
 
 namespace starling {
 
-void ask_for_clocks(ShardState& shard, const Endpoint& peer);
-void tell_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie);
+void request_clocks(ShardState& shard, const Endpoint& peer);
+void send_clock_response(ShardState& shard, const Endpoint& to, SyncCookie cookie);
 // Applies a response that echoed this node's cookie. `dial` belongs to the join that sent the
 // request, if any.
-void take_clocks(ShardState& shard, Instant now, const ClockSync& theirs,
-                 const DialOptions& dial = {});
+void apply_clocks(ShardState& shard, Instant now, const ClockSync& theirs,
+                  const DialOptions& dial = {});
 // Applies a peer's event clock, which separates old events from new ones. Push/pull uses this too.
-void take_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial);
+void apply_event_clock(ShardState& shard, Instant now, LamportTime time, const DialOptions& dial);
 
 }  // namespace starling

@@ -19,7 +19,7 @@ namespace {
 
 // Each shard acknowledges twice. The first ack is sent in the poll that did the work, before that
 // poll's packets are sent. The second is sent in a later poll.
-constexpr std::uint64_t answers_each = 2;
+constexpr std::uint64_t barrier_acks_per_shard = 2;
 
 std::uint32_t owners_of_records(const ShardState& shard, const SyncRecords& message) {
   std::uint32_t shards = 0;
@@ -45,10 +45,10 @@ void for_each_other(const ShardState& shard, std::uint32_t shards, Fn&& fn) {
 }
 
 // Sends a barrier to all other shards. A shard whose queue is full is not waited for.
-void ask_whether_through(ShardState& shard, SyncState::Held& held, std::uint64_t number) {
+void send_sync_barrier(ShardState& shard, SyncState::Held& held, std::uint64_t number) {
   held.number = number;
   for_each_shard(other_shards(shard), [&](ShardId shard_id) {
-    if (post(shard, shard_id, shard_messages::SyncWait{.number = number})) {
+    if (post(shard, shard_id, shard_messages::SyncBarrier{.number = number})) {
       held.missing |= bit_of(shard_id);
     }
   });
@@ -61,7 +61,7 @@ void release(ShardState& shard, Instant now, SyncState::Held& held) {
     return send_uncompressed(shard, done.peer, done.message);
   }
   const Decoded<SyncMessage> message = decode_sync(Bytes(done.message).subspan(1));
-  if (message) take_sync(shard, now, done.peer, *message, done.message.size());
+  if (message) handle_sync_message(shard, now, done.peer, *message, done.message.size());
 }
 
 }  // namespace
@@ -80,7 +80,7 @@ bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message
   const Exchange& exchange = shard.sync->exchange;
   const bool for_our_exchange = decoded.header.from_responder;
   const bool expected = (exchange.running() && exchange.id() == decoded.header.exchange) ||
-                        tells_who_has_left(shard, decoded);
+                        is_left_response(shard, decoded);
   if (for_our_exchange && !expected) {
     return true;  // late, or for an unknown exchange
   }
@@ -95,12 +95,12 @@ bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message
                    [&](ShardId shard_id) { post(shard, shard_id, part); });
     return false;
   }
-  if (const auto* wanted = std::get_if<SyncRangeWanted>(&decoded.body)) {
-    const BucketRange range{Bucket{wanted->first_bucket}, wanted->buckets};
-    if (NodeRecords(shard, now).digest().sum(range.first, range.buckets) == wanted->sum) {
+  if (const auto* requested = std::get_if<SyncRangeRequest>(&decoded.body)) {
+    const BucketRange range{Bucket{requested->first_bucket}, requested->buckets};
+    if (ShardRecords(shard, now).digest().sum(range.first, range.buckets) == requested->sum) {
       return false;
     }
-    const ShardId owner = owner_of_page(owners_of(shard, range), wanted->page);
+    const ShardId owner = owner_of_page(owners_of(shard, range), requested->page);
     if (owner == shard.id) return false;
     post(shard, owner, part);
     return true;
@@ -114,85 +114,85 @@ void hold(ShardState& shard, Instant now, const Endpoint& peer, Bytes message, b
   SyncState::Held& held = *std::ranges::min_element(sync.held, {}, &SyncState::Held::number);
   held = {.outgoing = outgoing, .peer = peer};
   std::ranges::copy(message.first(held.message.size()), held.message.begin());
-  sync.held_count += answers_each;
-  ask_whether_through(shard, held, sync.held_count);
+  sync.held_count += barrier_acks_per_shard;
+  send_sync_barrier(shard, held, sync.held_count);
   if (held.missing == 0) release(shard, now, held);
 }
 
-std::span<const Symbol> ask_owners(ShardState& shard, std::span<Symbol> symbols,
-                                   const SyncHeader& header, const Endpoint& to) {
+std::span<const Symbol> request_rows_from_owners(ShardState& shard, std::span<Symbol> symbols,
+                                                 const SyncHeader& header, const Endpoint& to) {
   std::uint32_t shards = 0;
   for (const Symbol symbol : symbols) shards |= bit_of(shard.buckets.owner(bucket_of(symbol)));
   // Build the message as if the peer had requested these rows.
-  SyncHeader asked = header;
-  asked.from_responder = !header.from_responder;
+  SyncHeader request_header = header;
+  request_header.from_responder = !header.from_responder;
   for_each_other(shard, shards, [&](ShardId shard_id) {
     std::array<std::byte, sync_want_symbols_max * sync_symbol_bytes> buffer;
-    std::array<std::byte, sync_room_min> message;
-    Writer wanted(buffer);
+    std::array<std::byte, sync_buffer_bytes_min> message;
+    Writer requested(buffer);
     const auto flush = [&] {
       Writer out(message);
-      encode(asked, SyncWant{.symbols = SyncSymbols(wanted.written())}, out);
+      encode(request_header, SyncWant{.symbols = SyncSymbols(requested.written())}, out);
       CHECK(out.ok());
       post(shard, shard_id, shard_messages::SyncPart{.from = to, .message = out.written()});
-      wanted.rewind(0);
+      requested.rewind(0);
     };
     for (const Symbol symbol : symbols) {
       if (shard.buckets.owner(bucket_of(symbol)) != shard_id) continue;
-      wanted.u64(to_number(symbol));
-      if (wanted.space() == 0) flush();
+      requested.u64(to_number(symbol));
+      if (requested.space() == 0) flush();
     }
-    if (wanted.size() > 0) flush();
+    if (requested.size() > 0) flush();
   });
   const auto others = std::ranges::remove_if(
       symbols, [&](Symbol symbol) { return shard.buckets.owner(bucket_of(symbol)) != shard.id; });
   return symbols.first(symbols.size() - others.size());
 }
 
-void ask_for_unseen(ShardState& shard, const BucketRange& range,
-                    std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
-                    const Endpoint& to) {
-  const shard_messages::SyncUnseen wanted{
+void request_unseen_rows(ShardState& shard, const BucketRange& range,
+                         std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
+                         const Endpoint& to) {
+  const shard_messages::SyncUnseen requested{
       .exchange = {.exchange = header.exchange, .cookie = header.cookie},
       .first = range.first,
       .buckets = range.buckets,
       .to = to,
       .fingerprints = std::as_bytes(fingerprints)};
   for_each_other(shard, owners_of(shard, range),
-                 [&](ShardId shard_id) { post(shard, shard_id, wanted); });
+                 [&](ShardId shard_id) { post(shard, shard_id, requested); });
 }
 
-void do_part(ShardState& shard, Instant now, const shard_messages::SyncPart& mail) {
-  const Decoded<SyncMessage> message = decode_sync(mail.message.subspan(1));
+void handle_sync_part(ShardState& shard, Instant now, const shard_messages::SyncPart& request) {
+  const Decoded<SyncMessage> message = decode_sync(request.message.subspan(1));
   if (!message || !shard.sync) return;
-  NodeRecords records(shard, now);
-  answer_part(mail.from, *message, SyncState::space(shard.options), records);
+  ShardRecords records(shard, now);
+  answer_part(request.from, *message, SyncState::space(shard.options), records);
 }
 
-void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& mail) {
+void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& request) {
   std::array<std::uint32_t, RangeSlot::fingerprints_max> buffer;
-  const std::size_t count = std::min(mail.fingerprints.size() / sizeof buffer[0], buffer.size());
-  std::memcpy(buffer.data(), mail.fingerprints.data(), count * sizeof buffer[0]);
+  const std::size_t count = std::min(request.fingerprints.size() / sizeof buffer[0], buffer.size());
+  std::memcpy(buffer.data(), request.fingerprints.data(), count * sizeof buffer[0]);
   const std::span<const std::uint32_t> seen = std::span(buffer).first(count);
 
-  NodeRecords records(shard, now);
-  SyncOutbox out(records, mail.to, SyncState::space(shard.options));
-  RecordSender sender(out, mail.exchange, 0);
+  ShardRecords records(shard, now);
+  SyncOutbox out(records, request.to, SyncState::space(shard.options));
+  RecordSender sender(out, request.exchange, 0);
   auto visit = [&](const MemberRecord& record) {
     if (!RangeWindow::has_seen(seen, record.hash)) sender.add(record);
     return true;
   };
-  records.for_each_in_buckets(mail.first, mail.buckets, RecordVisitor(visit));
+  records.for_each_in_buckets(request.first, request.buckets, RecordVisitor(visit));
   sender.finish(false);
 }
 
-void take_through(ShardState& shard, Instant now, ShardId from, std::uint64_t number) {
+void on_sync_barrier_ack(ShardState& shard, Instant now, ShardId from, std::uint64_t number) {
   if (!shard.sync) return;
   const auto held = std::ranges::find(shard.sync->held, number, &SyncState::Held::number);
   if (held == shard.sync->held.end()) return;
   held->missing &= ~bit_of(from);
   if (held->missing != 0) return;
-  if (number % answers_each == 0) ask_whether_through(shard, *held, number + 1);
+  if (number % barrier_acks_per_shard == 0) send_sync_barrier(shard, *held, number + 1);
   if (held->missing == 0) release(shard, now, *held);
 }
 

@@ -32,18 +32,18 @@ void hold(ShardState& shard, Instant now, const Endpoint& peer, Bytes message, b
 
 // Asks the other shards to send to `to` their rows for `symbols`, which must be sorted. Returns the
 // symbols that this shard owns.
-std::span<const Symbol> ask_owners(ShardState& shard, std::span<Symbol> symbols,
-                                   const SyncHeader& header, const Endpoint& to);
+std::span<const Symbol> request_rows_from_owners(ShardState& shard, std::span<Symbol> symbols,
+                                                 const SyncHeader& header, const Endpoint& to);
 // Asks the other shards to send their rows in `range` whose name fingerprints are not in the list.
-void ask_for_unseen(ShardState& shard, const BucketRange& range,
-                    std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
-                    const Endpoint& to);
+void request_unseen_rows(ShardState& shard, const BucketRange& range,
+                         std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
+                         const Endpoint& to);
 
 // Handlers for requests from other shards: handle the part of a message that concerns this shard's
 // rows, and send the rows that the peer did not list.
-void do_part(ShardState& shard, Instant now, const shard_messages::SyncPart& mail);
-void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& mail);
+void handle_sync_part(ShardState& shard, Instant now, const shard_messages::SyncPart& request);
+void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& request);
 // Records that shard `from` has completed all work that preceded barrier `number`.
-void take_through(ShardState& shard, Instant now, ShardId from, std::uint64_t number);
+void on_sync_barrier_ack(ShardState& shard, Instant now, ShardId from, std::uint64_t number);
 
 }  // namespace starling

@@ -22,23 +22,23 @@ namespace starling {
 namespace {
 
 // Up to this many members, a failed exchange falls back to a full push/pull.
-constexpr std::uint32_t stream_instead_max = 65'536;
+constexpr std::uint32_t push_pull_fallback_max = 65'536;
 
 // Retries for each request of a join without streams.
-constexpr std::uint8_t join_tries_more = 3;
+constexpr std::uint8_t join_retries = 3;
 
 // Maximum time that an exchange waits for the coded symbols of all shards. Encoding a million rows
 // takes one or two seconds.
-constexpr Duration cells_wait_max = std::chrono::seconds(10);
-constexpr Duration between_cell_looks = std::chrono::milliseconds(5);
+constexpr Duration coded_symbols_timeout = std::chrono::seconds(10);
+constexpr Duration coded_symbols_check_interval = std::chrono::milliseconds(5);
 
 // Starts a full push/pull, at most as often as memberlist would. The interval is measured from the
 // time of the request rather than the response. Otherwise a faster response in the next tick would
 // arrive before the due time, and every other tick would be skipped.
-void full_exchange(ShardState& shard, Instant now, Instant asked, const Endpoint& peer) {
+void full_push_pull(ShardState& shard, Instant now, Instant requested_at, const Endpoint& peer) {
   if (now < shard.sync->full_due) return;
   shard.sync->full_due =
-      asked + push_pull_scale(shard.options.swim.push_pull_interval, shard.nodes());
+      requested_at + push_pull_scale(shard.options.swim.push_pull_interval, shard.nodes());
   dial_push_pull(shard, now, peer, {});
 }
 
@@ -51,7 +51,7 @@ void end_join(ShardState& shard, Instant now, CommandResult result) {
 }
 
 // Call after every call into the exchange. Updates its timer and reports its outcome once it ends.
-void look_after(ShardState& shard, Instant now) {
+void after_exchange_step(ShardState& shard, Instant now) {
   SyncState& sync = *shard.sync;
   const std::optional<Instant> due = sync.exchange.next_due();
   if (due) {
@@ -62,8 +62,9 @@ void look_after(ShardState& shard, Instant now) {
   if (sync.exchange.running() || sync.reported) return;
   sync.reported = true;
   const ExchangeOutcome& outcome = sync.exchange.outcome();
-  const bool heard = outcome.end == ExchangeEnd::converged || outcome.end == ExchangeEnd::differing;
-  end_join(shard, now, heard ? CommandResult::ok : CommandResult::timed_out);
+  const bool responded =
+      outcome.end == ExchangeEnd::converged || outcome.end == ExchangeEnd::differing;
+  end_join(shard, now, responded ? CommandResult::ok : CommandResult::timed_out);
   switch (outcome.end) {
     case ExchangeEnd::running:
       return;
@@ -77,8 +78,8 @@ void look_after(ShardState& shard, Instant now) {
     case ExchangeEnd::aborted:
       // Datagrams may be blocked where a stream still works.
       ++shard.counters.syncs_failed;
-      if (shard.nodes() <= stream_instead_max) {
-        full_exchange(shard, now, now, sync.exchange.peer());
+      if (shard.nodes() <= push_pull_fallback_max) {
+        full_push_pull(shard, now, now, sync.exchange.peer());
       }
       break;
   }
@@ -94,10 +95,10 @@ void look_after(ShardState& shard, Instant now) {
 // checksums are unchanged since the previous one.
 void exchange_events(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t theirs) {
   // Only a push/pull state determines which events are old.
-  if (leaves_past_out(shard)) return dial_push_pull(shard, now, peer, {.events_only = true});
+  if (is_ignoring_old_events(shard)) return dial_push_pull(shard, now, peer, {.events_only = true});
   SyncState::EventDifference& last = shard.sync->event_difference;
   const std::uint32_t ours = shard.events.digest();
-  note_past_known(shard);  // Serf would have run a push/pull by now
+  set_past_known(shard);  // Serf would have run a push/pull by now
   last.listed = !last.listed;
   if (last.listed) return send_event_list(shard, now, peer);
   if (last.ours == ours && last.theirs == theirs) return;
@@ -112,28 +113,28 @@ void begin_exchange(ShardState& shard, Instant now, const Endpoint& peer, SyncCo
     sync.waiting.reset();  // the key changed in the meantime
     return end_join(shard, now, CommandResult::no_capacity);
   }
-  if (!cells_ready(shard, now)) {
-    const Instant until = sync.waiting ? sync.waiting->until : now + cells_wait_max;
+  if (!coded_symbols_ready(shard, now)) {
+    const Instant until = sync.waiting ? sync.waiting->until : now + coded_symbols_timeout;
     if (now >= until) {
       sync.waiting.reset();
       return end_join(shard, now, CommandResult::timed_out);
     }
     sync.waiting = {peer, cookie, until};
-    const TimerId id = timer(FixedTimer::cells);
-    if (!shard.wheel.armed(id)) shard.wheel.arm(id, now + between_cell_looks);
+    const TimerId id = timer(FixedTimer::coded_symbols);
+    if (!shard.wheel.armed(id)) shard.wheel.arm(id, now + coded_symbols_check_interval);
     return;
   }
   sync.waiting.reset();
   ++shard.counters.syncs_started;
   sync.reported = false;
-  NodeRecords records(shard, now);
+  ShardRecords records(shard, now);
   sync.exchange.begin(now, new_exchange_id(shard), peer, cookie, records);
-  look_after(shard, now);
+  after_exchange_step(shard, now);
 }
 
-void on_digest_summary(ShardState& shard, Instant now, Instant asked, const Endpoint& peer,
+void on_digest_summary(ShardState& shard, Instant now, Instant requested_at, const Endpoint& peer,
                        const DigestSummary& theirs) {
-  if (!digests_complete(shard)) return full_exchange(shard, now, asked, peer);
+  if (!digests_complete(shard)) return full_push_pull(shard, now, requested_at, peer);
   const Root ours = shard.view->root();
   if (ours == Root{theirs.root, theirs.count}) {
     ++shard.counters.syncs_equal;
@@ -141,18 +142,19 @@ void on_digest_summary(ShardState& shard, Instant now, Instant asked, const Endp
     begin_exchange(shard, now, peer, theirs.cookie);
   }
   if (shard.nodes() <= small_cluster_max && now >= shard.sync->full_due) {
-    return full_exchange(shard, now, asked, peer);  // also syncs events and left members
+    return full_push_pull(shard, now, requested_at, peer);  // also syncs events and left members
   }
-  const bool told_by_states = shard.nodes() <= small_cluster_max && shard.options.swim.streams;
-  if (!told_by_states) ask_who_has_left(shard, now, peer, theirs.cookie);
+  const bool covered_by_push_pull =
+      shard.nodes() <= small_cluster_max && shard.options.swim.streams;
+  if (!covered_by_push_pull) request_left_members(shard, now, peer, theirs.cookie);
   if (theirs.events != shard.events.digest()) exchange_events(shard, now, peer, theirs.events);
 }
 
 // Registers a pending request that times out at `due`. Returns nullptr if too many are pending.
-SyncState::Ask* note_question(ShardState& shard, const SyncState::Ask& question, Instant due) {
+SyncState::Ask* add_summary_request(ShardState& shard, const SyncState::Ask& request, Instant due) {
   const auto free = std::ranges::find(shard.sync->asks, false, &SyncState::Ask::used);
   if (free == shard.sync->asks.end()) return nullptr;
-  *free = question;
+  *free = request;
   free->used = true;
   free->sequence = shard.next_sequence();
   free->due = due;
@@ -163,11 +165,12 @@ SyncState::Ask* note_question(ShardState& shard, const SyncState::Ask& question,
 // pending. If `name` is empty, any member at the address responds. The ping has no source address,
 // so the ack and its cookie are for the address that the peer observes, which the exchange will
 // also come from.
-bool ask(ShardState& shard, Instant now, std::string_view name, const SyncState::Ask& question) {
-  const Hosted* speaker = shard.hosted.speaker();
-  if (speaker == nullptr) return false;
+bool request_summary(ShardState& shard, Instant now, std::string_view name,
+                     const SyncState::Ask& request) {
+  const Hosted* representative = shard.hosted.representative();
+  if (representative == nullptr) return false;
   const Instant due = now + shard.options.swim.probe_timeout;
-  const SyncState::Ask* const open = note_question(shard, question, due);
+  const SyncState::Ask* const open = add_summary_request(shard, request, due);
   if (open == nullptr) return false;
   // A join without streams needs a starling peer, so its ping carries no gossip. Otherwise a Serf
   // peer would add this member and mark it failed after the join gives up. The peer's ack may still
@@ -177,7 +180,7 @@ bool ask(ShardState& shard, Instant now, std::string_view name, const SyncState:
   send_message(shard, open->peer,
                Ping{.sequence = open->sequence,
                     .node = name,
-                    .source = {.address = {}, .node = shard.hosted.name(*speaker)},
+                    .source = {.address = {}, .node = shard.hosted.name(*representative)},
                     .digest_summary = own_digest_summary(shard, buffer)},
                omit_gossip ? 0 : SIZE_MAX);
   const TimerId id = timer(FixedTimer::sync_ask);
@@ -186,77 +189,78 @@ bool ask(ShardState& shard, Instant now, std::string_view name, const SyncState:
 }
 
 // Keeps the request pending for another timeout.
-void keep_open(ShardState& shard, Instant now, SyncState::Ask& question) {
-  question.used = true;
-  question.sequence = shard.next_sequence();  // ignore further acks of the previous ping
-  question.due = now + shard.options.swim.probe_timeout;
+void keep_request_pending(ShardState& shard, Instant now, SyncState::Ask& request) {
+  request.used = true;
+  request.sequence = shard.next_sequence();  // ignore further acks of the previous ping
+  request.due = now + shard.options.swim.probe_timeout;
   const TimerId id = timer(FixedTimer::sync_ask);
-  if (!shard.wheel.armed(id)) shard.wheel.arm(id, question.due);
+  if (!shard.wheel.armed(id)) shard.wheel.arm(id, request.due);
 }
 
 // Advances a join without streams after a response or a timeout. Two steps precede the table
 // comparison: a ping establishes that the peer is a starling peer, and then its clocks are
 // requested.
-void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& question,
+void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& request,
                           const std::optional<DigestSummary>& theirs) {
   if (theirs) {
-    question.digest_summary = theirs;
-    question.tries_left = join_tries_more;
-  } else if (question.tries_left == 0) {
-    return shard.report.done(now, question.dial.request_id, CommandResult::timed_out, 0,
+    request.digest_summary = theirs;
+    request.tries_left = join_retries;
+  } else if (request.tries_left == 0) {
+    return shard.report.done(now, request.dial.request_id, CommandResult::timed_out, 0,
                              "no response from a starling peer with the same key and label; "
                              "joining a Serf peer requires streams");
   } else {
-    --question.tries_left;
+    --request.tries_left;
   }
-  if (!question.digest_summary) {
-    ask(shard, now, {}, SyncState::Ask(question));
+  if (!request.digest_summary) {
+    request_summary(shard, now, {}, SyncState::Ask(request));
     return;
   }
-  ask_for_clocks(shard, question.peer);
-  keep_open(shard, now, question);
+  request_clocks(shard, request.peer);
+  keep_request_pending(shard, now, request);
 }
 
 // Last step of a join without streams: reconciles the member tables and announces the join.
-void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& question) {
-  const DigestSummary& theirs = *question.digest_summary;
-  if (!question.dial.ignore_old && theirs.events != shard.events.digest()) {
-    send_event_list(shard, now, question.peer);
+void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& request) {
+  const DigestSummary& theirs = *request.digest_summary;
+  if (!request.dial.ignore_old && theirs.events != shard.events.digest()) {
+    send_event_list(shard, now, request.peer);
   }
   if (Root{theirs.root, theirs.count} == shard.view->root()) {
-    if (question.dial.announce) announce_joins(shard, now);
-    return shard.report.done(now, question.dial.request_id, CommandResult::ok);
+    if (request.dial.announce) announce_joins(shard, now);
+    return shard.report.done(now, request.dial.request_id, CommandResult::ok);
   }
-  shard.sync->joins = question.dial;
-  begin_exchange(shard, now, question.peer, theirs.cookie);
+  shard.sync->joins = request.dial;
+  begin_exchange(shard, now, request.peer, theirs.cookie);
 }
 
 // Completes a request. `theirs` is empty after a timeout or an ack without a digest summary.
-void answered(ShardState& shard, Instant now, SyncState::Ask& question,
-              const std::optional<DigestSummary>& theirs) {
-  question.used = false;
+void finish_summary_request(ShardState& shard, Instant now, SyncState::Ask& request,
+                            const std::optional<DigestSummary>& theirs) {
+  request.used = false;
   const bool streams = shard.options.swim.streams;
-  if (!question.periodic && !streams) return join_without_streams(shard, now, question, theirs);
-  if (!theirs && question.tries_left > 0) {
-    --question.tries_left;
-    ask(shard, now, {}, SyncState::Ask(question));
+  if (!request.periodic && !streams) return join_without_streams(shard, now, request, theirs);
+  if (!theirs && request.tries_left > 0) {
+    --request.tries_left;
+    request_summary(shard, now, {}, SyncState::Ask(request));
     return;
   }
-  if (!question.periodic) {
-    question.dial.partial = theirs.has_value();
-    return dial_push_pull(shard, now, question.peer, question.dial);
+  if (!request.periodic) {
+    request.dial.partial = theirs.has_value();
+    return dial_push_pull(shard, now, request.peer, request.dial);
   }
-  if (theirs && !streams) ask_for_clocks(shard, question.peer);
-  const Instant asked = question.due - shard.options.swim.probe_timeout;
-  if (theirs) return on_digest_summary(shard, now, asked, question.peer, *theirs);
-  full_exchange(shard, now, asked, question.peer);
+  if (theirs && !streams) request_clocks(shard, request.peer);
+  const Instant requested_at = request.due - shard.options.swim.probe_timeout;
+  if (theirs) return on_digest_summary(shard, now, requested_at, request.peer, *theirs);
+  full_push_pull(shard, now, requested_at, request.peer);
 }
 
 // Returns whether responding to this initiator message requires the coded symbols.
-bool reads_cells(const SyncMessage& message, const Root& ours) {
-  if (std::holds_alternative<SyncCellsWanted>(message.body)) return true;
+bool needs_coded_symbols(const SyncMessage& message, const Root& ours) {
+  if (std::holds_alternative<SyncCodedSymbolsRequest>(message.body)) return true;
   const auto* digest = std::get_if<SyncDigest>(&message.body);
-  return digest != nullptr && digest->cells.size() > 0 && Root{digest->root, digest->count} != ours;
+  return digest != nullptr && digest->coded_symbols.size() > 0 &&
+         Root{digest->root, digest->count} != ours;
 }
 
 }  // namespace
@@ -272,47 +276,48 @@ bool digests_complete(const ShardState& shard) {
 
 void end_exchange(ShardState& shard, Instant now) {
   shard.sync->exchange.abandon();
-  look_after(shard, now);
+  after_exchange_step(shard, now);
 }
 
 void sync_tick(ShardState& shard, Instant now) {
   shard.wheel.arm(timer(FixedTimer::push_pull), now + shard.options.swim.push_pull_interval);
-  const std::optional<Slot> peer = draw_peer(shard, now, PeerUse::push_pull);
+  const std::optional<Slot> peer = pick_sync_peer(shard, now, PeerUse::push_pull);
   if (peer) compare_with(shard, now, shard.members.name(*peer), shard.members.endpoint(*peer));
 }
 
 void compare_with(ShardState& shard, Instant now, std::string_view name, const Endpoint& peer) {
-  ask(shard, now, name, {.periodic = true, .peer = peer});
+  request_summary(shard, now, name, {.periodic = true, .peer = peer});
 }
 
 void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options) {
   if (!shard.options.swim.streams) {
-    const SyncState::Ask question{.tries_left = join_tries_more, .peer = peer, .dial = options};
-    if (shard.sync && ask(shard, now, {}, question)) return;
+    const SyncState::Ask request{.tries_left = join_retries, .peer = peer, .dial = options};
+    if (shard.sync && request_summary(shard, now, {}, request)) return;
     return shard.report.done(now, options.request_id, CommandResult::no_capacity, 0,
                              "too many concurrent joins");
   }
   const bool large = shard.sync && shard.nodes() > partial_nodes_max;
-  if (large && ask(shard, now, {}, {.peer = peer, .dial = options})) return;
+  if (large && request_summary(shard, now, {}, {.peer = peer, .dial = options})) return;
   dial_push_pull(shard, now, peer, options);
 }
 
 void sync_ask_due(ShardState& shard, Instant now) {
-  for (SyncState::Ask& question : shard.sync->asks) {
-    if (question.used && question.due <= now) answered(shard, now, question, std::nullopt);
+  for (SyncState::Ask& request : shard.sync->asks) {
+    if (request.used && request.due <= now)
+      finish_summary_request(shard, now, request, std::nullopt);
   }
   // Scan in a second pass, because a retry may have reused any entry.
   Instant next = Instant::max();
-  for (const SyncState::Ask& question : shard.sync->asks) {
-    if (question.used) next = std::min(next, question.due);
+  for (const SyncState::Ask& request : shard.sync->asks) {
+    if (request.used) next = std::min(next, request.due);
   }
   if (next != Instant::max()) shard.wheel.arm(timer(FixedTimer::sync_ask), next);
 }
 
 void sync_due(ShardState& shard, Instant now) {
-  NodeRecords records(shard, now);
+  ShardRecords records(shard, now);
   shard.sync->exchange.on_time(now, records);
-  look_after(shard, now);
+  after_exchange_step(shard, now);
 }
 
 void apply_sync(ShardState& shard, Instant now, Bytes message, const Endpoint& from) {
@@ -331,70 +336,71 @@ void apply_sync(ShardState& shard, Instant now, Bytes message, const Endpoint& f
   }
   shard.counters.sync_bytes_in += message.size();
   if (!shard.alone() && pass_on(shard, now, from, message, *decoded)) return;
-  take_sync(shard, now, from, *decoded, message.size());
+  handle_sync_message(shard, now, from, *decoded, message.size());
 }
 
-void take_sync(ShardState& shard, Instant now, const Endpoint& from, const SyncMessage& message,
-               std::size_t bytes) {
-  NodeRecords records(shard, now);
+void handle_sync_message(ShardState& shard, Instant now, const Endpoint& from,
+                         const SyncMessage& message, std::size_t bytes) {
+  ShardRecords records(shard, now);
   if (!message.header.from_responder) {
     // Drop the request while the coded symbols are being built. The peer retries shortly.
-    if (reads_cells(message, records.digest().root()) && !cells_ready(shard, now)) return;
+    if (needs_coded_symbols(message, records.digest().root()) && !coded_symbols_ready(shard, now))
+      return;
     return answer(from, message, SyncState::space(shard.options), records);
   }
-  if (tells_who_has_left(shard, message)) {
+  if (is_left_response(shard, message)) {
     return answer_part(from, message, SyncState::space(shard.options), records);
   }
-  shard.view->note_cell_read();
+  shard.view->count_coded_symbol_read();
   shard.sync->exchange.on_message(now, message, bytes, records);
-  look_after(shard, now);
+  after_exchange_step(shard, now);
 }
 
-void cells_due(ShardState& shard, Instant now) {
-  gather_cells(shard, now);
-  if (!shard.sync->waiting || shard.wheel.armed(timer(FixedTimer::cells))) return;
+void coded_symbols_due(ShardState& shard, Instant now) {
+  build_coded_symbols(shard, now);
+  if (!shard.sync->waiting || shard.wheel.armed(timer(FixedTimer::coded_symbols))) return;
   const SyncState::Waiting waiting = *shard.sync->waiting;
   begin_exchange(shard, now, waiting.peer, waiting.cookie);
 }
 
 bool apply_sync_ack(ShardState& shard, Instant now, const Ack& ack) {
   if (!shard.sync) return false;
-  const auto question = std::ranges::find_if(shard.sync->asks, [&](const SyncState::Ask& each) {
+  const auto request = std::ranges::find_if(shard.sync->asks, [&](const SyncState::Ask& each) {
     return each.used && each.sequence == ack.sequence;
   });
-  if (question == shard.sync->asks.end()) return false;
-  answered(shard, now, *question, read_digest_summary(ack.digest_summary));
+  if (request == shard.sync->asks.end()) return false;
+  finish_summary_request(shard, now, *request, read_digest_summary(ack.digest_summary));
   return true;
 }
 
-bool take_clocks_of_join(ShardState& shard, Instant now, SyncCookie cookie,
-                         const ClockSync& clocks) {
+bool apply_join_clocks(ShardState& shard, Instant now, SyncCookie cookie, const ClockSync& clocks) {
   SyncState& sync = *shard.sync;
-  const auto question = std::ranges::find_if(sync.asks, [&](const SyncState::Ask& each) {
+  const auto request = std::ranges::find_if(sync.asks, [&](const SyncState::Ask& each) {
     return each.used && each.digest_summary && cookie == cookie_for(shard, each.peer.address);
   });
-  if (question == sync.asks.end()) return false;
-  take_clocks(shard, now, clocks, question->dial);
+  if (request == sync.asks.end()) return false;
+  apply_clocks(shard, now, clocks, request->dial);
   // The event clock is now known for all pending joins. Later events count as new.
   for (SyncState::Ask& each : sync.asks) each.dial.ignore_old = false;
   if (sync.exchange.running() || sync.waiting) {
     // Only one exchange runs at a time, so this join restarts after a timeout.
-    question->digest_summary.reset();
-    question->tries_left = join_tries_more;
-    keep_open(shard, now, *question);
+    request->digest_summary.reset();
+    request->tries_left = join_retries;
+    keep_request_pending(shard, now, *request);
     return true;
   }
-  question->used = false;
-  join_by_digests(shard, now, *question);
+  request->used = false;
+  join_by_digests(shard, now, *request);
   return true;
 }
 
-void go_on_by_digests(ShardState& shard, Instant now, const Endpoint& peer) {
+void continue_with_digests(ShardState& shard, Instant now, const Endpoint& peer) {
   if (!shard.sync || shard.sync->exchange.running()) return;
   if (!digests_complete(shard) || now < shard.sync->quiet_until) return;
   // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
   // were retrying a lost one.
-  if (note_question(shard, {.periodic = true, .tries_left = 4, .peer = peer}, now) != nullptr) {
+  if (add_summary_request(shard, {.periodic = true, .tries_left = 4, .peer = peer}, now) !=
+      nullptr) {
     shard.wheel.arm(timer(FixedTimer::sync_ask), now);
   }
 }

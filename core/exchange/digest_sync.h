@@ -30,23 +30,22 @@ void sync_ask_due(ShardState& shard, Instant now);
 void sync_due(ShardState& shard, Instant now);
 // Timer handler that continues building the coded symbols and starts an exchange that waits for
 // them.
-void cells_due(ShardState& shard, Instant now);
+void coded_symbols_due(ShardState& shard, Instant now);
 
 // Handles a message of wire/sync.h, including its type byte. Any shard handles requests; only shard
 // 0 handles responses to this node's exchange.
 void apply_sync(ShardState& shard, Instant now, Bytes message, const Endpoint& from);
 // Handles a decoded message after it has been forwarded to the other shards. `bytes` is its size.
-void take_sync(ShardState& shard, Instant now, const Endpoint& from, const SyncMessage& message,
-               std::size_t bytes);
+void handle_sync_message(ShardState& shard, Instant now, const Endpoint& from,
+                         const SyncMessage& message, std::size_t bytes);
 // Returns true if the ack matches a pending digest summary request.
 bool apply_sync_ack(ShardState& shard, Instant now, const Ack& ack);
 // Returns true if a join without streams was waiting for these clocks. The source address is not
 // checked.
-bool take_clocks_of_join(ShardState& shard, Instant now, SyncCookie cookie,
-                         const ClockSync& clocks);
+bool apply_join_clocks(ShardState& shard, Instant now, SyncCookie cookie, const ClockSync& clocks);
 // Continues after a push/pull with a starling peer, which transfers only part of a large table.
 // Requests the peer's digest summary and fetches the rest with an exchange.
-void go_on_by_digests(ShardState& shard, Instant now, const Endpoint& peer);
+void continue_with_digests(ShardState& shard, Instant now, const Endpoint& peer);
 
 // Returns a new exchange id. It is random because responses are not matched by source address.
 ExchangeId new_exchange_id(ShardState& shard);

@@ -20,12 +20,12 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
     return shard.members.endpoint(*slot);
   }
   if (command.at.port != 0) return command.at;
-  std::array<Slot, 1> drawn;
-  const auto no_reader = [&](Slot slot) {
+  std::array<Slot, 1> sampled;
+  const auto no_recipient = [&](Slot slot) {
     return shard.is_self(slot) || !accepts_direct_messages(shard, slot);
   };
-  if (shard.peers.sample(shard.rng, drawn, no_reader) == 0) return std::nullopt;
-  return shard.members.endpoint(drawn[0]);
+  if (shard.peers.sample(shard.rng, sampled, no_recipient) == 0) return std::nullopt;
+  return shard.members.endpoint(sampled[0]);
 }
 
 }  // namespace
@@ -33,7 +33,7 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
 void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
                          const commands::DirectMessage& command) {
   const auto to = shard.sync ? address_for(shard, command) : std::nullopt;
-  if (!to) return shard.report.done(now, request_id, CommandResult::no_reader);
+  if (!to) return shard.report.done(now, request_id, CommandResult::no_recipient);
   if (command.content.size() > direct_message_bytes_max) {
     return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
   }
@@ -47,12 +47,12 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void take_note(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
-               const DirectMessageFrame& note) {
+void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
+                          const DirectMessageFrame& frame) {
   const events::DirectMessage report{.at = from,
                                      .cookie = cookie,
-                                     .proven = note.shown == cookie_for(shard, from.address),
-                                     .content = note.content};
+                                     .proven = frame.shown == cookie_for(shard, from.address),
+                                     .content = frame.content};
   ++(shard.report.send(now, report) ? shard.counters.direct_messages_received
                                     : shard.counters.direct_messages_dropped);
 }

@@ -14,7 +14,7 @@ namespace starling {
 
 void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
                          const commands::DirectMessage& command);
-void take_note(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
-               const DirectMessageFrame& note);
+void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
+                          const DirectMessageFrame& frame);
 
 }  // namespace starling

@@ -17,15 +17,16 @@ namespace starling {
 namespace {
 
 // Maximum ids per IWANT. Limits amplification by a forged request; the rest is requested next.
-constexpr std::size_t asked_at_once = 32;
+constexpr std::size_t event_ids_per_request = 32;
 // Target number of entries per list. Exceeded only to include all events of one Lamport time.
-constexpr std::size_t marks_usual = 64;
+constexpr std::size_t list_entries_target = 64;
 // A shorter list may be forged, so the response has either ids or a list, not both.
-constexpr std::size_t marks_answered = 16;
-// Ids announced per byte of a received list: eight times its size, but at least marks_usual ids.
-constexpr std::size_t ids_told_a_byte = 1;
+constexpr std::size_t list_entries_min_for_both = 16;
+// Ids announced per byte of a received list: eight times its size, but at least list_entries_target
+// ids.
+constexpr std::size_t ids_per_list_byte = 1;
 // The response timeout is the probe timeout divided by this.
-constexpr int answers_a_probe = 10;
+constexpr int event_timeout_divisor = 10;
 // Backoff starts after this many consecutive unanswered lists for checksum pairs that were tried
 // before. The second value is log2 of the maximum backoff, in pings.
 constexpr std::uint32_t failed_list_attempts = 4, wait_max_log2 = 6;
@@ -42,7 +43,7 @@ void arm(ShardState& shard, Instant now) {
 bool knows_past(const ShardState& shard) {
   const SwimOptions& swim = shard.options.swim;
   return shard.event_lists.past_known || swim.push_pull_interval <= Duration::zero() ||
-         (!swim.streams && !leaves_past_out(shard));
+         (!swim.streams && !is_ignoring_old_events(shard));
 }
 
 // Sends an EventIHave or EventIWant with at most announced_ids_max ids.
@@ -65,12 +66,12 @@ void send_ids(ShardState& shard, const Endpoint& to, std::span<const EventId> id
   }
 }
 
-void note_list_sent(ShardState& shard, Instant now, const Endpoint& peer) {
+void record_list_sent(ShardState& shard, Instant now, const Endpoint& peer) {
   EventLists& lists = shard.event_lists;
   lists.sent[lists.sent_next++ % lists.sent.size()] = {peer,
                                                        now + shard.options.swim.probe_timeout};
 }
-bool answers_list(const ShardState& shard, Instant now, const Endpoint& from) {
+bool is_response_to_list(const ShardState& shard, Instant now, const Endpoint& from) {
   return std::ranges::any_of(shard.event_lists.sent, [&](const EventLists::Sent& list) {
     return now < list.until && list.to == from;
   });
@@ -84,28 +85,29 @@ struct ExtensionIn {
   std::size_t bytes;
 
   void operator()(const EventIHave& message) {
-    std::optional<EventSource> way;  // determined at the first missing event
+    std::optional<EventSource> source;  // determined at the first missing event
     for (std::size_t i = 0; i < message.ids.size(); ++i) {
       if (DeliveryRecord* const known = shard.events.delivery_record_of(message.ids[i])) {
         ++shard.counters.event_ids_duplicate;
         count_up(known->ids);
         count_up(known->progress.duplicates);
       } else {
-        if (!way)
-          way = answers_list(shard, now, from) ? EventSource::repaired : EventSource::requested;
-        shard.event_wants.add(message.ids[i], {from, cookie}, now, *way);
+        if (!source)
+          source = is_response_to_list(shard, now, from) ? EventSource::repaired
+                                                         : EventSource::requested;
+        shard.event_wants.add(message.ids[i], {from, cookie}, now, *source);
       }
     }
-    if (way) ask_for_events(shard, now);
+    if (source) request_events(shard, now);
   }
 
   void operator()(const EventIWant& message) {
     shard.event_lists.failed_attempts = 0;
-    std::array<EventId, asked_at_once> held;
+    std::array<EventId, event_ids_per_request> held;
     std::size_t count = 0;
     const bool trusted = cookie == cookie_for(shard, from.address);
     PacketBatcher packets(shard, from);
-    for (std::size_t i = 0; i < std::min(message.ids.size(), asked_at_once); ++i) {
+    for (std::size_t i = 0; i < std::min(message.ids.size(), event_ids_per_request); ++i) {
       const auto event = shard.events.find(message.ids[i]);
       if (!event || !fits_datagram(shard, *event)) continue;
       held[count++] = message.ids[i];
@@ -128,30 +130,30 @@ struct ExtensionIn {
     if (!knows_past(shard)) return;
     ++shard.event_lists.number;
     std::size_t lacking = 0;
-    for (std::size_t i = 0; i < message.marks.size(); ++i) {
-      const EventRef mark = message.marks[i];
-      const LamportTime time{to_number(message.from) + mark.after};
-      if (const auto known = shard.events.find(mark.id)) {
+    for (std::size_t i = 0; i < message.refs.size(); ++i) {
+      const EventRef entry = message.refs[i];
+      const LamportTime time{to_number(message.from) + entry.after};
+      if (const auto known = shard.events.find(entry.id)) {
         known->delivery->listed = shard.event_lists.number;
       } else if (time >= shard.events.oldest_accepted() && shard.events.is_plausible(time)) {
-        shard.event_wants.add(mark.id, {from, cookie}, now, EventSource::repaired);
+        shard.event_wants.add(entry.id, {from, cookie}, now, EventSource::repaired);
         ++lacking;
       }
     }
     std::array<EventId, 1'024> missing;
     const std::size_t missing_max =
-        std::clamp<std::size_t>(ids_told_a_byte * bytes, marks_usual, missing.size());
+        std::clamp<std::size_t>(ids_per_list_byte * bytes, list_entries_target, missing.size());
     std::size_t count = 0;
     shard.events.newest_first(message.to, [&](const EventBuffer::Held& event) {
       if (event.time < message.from || count == missing_max) return false;
-      const bool told = event.delivery->listed == shard.event_lists.number;
-      if (!told && fits_datagram(shard, event)) missing[count++] = event.id;
+      const bool in_list = event.delivery->listed == shard.event_lists.number;
+      if (!in_list && fits_datagram(shard, event)) missing[count++] = event.id;
       return true;
     });
     if (lacking + count > 0) shard.event_lists.failed_attempts = 0;
-    ask_for_events(shard, now);
+    request_events(shard, now);
     send_ids(shard, from, std::span(missing).first(count));
-    if (count == 0 || message.marks.size() >= marks_answered) compare_older(message);
+    if (count == 0 || message.refs.size() >= list_entries_min_for_both) compare_older(message);
   }
 
   void operator()(const EventChecksum& message) {
@@ -170,18 +172,22 @@ struct ExtensionIn {
   void operator()(const TraceRequest& message) {
     send_trace_response(shard, now, from, cookie, message);
   }
-  void operator()(const TraceResponse& message) { take_report(shard, now, cookie, message); }
+  void operator()(const TraceResponse& message) {
+    apply_trace_response(shard, now, cookie, message);
+  }
   void operator()(const DirectMessageFrame& message) {
-    take_note(shard, now, from, cookie, message);
+    apply_direct_message(shard, now, from, cookie, message);
   }
   void operator()(const MemberIHave& message) {
-    take_member_ids(shard, now, {from, cookie}, message);
+    apply_member_ihave(shard, now, {from, cookie}, message);
   }
-  void operator()(const MemberIWant& message) { tell_members(shard, {from, cookie}, message); }
+  void operator()(const MemberIWant& message) {
+    serve_member_iwant(shard, {from, cookie}, message);
+  }
   void operator()(const ClockSync& message) {
-    if (message.asks) return tell_clocks(shard, from, cookie);
-    if (shard.options.swim.streams || take_clocks_of_join(shard, now, cookie, message)) return;
-    if (cookie == cookie_for(shard, from.address)) take_clocks(shard, now, message);
+    if (message.asks) return send_clock_response(shard, from, cookie);
+    if (shard.options.swim.streams || apply_join_clocks(shard, now, cookie, message)) return;
+    if (cookie == cookie_for(shard, from.address)) apply_clocks(shard, now, message);
   }
 
   void compare_older(const EventIdList& theirs);
@@ -223,10 +229,10 @@ void send_list(ShardState& shard, Instant now, const Endpoint& peer, Covered tim
          out);
   for (const Listed& event : page) {
     const std::uint64_t after = to_number(event.time) - to_number(times.from);
-    put_mark({.after = static_cast<std::uint16_t>(after), .id = event.id}, out);
+    put_event_ref({.after = static_cast<std::uint16_t>(after), .id = event.id}, out);
   }
   ++shard.counters.event_lists_out;
-  note_list_sent(shard, now, peer);
+  record_list_sent(shard, now, peer);
   send_uncompressed(shard, peer, out.written());
 }
 
@@ -238,7 +244,7 @@ void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime
   shard.events.newest_first(before, [&](const EventBuffer::Held& event) {
     if (!fits_datagram(shard, event)) return true;
     const bool next_time = count > 0 && event.time != page[count - 1].time;
-    if (count < event_refs_max && !(next_time && count >= marks_usual)) {
+    if (count < event_refs_max && !(next_time && count >= list_entries_target)) {
       page[count++] = {event.time, event.id};
       return true;
     }
@@ -261,7 +267,7 @@ void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime
 // Both sides continue with their older events until the checksums of the remainder match.
 void ExtensionIn::compare_older(const EventIdList& theirs) {
   const LamportTime oldest = shard.events.oldest_accepted();
-  if (theirs.from <= oldest || !may_answer(shard)) return;
+  if (theirs.from <= oldest || !may_respond(shard)) return;
   if (theirs.oldest < oldest) {
     // This node retains less history than the peer, so the peer must compare the remainder.
     return send_list(shard, now, from, {.from = theirs.from, .to = theirs.from});
@@ -290,19 +296,20 @@ std::uint32_t recent_events_sum(const ShardState& shard) {
   return shard.view->shard(shard_zero).events.load(std::memory_order_relaxed);
 }
 
-void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t sum) {
+void on_peer_event_checksum(ShardState& shard, Instant now, const Endpoint& peer,
+                            std::uint32_t sum) {
   // The join failed but peers have contacted this node. No push/pull will deliver the event clock.
   if (shard.id == shard_zero && !shard.options.swim.streams && !knows_past(shard) &&
-      may_answer(shard)) {
-    return ask_for_clocks(shard, peer);
+      may_respond(shard)) {
+    return request_clocks(shard, peer);
   }
   if (sum == recent_events_sum(shard)) return;
   if (shard.id != shard_zero) {
-    post(shard, shard_zero, shard_messages::EventsOf{.peer = peer, .sum = sum});
+    post(shard, shard_zero, shard_messages::PeerEventChecksum{.peer = peer, .sum = sum});
     return;
   }
   // Skipping is safe, because the next ping triggers the comparison again.
-  if (shard.is_overloaded() || !may_answer(shard) || !knows_past(shard)) return;
+  if (shard.is_overloaded() || !may_respond(shard) || !knows_past(shard)) return;
   EventLists& lists = shard.event_lists;
   const std::uint32_t pair = sum * 0x9e37'79b1 + shard.events.digest();
   std::uint32_t& tried = lists.tried[pair % EventLists::tried_max];
@@ -318,16 +325,16 @@ void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::u
   send_event_list(shard, now, peer);
 }
 
-void note_past_known(ShardState& shard) {
+void set_past_known(ShardState& shard) {
   shard.event_lists.past_known = true;
   shard.event_lists.without_past = false;
 }
 
-void note_join(ShardState& shard, bool ignore_old) {
+void on_join_started(ShardState& shard, bool ignore_old) {
   shard.event_lists.without_past = ignore_old && !shard.event_lists.past_known;
 }
 
-bool leaves_past_out(const ShardState& shard) {
+bool is_ignoring_old_events(const ShardState& shard) {
   return shard.event_lists.without_past;
 }
 
@@ -336,11 +343,11 @@ void send_event_list(ShardState& shard, Instant now, const Endpoint& peer) {
   send_page(shard, now, peer, newest);
 }
 
-void ask_for_events(ShardState& shard, Instant now) {
-  const Instant again = now + shard.options.swim.probe_timeout / answers_a_probe;
-  std::array<EventId, asked_at_once> ids;
+void request_events(ShardState& shard, Instant now) {
+  const Instant again = now + shard.options.swim.probe_timeout / event_timeout_divisor;
+  std::array<EventId, event_ids_per_request> ids;
   WantList::Announcer announcer;
-  while (may_answer(shard)) {
+  while (may_respond(shard)) {
     const std::size_t count = shard.event_wants.take_due(now, again, announcer, ids);
     if (count == 0) break;
     shard.counters.user_events_requested += count;

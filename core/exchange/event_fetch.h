@@ -24,21 +24,22 @@ std::uint32_t recent_events_sum(const ShardState& shard);
 // Maximum size of an event id list.
 inline constexpr std::size_t event_list_bytes_max = 1'024;
 // Handles the event checksum `sum` received from `peer`. Callable on any shard.
-void note_events_of(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t sum);
+void on_peer_event_checksum(ShardState& shard, Instant now, const Endpoint& peer,
+                            std::uint32_t sum);
 // Sends `peer` the ids of the newest events. The peer requests those it lacks and announces those
 // that the list lacks.
 void send_event_list(ShardState& shard, Instant now, const Endpoint& peer);
 // Records that the boundary between events before and after this node's join is known, because a
 // push/pull has happened or was due. Until then the node neither sends nor processes lists: a new
 // node lacks all past events and would treat them as new.
-void note_past_known(ShardState& shard);
+void set_past_known(ShardState& shard);
 // Records the start of a join. With `ignore_old`, the first event clock received determines which
 // events are old, even if it comes from a member other than the one being joined.
-void note_join(ShardState& shard, bool ignore_old);
+void on_join_started(ShardState& shard, bool ignore_old);
 // Returns whether a join with `ignore_old` is still waiting for that event clock.
-bool leaves_past_out(const ShardState& shard);
+bool is_ignoring_old_events(const ShardState& shard);
 // Sends the event requests that are due, including retries. Also the timer handler.
-void ask_for_events(ShardState& shard, Instant now);
+void request_events(ShardState& shard, Instant now);
 
 // Encodes an event as a message, starting with memberlist's type byte, in shard.user_scratch.
 Bytes event_message(ShardState& shard, const EventBuffer::Held& event);

@@ -13,9 +13,9 @@ namespace {
 // Maximum attempts per gap. The chosen member may have missed the event too, or may be new.
 constexpr std::uint32_t tries_max = 4;
 // The first attempts are one gossip tick apart and cost one datagram each.
-constexpr std::uint32_t tries_soon = 2;
+constexpr std::uint32_t fast_tries = 2;
 // Later attempts run at most this many times per push/pull interval.
-constexpr int exchanges_a_push_pull = 8;
+constexpr int repairs_per_push_pull = 8;
 
 // A member of another shard counts as a starling peer only if all live peers are.
 bool is_starling_peer(const ShardState& shard, std::string_view name) {
@@ -29,16 +29,16 @@ bool is_starling_peer(const ShardState& shard, std::string_view name) {
 void event_repair_due(ShardState& shard, Instant now) {
   EventRepair& repair = shard.event_repair;
   if (repair.tries == tries_max || !shard.events.misses(repair.from, repair.to)) {
-    return look_for_gaps(shard, now);
+    return check_event_gaps(shard, now);
   }
   ++repair.tries;
-  const Duration rare =
-      std::max(shard.options.swim.push_pull_interval / exchanges_a_push_pull, gossip_time(shard));
-  const bool soon = gossips_by_ids(shard) && repair.tries <= tries_soon;
-  const Duration again = soon ? shard.options.swim.gossip_interval : rare;
+  const Duration slow_interval =
+      std::max(shard.options.swim.push_pull_interval / repairs_per_push_pull, gossip_time(shard));
+  const bool soon = gossips_by_ids(shard) && repair.tries <= fast_tries;
+  const Duration again = soon ? shard.options.swim.gossip_interval : slow_interval;
   shard.wheel.arm(timer(FixedTimer::event_repair), now + again);
   ++shard.counters.repair_syncs;
-  if (const std::optional<Slot> peer = draw_peer(shard, now, PeerUse::event_repair)) {
+  if (const std::optional<Slot> peer = pick_sync_peer(shard, now, PeerUse::event_repair)) {
     repair_events_from(shard, now, shard.members.name(*peer), shard.members.endpoint(*peer));
   }
 }
@@ -46,8 +46,8 @@ void event_repair_due(ShardState& shard, Instant now) {
 void repair_events_from(ShardState& shard, Instant now, std::string_view name,
                         const Endpoint& peer) {
   // The first slow attempt uses a stream, because lists omit events too large for a datagram.
-  const bool soon = gossips_by_ids(shard) && shard.event_repair.tries <= tries_soon;
-  if (shard.sync && shard.event_repair.tries != tries_soon + 1 && is_starling_peer(shard, name)) {
+  const bool soon = gossips_by_ids(shard) && shard.event_repair.tries <= fast_tries;
+  if (shard.sync && shard.event_repair.tries != fast_tries + 1 && is_starling_peer(shard, name)) {
     return send_event_list(shard, now, peer);
   }
   if (soon) return;  // too early to use a stream with a Serf peer

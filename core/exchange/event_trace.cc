@@ -16,11 +16,11 @@ using std::chrono::microseconds;
 
 constexpr std::uint32_t trace_rounds_max = 3;
 // Maximum rows that a shard scans for starling peers. The scan takes a few milliseconds.
-constexpr std::uint32_t looks_max = 65'536;
+constexpr std::uint32_t trace_scan_rows_max = 65'536;
 // Upper bound on the event age that a peer can report: ten years.
 constexpr std::uint64_t age_us_max = 1'000'000ull * 60 * 60 * 24 * 3'650;
 
-DeliveryStats account_of(const DeliveryRecord& delivery) {
+DeliveryStats delivery_stats_of(const DeliveryRecord& delivery) {
   return {.source = delivery.source,
           .hops = delivery.progress.hop,
           .copies = delivery.copies,
@@ -33,28 +33,29 @@ void report_local_delivery(ShardState& shard, Instant now, std::uint64_t request
                            const EventBuffer::Held& event) {
   const std::uint32_t others =
       shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
-  shard.report.offer(now, events::DeliveryReport{.request_id = request_id,
-                                                 .at = {},
-                                                 .has = true,
-                                                 .came = event.delivery->received_at,
-                                                 .within = {},
-                                                 .account = account_of(*event.delivery),
-                                                 .time = event.time,
-                                                 .payload_bytes = static_cast<std::uint32_t>(
-                                                     event.event.payload.size()),
-                                                 .gossip = event.delivery->rule,
-                                                 .members = others + 1,
-                                                 .name = event.event.name});
+  shard.report.offer(now,
+                     events::DeliveryReport{
+                         .request_id = request_id,
+                         .at = {},
+                         .has = true,
+                         .came = event.delivery->received_at,
+                         .within = {},
+                         .delivery_stats = delivery_stats_of(*event.delivery),
+                         .time = event.time,
+                         .payload_bytes = static_cast<std::uint32_t>(event.event.payload.size()),
+                         .gossip = event.delivery->rule,
+                         .members = others + 1,
+                         .name = event.event.name});
 }
 
 // Fills `chosen` with the distinct endpoints of random live starling peers. Returns their number.
-std::size_t draw_trace_peers(ShardState& shard, std::span<Endpoint> chosen) {
+std::size_t sample_trace_peers(ShardState& shard, std::span<Endpoint> chosen) {
   const std::uint32_t members = shard.peers.size();
   if (members == 0) return 0;
   // The list is shuffled, so the entries after a random index are a random sample.
   const std::uint32_t first = shard.rng.below(members);
   std::size_t count = 0;
-  for (std::uint32_t look = 0; look < std::min(members, looks_max); ++look) {
+  for (std::uint32_t look = 0; look < std::min(members, trace_scan_rows_max); ++look) {
     if (count == chosen.size()) break;
     const Slot slot = shard.peers.at((first + look) % members);
     if (shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
@@ -134,15 +135,16 @@ void trace_event(ShardState& shard, Instant now, std::uint64_t request_id,
   std::array<std::uint8_t, shards_max> share{};
   const auto own = static_cast<std::size_t>(shard.id);
   share[own] = static_cast<std::uint8_t>(sample);
-  if (!shard.alone()) share = shard.view->deal(&ShardView::live_starling_peers, shard.rng, sample);
+  if (!shard.alone())
+    share = shard.view->distribute(&ShardView::live_starling_peers, shard.rng, sample);
   for (std::size_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
     if (shard_id == own || share[shard_id] == 0) continue;
     trace.awaited += share[shard_id];
     post(shard, ShardId{static_cast<std::uint8_t>(shard_id)},
-         shard_messages::TracePeersWanted{.trace = trace.number, .members = share[shard_id]});
+         shard_messages::TracePeersRequest{.trace = trace.number, .members = share[shard_id]});
   }
   std::array<Endpoint, commands::delivery_reports_max> peers;
-  const std::size_t count = draw_trace_peers(shard, std::span(peers).first(share[own]));
+  const std::size_t count = sample_trace_peers(shard, std::span(peers).first(share[own]));
   for (const Endpoint& at : std::span(peers).first(count)) add_trace_peer(trace, at);
   trace.awaited += trace.count;
   if (trace.awaited == 0) return end_trace(shard, now);
@@ -168,17 +170,17 @@ void event_trace_due(ShardState& shard, Instant now) {
                   trace.next < trace.count ? now : trace.next_round);
 }
 
-void name_trace_peers(ShardState& shard, ShardId from,
-                      const shard_messages::TracePeersWanted& message) {
+void report_trace_peers(ShardState& shard, ShardId from,
+                        const shard_messages::TracePeersRequest& message) {
   std::array<Endpoint, commands::delivery_reports_max> peers;
-  const std::size_t wanted = std::min<std::size_t>(message.members, peers.size());
-  const std::size_t count = draw_trace_peers(shard, std::span(peers).first(wanted));
+  const std::size_t requested = std::min<std::size_t>(message.members, peers.size());
+  const std::size_t count = sample_trace_peers(shard, std::span(peers).first(requested));
   for (const Endpoint& at : std::span(peers).first(count)) {
     post(shard, from, shard_messages::TracePeer{.trace = message.trace, .at = at});
   }
 }
 
-void ask_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message) {
+void on_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message) {
   EventTracing& trace = shard.event_tracing;
   if (trace.request_id == 0 || message.trace != trace.number) return;
   const auto asked = std::span(trace.asked).first(trace.count);
@@ -199,7 +201,7 @@ void send_trace_response(ShardState& shard, Instant now, const Endpoint& from, S
     const auto age = std::chrono::duration_cast<microseconds>(now - event->delivery->received_at);
     delivery_report.age = static_cast<std::uint64_t>(std::max<std::int64_t>(age.count(), 0));
     delivery_report.has = true;
-    delivery_report.account = account_of(*event->delivery);
+    delivery_report.delivery_stats = delivery_stats_of(*event->delivery);
   }
   std::array<std::byte, 64> buffer;
   Writer out(buffer);
@@ -207,7 +209,8 @@ void send_trace_response(ShardState& shard, Instant now, const Endpoint& from, S
   send_uncompressed(shard, from, out.written());
 }
 
-void take_report(ShardState& shard, Instant now, SyncCookie cookie, const TraceResponse& message) {
+void apply_trace_response(ShardState& shard, Instant now, SyncCookie cookie,
+                          const TraceResponse& message) {
   EventTracing& trace = shard.event_tracing;
   const std::uint64_t peer = message.echo >> 32;
   if (trace.request_id == 0 || message.id != trace.event || peer >= trace.count) return;
@@ -224,7 +227,7 @@ void take_report(ShardState& shard, Instant now, SyncCookie cookie, const TraceR
                                                  .has = message.has,
                                                  .came = sent + within - age,
                                                  .within = within,
-                                                 .account = message.account});
+                                                 .delivery_stats = message.delivery_stats});
   if (trace.answered == trace.awaited) end_trace(shard, now);
 }
 

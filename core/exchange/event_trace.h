@@ -19,13 +19,14 @@ void trace_event(ShardState& shard, Instant now, std::uint64_t request_id,
 void event_trace_due(ShardState& shard, Instant now);
 // The first function samples this shard's peers for the tracing shard `from`. The second runs on
 // the tracing shard and adds one sampled peer to the trace.
-void name_trace_peers(ShardState& shard, ShardId from,
-                      const shard_messages::TracePeersWanted& message);
-void ask_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message);
+void report_trace_peers(ShardState& shard, ShardId from,
+                        const shard_messages::TracePeersRequest& message);
+void on_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message);
 
 // Handlers for a peer's trace request, and for a response to this node's request.
 void send_trace_response(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
                          const TraceRequest& message);
-void take_report(ShardState& shard, Instant now, SyncCookie cookie, const TraceResponse& message);
+void apply_trace_response(ShardState& shard, Instant now, SyncCookie cookie,
+                          const TraceResponse& message);
 
 }  // namespace starling

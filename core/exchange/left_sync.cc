@@ -9,36 +9,36 @@
 
 namespace starling {
 
-void ask_who_has_left(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie) {
+void request_left_members(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie) {
   const SyncHeader request{.exchange = new_exchange_id(shard), .cookie = cookie};
-  shard.sync->left_question = request;
-  ask_about_failed(shard, now, request, peer);
+  shard.sync->left_request = request;
+  request_left_members_of_shard(shard, now, request, peer);
   if (shard.alone()) return;
   post_all(shard, shard_messages::SyncFailed{.question = request, .peer = peer});
 }
 
-void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& request,
-                      const Endpoint& peer) {
+void request_left_members_of_shard(ShardState& shard, Instant now, const SyncHeader& request,
+                                   const Endpoint& peer) {
   const std::span<const Slot> failed = shard.serf.failed();
   if (failed.empty()) return;
-  NodeRecords records(shard, now);
+  ShardRecords records(shard, now);
   SyncOutbox out(records, peer, SyncState::space(shard.options));
   RecordSender sender(out, request, 0);
   // Start at a random index, so that the next request covers other members.
   const std::size_t first = shard.rng.below(failed.size());
-  for (std::size_t i = 0; i < std::min<std::size_t>(failed.size(), failed_asked_max); ++i) {
+  for (std::size_t i = 0; i < std::min<std::size_t>(failed.size(), left_requests_max); ++i) {
     const Slot slot = failed[(first + i) % failed.size()];
-    sender.add(question_about(shard.members.name(slot), shard.members.hash(slot)));
+    sender.add(left_request_for(shard.members.name(slot), shard.members.hash(slot)));
   }
   sender.finish(false);
 }
 
 // Before the first request the header is all zeros, which any sender could match.
-bool tells_who_has_left(const ShardState& shard, const SyncMessage& message) {
-  const SyncHeader& asked = shard.sync->left_question;
+bool is_left_response(const ShardState& shard, const SyncMessage& message) {
+  const SyncHeader& pending = shard.sync->left_request;
   const SyncHeader& header = message.header;
-  return asked.cookie != SyncCookie{} && header.from_responder &&
-         header.exchange == asked.exchange && header.cookie == asked.cookie &&
+  return pending.cookie != SyncCookie{} && header.from_responder &&
+         header.exchange == pending.exchange && header.cookie == pending.cookie &&
          std::holds_alternative<SyncRecords>(message.body);
 }
 

@@ -13,15 +13,15 @@
 namespace starling {
 
 // Maximum failed members per request and shard.
-inline constexpr std::uint32_t failed_asked_max = 64;
+inline constexpr std::uint32_t left_requests_max = 64;
 
 // Makes every shard query the peer about its own failed members. `cookie` is the one that the peer
 // issued. Shard 0 only.
-void ask_who_has_left(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie);
+void request_left_members(ShardState& shard, Instant now, const Endpoint& peer, SyncCookie cookie);
 // Queries the peer about this shard's failed members. Responses carry the header's exchange id.
-void ask_about_failed(ShardState& shard, Instant now, const SyncHeader& request,
-                      const Endpoint& peer);
+void request_left_members_of_shard(ShardState& shard, Instant now, const SyncHeader& request,
+                                   const Endpoint& peer);
 // Returns whether the message is a response to the latest such query.
-bool tells_who_has_left(const ShardState& shard, const SyncMessage& message);
+bool is_left_response(const ShardState& shard, const SyncMessage& message);
 
 }  // namespace starling

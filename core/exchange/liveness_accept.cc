@@ -17,16 +17,16 @@ void close_liveness(ShardState& shard, InboundLiveness& liveness) {
 }  // namespace
 
 bool accept_liveness(ShardState& shard, const Session& session) {
-  const InboundLiveness wanted{.used = true,
-                               .stream = session.id,
-                               .target = NameHash{session.liveness.target},
-                               .from = NameHash{session.liveness.from},
-                               .source = source_of(session.peer.address)};
+  const InboundLiveness incoming{.used = true,
+                                 .stream = session.id,
+                                 .target = NameHash{session.liveness.target},
+                                 .from = NameHash{session.liveness.from},
+                                 .source = source_of(session.peer.address)};
   std::uint32_t of_source = 0;
   for (InboundLiveness& each : shard.liveness_connections.inbound) {
-    if (!each.used || each.source != wanted.source) continue;
+    if (!each.used || each.source != incoming.source) continue;
     // A previous connection from the same observer is dead, although this end has not noticed yet.
-    const bool again = each.target == wanted.target && each.from == wanted.from;
+    const bool again = each.target == incoming.target && each.from == incoming.from;
     again ? close_liveness(shard, each) : void(++of_source);
   }
   const auto free =
@@ -34,7 +34,7 @@ bool accept_liveness(ShardState& shard, const Session& session) {
   if (of_source >= LivenessConnections::source_max ||
       free == shard.liveness_connections.inbound.end())
     return false;
-  *free = wanted;
+  *free = incoming;
   shard.out.stream({.kind = StreamOp::Kind::keep, .stream = session.id, .to = {}, .bytes = {}});
   return true;
 }

@@ -3,7 +3,7 @@
 // The connections stay idle; the kernel closes them when the process exits
 // (rounds/liveness_dial.h). Each starts as a normal session, subject to the usual deadline and
 // admission policy. It is taken over once its first message has arrived, which requires the cluster
-// key. The limits are LivenessConnections::taken_max in total and LivenessConnections::source_max
+// key. The limits are LivenessConnections::inbound_max in total and LivenessConnections::source_max
 // per source. Beyond them the stream is closed, and the observer relies on heartbeats alone.
 #pragma once
 

@@ -11,7 +11,7 @@ namespace starling {
 namespace {
 
 // Space reserved before the nodes for the header, whose size depends on what follows.
-constexpr std::size_t header_room_bytes = 64;
+constexpr std::size_t header_reserve_bytes = 64;
 // Upper bound on the overhead of encryption and a label.
 constexpr std::size_t envelope_buffer_bytes = 512;
 // Maximum size of a status entry without its name: lengths and a time.
@@ -20,7 +20,7 @@ constexpr std::size_t status_bytes = 12;
 constexpr std::size_t member_bytes_min = 64;
 
 // Returns the maximum state size that peers accept, excluding the envelope.
-std::size_t state_buffer(const ShardState& shard) {
+std::size_t state_bytes_max(const ShardState& shard) {
   const StateLimits& limits = shard.options.state_limits;
   const std::size_t whole = shard.cipher.enabled() ? limits.sealed_bytes_max : limits.bytes_max;
   return whole - std::min(whole, envelope_buffer_bytes);
@@ -35,7 +35,7 @@ StateShare share_of(const ShardState& shard) {
   // Add one per shard: a shard without listed members may still have left members.
   const std::uint64_t mine = shard.peers.size() + 1;
   const std::uint64_t all = std::max<std::uint64_t>(mine, shard.nodes() + shard.shards);
-  return {.bytes = state_buffer(shard) / 4 * 3 * mine / all,
+  return {.bytes = state_bytes_max(shard) / 4 * 3 * mine / all,
           .nodes = static_cast<std::uint32_t>(shard.options.state_limits.nodes_max * mine / all)};
 }
 
@@ -87,27 +87,27 @@ bool write_all(const ShardState& shard, const StateShare& share, MutableBytes bu
 }
 
 // A circular range of a continuously shuffled list, and therefore a random sample.
-struct Stretch {
+struct SampleRange {
   std::uint32_t first = 0, count = 0;
 };
 
 // Selects as many left members as fit in `bytes_max`.
-Stretch choose_left(ShardState& shard, std::size_t bytes_max) {
+SampleRange choose_left(ShardState& shard, std::size_t bytes_max) {
   const std::span<const Slot> left = shard.serf.left();
-  Stretch stretch;
-  if (left.empty()) return stretch;
-  stretch.first = shard.rng.below(static_cast<std::uint32_t>(left.size()));
-  for (std::size_t bytes = 0; stretch.count < left.size(); ++stretch.count) {
-    const Slot slot = left[(stretch.first + stretch.count) % left.size()];
+  SampleRange range;
+  if (left.empty()) return range;
+  range.first = shard.rng.below(static_cast<std::uint32_t>(left.size()));
+  for (std::size_t bytes = 0; range.count < left.size(); ++range.count) {
+    const Slot slot = left[(range.first + range.count) % left.size()];
     bytes += 2 * (shard.members.name(slot).size() + status_bytes);
     if (bytes > bytes_max) break;
   }
-  return stretch;
+  return range;
 }
 
 // Calls fn(Slot) for the local members, then for the sampled others. Stops if fn returns false.
 template <class Fn>
-void for_each_sampled(ShardState& shard, const Stretch& stretch, Fn&& fn) {
+void for_each_sampled(ShardState& shard, const SampleRange& range, Fn&& fn) {
   std::uint32_t own = 0;
   bool more = true;
   shard.hosted.for_each([&](const Hosted& member) {
@@ -116,8 +116,8 @@ void for_each_sampled(ShardState& shard, const Stretch& stretch, Fn&& fn) {
     ++own;
     more = fn(member.slot);
   });
-  for (std::uint32_t i = 0; more && i < stretch.count; ++i) {
-    const Slot slot = shard.peers.at((stretch.first + i) % shard.peers.size());
+  for (std::uint32_t i = 0; more && i < range.count; ++i) {
+    const Slot slot = shard.peers.at((range.first + i) % shard.peers.size());
     if (!shard.is_self(slot)) more = fn(slot);
   }
 }
@@ -127,10 +127,10 @@ LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uin
                             MutableBytes buffer) {
   LocalStatePart part;
   if (shard.peers.empty()) return part;
-  const Stretch sample{.first = shard.rng.below(shard.peers.size()),
-                       .count = std::min(members_max, shard.peers.size())};
+  const SampleRange sample{.first = shard.rng.below(shard.peers.size()),
+                           .count = std::min(members_max, shard.peers.size())};
   const std::span<const Slot> left = shard.serf.left();
-  const Stretch gone = choose_left(shard, share.bytes / 8);
+  const SampleRange gone = choose_left(shard, share.bytes / 8);
   Writer out(buffer);
   std::size_t names_bytes = share.bytes / 8;  // bytes reserved for the data after the nodes
   for_each_sampled(shard, sample, [&](Slot slot) {
@@ -175,7 +175,7 @@ class StateParts {
   void add(const ShardState& shard, const LocalStatePart& part) {
     const std::size_t bytes = part.nodes.size() + part.left.size() + part.statuses.size();
     if (bytes == 0) return;  // for example, this shard's own entry among the gathered parts
-    if (bytes_ + bytes > state_buffer(shard) - header_room_bytes) return;
+    if (bytes_ + bytes > state_bytes_max(shard) - header_reserve_bytes) return;
     if (nodes_ + part.node_count > shard.options.state_limits.nodes_max) return;
     bytes_ += bytes;
     nodes_ += part.node_count;
@@ -224,18 +224,18 @@ LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBy
   return write_sample(shard, share, sampled ? partial_nodes_max : shard.peers.size(), buffer);
 }
 
-Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes part_buffer,
-                      MutableBytes buffer) {
-  if (buffer.size() < header_room_bytes) return {};
+Bytes build_push_pull(ShardState& shard, const LocalStateOptions& contents,
+                      MutableBytes part_buffer, MutableBytes buffer) {
+  if (buffer.size() < header_reserve_bytes) return {};
   LocalStatePart own;
   StateParts parts;
-  if (!wish.events_only) {
-    own = write_local_state_part(shard, wish.partial, part_buffer);
+  if (!contents.events_only) {
+    own = write_local_state_part(shard, contents.partial, part_buffer);
     parts.add(shard, own);
     for (const LocalStatePart& part : shard.local_state_gather.parts) parts.add(shard, part);
   }
-  const MutableBytes rest = buffer.subspan(header_room_bytes);
-  Writer body(rest.first(std::min(rest.size(), state_buffer(shard))));
+  const MutableBytes rest = buffer.subspan(header_reserve_bytes);
+  Writer body(rest.first(std::min(rest.size(), state_bytes_max(shard))));
   parts.put(&LocalStatePart::nodes, body);
   if (!body.ok()) return {};
   const std::size_t nodes_bytes = body.size();
@@ -247,16 +247,16 @@ Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes par
   }
   if (!body.ok()) return {};
 
-  std::array<std::byte, header_room_bytes> header_bytes;
+  std::array<std::byte, header_reserve_bytes> header_bytes;
   Writer header(header_bytes);
   encode(
       PushPullHeader{.nodes = static_cast<std::int64_t>(parts.count(&LocalStatePart::node_count)),
                      .user_state_bytes = static_cast<std::int64_t>(body.size() - nodes_bytes),
-                     .join = wish.join,
+                     .join = contents.join,
                      .digests = shard.sync.has_value()},
       header, SignedStyle::unsigned_form);
   CHECK(header.ok());
-  const std::size_t start = header_room_bytes - header.size();
+  const std::size_t start = header_reserve_bytes - header.size();
   std::copy(header.written().begin(), header.written().end(),
             buffer.begin() + static_cast<std::ptrdiff_t>(start));
   return Bytes(buffer).subspan(start, header.size() + body.size());

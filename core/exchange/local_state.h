@@ -11,7 +11,7 @@
 namespace starling {
 
 // Selects the contents of a push/pull state.
-struct StateWish {
+struct LocalStateOptions {
   bool join = false;
   bool events_only = false;  // no members
   bool partial = false;      // a sample of a large table suffices: the peer continues with digests
@@ -22,10 +22,10 @@ inline constexpr std::uint32_t partial_nodes_max = 1'024;
 // Builds the push/pull message in `buffer`, starting with the type byte. Returns an empty span if
 // it does not fit. It contains this shard's part, which is first written to `part_buffer`, and the
 // gathered parts of the other shards.
-Bytes build_push_pull(ShardState& shard, const StateWish& wish, MutableBytes part_buffer,
-                      MutableBytes buffer);
+Bytes build_push_pull(ShardState& shard, const LocalStateOptions& contents,
+                      MutableBytes part_buffer, MutableBytes buffer);
 // Writes this shard's part of the message. The part is limited to a share of the size that peers
-// accept, proportional to the shard's members. See StateWish for `partial`.
+// accept, proportional to the shard's members. See LocalStateOptions for `partial`.
 LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer);
 
 }  // namespace starling

@@ -12,9 +12,11 @@ namespace starling {
 // Starts a gather unless one is running. Returns false if this is the only shard.
 bool start_gathering(ShardState& shard, Instant now);
 // Handles a request for this shard's part.
-void give_local_state(ShardState& shard, ShardId to, const shard_messages::LocalStateRequest& mail);
+void send_local_state_part(ShardState& shard, ShardId to,
+                           const shard_messages::LocalStateRequest& message);
 // Stores a received part and returns true if it was the last. The parts remain valid until the next
 // gather starts.
-bool take_local_state(ShardState& shard, ShardId from, const shard_messages::LocalState& mail);
+bool receive_local_state_part(ShardState& shard, ShardId from,
+                              const shard_messages::LocalState& message);
 
 }  // namespace starling

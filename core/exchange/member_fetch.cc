@@ -13,15 +13,16 @@ namespace starling {
 namespace {
 
 // Maximum members per IWANT. Limits amplification by a forged request; the rest is requested next.
-constexpr std::size_t members_at_once = 32;
+constexpr std::size_t members_per_request = 32;
 // The response timeout is the probe timeout divided by this.
-constexpr int answers_a_probe_time = 10;
+constexpr int member_timeout_divisor = 10;
 
 using MessageBuffer = std::array<std::byte, extension_header_bytes + member_ids_bytes_max>;
 
 // Forwards the ids of other shards' members to their owners.
 template <class Message>
-void hand_on(ShardState& shard, const WantList::Announcer& from, const Message& message) {
+void forward_member_ids(ShardState& shard, const WantList::Announcer& from,
+                        const Message& message) {
   for (std::uint32_t i = 0; !shard.alone() && i < shard.shards; ++i) {
     const ShardId shard_id{static_cast<std::uint8_t>(i)};
     if (shard_id == shard.id) continue;
@@ -59,9 +60,9 @@ Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
 
 }  // namespace
 
-void take_member_ids(ShardState& shard, Instant now, const WantList::Announcer& announcer,
-                     const MemberIHave& message) {
-  hand_on(shard, announcer, message);
+void apply_member_ihave(ShardState& shard, Instant now, const WantList::Announcer& announcer,
+                        const MemberIHave& message) {
+  forward_member_ids(shard, announcer, message);
   message.ids.for_each([&](const MemberId& id) { shard.members.prefetch(NameHash{id.name}); });
   message.ids.for_each([&](const MemberId& id) { shard.members.prefetch_row(NameHash{id.name}); });
   message.ids.for_each([&](const MemberId& id) {
@@ -77,13 +78,14 @@ void take_member_ids(ShardState& shard, Instant now, const WantList::Announcer& 
                              to_number(id.incarnation));
     }
   });
-  ask_about_members(shard, now);
+  request_member_updates(shard, now);
 }
 
-void tell_members(ShardState& shard, const WantList::Announcer& asker, const MemberIWant& message) {
-  hand_on(shard, asker, message);
-  const SyncCookie cookie = cookie_for(shard, asker.at.address);
-  const bool trusted = asker.cookie == cookie;
+void serve_member_iwant(ShardState& shard, const WantList::Announcer& requester,
+                        const MemberIWant& message) {
+  forward_member_ids(shard, requester, message);
+  const SyncCookie cookie = cookie_for(shard, requester.at.address);
+  const bool trusted = requester.cookie == cookie;
   const std::uint64_t bytes_before = shard.counters.bytes_out;
   MessageBuffer ids_buffer;
   Writer ids(ids_buffer);
@@ -92,7 +94,7 @@ void tell_members(ShardState& shard, const WantList::Announcer& asker, const Mem
   std::size_t count = 0;
   message.ids.for_each([&](const MemberId& id) {
     const NameHash name{id.name};
-    if (!shard.owns(name) || ++count > members_at_once) return;
+    if (!shard.owns(name) || ++count > members_per_request) return;
     const std::optional<Slot> slot = shard.members.find(name);
     if (!slot || !shard.members.listed(*slot) || !is_exposed(shard.members.state(*slot))) return;
     if (!trusted) {
@@ -103,22 +105,22 @@ void tell_members(ShardState& shard, const WantList::Announcer& asker, const Mem
     const Bytes alive = alive_message(shard, *slot, buffer);
     if (builder.parts() > 0 &&
         builder.size() + alive.size() + 2 * compound_part_overhead_bytes > tx_buffer_size(shard)) {
-      send_datagram(shard, asker.at, builder.finish(), false);
+      send_datagram(shard, requester.at, builder.finish(), false);
       builder = CompoundBuilder(shard.packet_scratch);
     }
     if (!may_send(shard)) return;
     builder.add(alive);
     ++shard.counters.member_updates_served;
   });
-  if (builder.parts() > 0) send_datagram(shard, asker.at, builder.finish(), false);
+  if (builder.parts() > 0) send_datagram(shard, requester.at, builder.finish(), false);
   // Wrong cookie: announce the ids again, with the cookie for the request's source address.
-  if (ids.size() > extension_header_bytes) send_uncompressed(shard, asker.at, ids.written());
+  if (ids.size() > extension_header_bytes) send_uncompressed(shard, requester.at, ids.written());
   spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
 }
 
-void ask_about_members(ShardState& shard, Instant now) {
-  const Instant again = now + shard.options.swim.probe_timeout / answers_a_probe_time;
-  std::array<EventId, members_at_once> names;
+void request_member_updates(ShardState& shard, Instant now) {
+  const Instant again = now + shard.options.swim.probe_timeout / member_timeout_divisor;
+  std::array<EventId, members_per_request> names;
   WantList::Announcer announcer;
   while (may_send(shard)) {
     const std::size_t count = shard.member_wants.take_due(now, again, announcer, names);

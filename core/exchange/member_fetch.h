@@ -12,11 +12,12 @@
 namespace starling {
 
 // Handles an IHAVE. `announcer` holds the sender's endpoint and the cookie that it issued.
-void take_member_ids(ShardState& shard, Instant now, const WantList::Announcer& announcer,
-                     const MemberIHave& message);
+void apply_member_ihave(ShardState& shard, Instant now, const WantList::Announcer& announcer,
+                        const MemberIHave& message);
 // Handles an IWANT. `requester` holds the sender's endpoint and the cookie that it echoed.
-void tell_members(ShardState& shard, const WantList::Announcer& asker, const MemberIWant& message);
+void serve_member_iwant(ShardState& shard, const WantList::Announcer& requester,
+                        const MemberIWant& message);
 // Sends the member requests that are due, including retries. Also the timer handler.
-void ask_about_members(ShardState& shard, Instant now);
+void request_member_updates(ShardState& shard, Instant now);
 
 }  // namespace starling

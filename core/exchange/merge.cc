@@ -56,9 +56,10 @@ bool MergeSink::on_node(const NodeState& state) {
                   {.subject = hash});
       break;
     case MergeAction::suspect:
-      apply_suspect(
-          shard_, now_,
-          {.incarnation = state.incarnation, .node = state.name, .from = shard_.speaker_name()});
+      apply_suspect(shard_, now_,
+                    {.incarnation = state.incarnation,
+                     .node = state.name,
+                     .from = shard_.representative_name()});
       break;
     case MergeAction::left:
       apply_dead(shard_, now_,
@@ -85,10 +86,10 @@ void MergeSink::pass_on(const NodeState& state) {
              out);
       break;
     case MergeAction::suspect:
-      encode(
-          Suspect{
-              .incarnation = state.incarnation, .node = state.name, .from = shard_.speaker_name()},
-          out);
+      encode(Suspect{.incarnation = state.incarnation,
+                     .node = state.name,
+                     .from = shard_.representative_name()},
+             out);
       break;
     case MergeAction::left:
       encode(Dead{.incarnation = state.incarnation, .node = state.name, .from = state.name}, out);
@@ -168,7 +169,7 @@ void MergeSink::on_member_clock(LamportTime time) {
 }
 
 void MergeSink::on_event_clock(LamportTime time) {
-  take_event_clock(shard_, now_, time, session_.dial);
+  apply_event_clock(shard_, now_, time, session_.dial);
 }
 
 void MergeSink::on_query_clock(LamportTime time) {

@@ -9,7 +9,7 @@ namespace starling {
 
 void reconnect_tick(ShardState& shard, Instant now) {
   shard.wheel.arm(timer(FixedTimer::reconnect), now + shard.options.serf.reconnect_interval);
-  if (!shard.any_alive_itself()) return;
+  if (!shard.any_hosted_staying()) return;
   // Each shard tries its own failed members, with a probability proportional to its share of the
   // live members. The total rate then equals that of a single shard. If no peer is alive, every
   // shard tries.

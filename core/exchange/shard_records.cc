@@ -13,11 +13,11 @@
 
 namespace starling {
 
-NodeRecords::NodeRecords(ShardState& shard, Instant now)
+ShardRecords::ShardRecords(ShardState& shard, Instant now)
     : shard_(shard), now_(now), digest_(shard.view->digests(shard.id, tables_)) {}
 
-void NodeRecords::for_each_in_buckets(Bucket first, std::uint32_t buckets,
-                                      const RecordVisitor& visit) const {
+void ShardRecords::for_each_in_buckets(Bucket first, std::uint32_t buckets,
+                                       const RecordVisitor& visit) const {
   bool more = true;
   for (std::uint32_t i = 0; more && i < buckets; ++i) {
     const Bucket bucket{static_cast<std::uint16_t>(to_number(first) + i)};
@@ -28,7 +28,7 @@ void NodeRecords::for_each_in_buckets(Bucket first, std::uint32_t buckets,
   }
 }
 
-std::optional<MemberRecord> NodeRecords::find(NameHash hash, std::string_view name) const {
+std::optional<MemberRecord> ShardRecords::find(NameHash hash, std::string_view name) const {
   const std::optional<Slot> slot = shard_.members.find(hash, name);
   if (!slot || !shard_.members.listed(*slot)) return std::nullopt;
   return record_of(shard_, *slot);
@@ -36,7 +36,7 @@ std::optional<MemberRecord> NodeRecords::find(NameHash hash, std::string_view na
 
 // The record has incarnation 0, so the memberlist layer ignores it; the name may be alive there
 // again.
-std::optional<MemberRecord> NodeRecords::find_left(NameHash hash, std::string_view name) const {
+std::optional<MemberRecord> ShardRecords::find_left(NameHash hash, std::string_view name) const {
   const std::optional<Slot> slot = shard_.members.find(hash, name);
   if (!slot || shard_.serf.status(*slot) != MemberStatus::left) return std::nullopt;
   return MemberRecord{.name = name,
@@ -45,7 +45,7 @@ std::optional<MemberRecord> NodeRecords::find_left(NameHash hash, std::string_vi
                       .state = MemberState::left};
 }
 
-void NodeRecords::apply(const MemberRecord& record, const Endpoint& from) {
+void ShardRecords::apply(const MemberRecord& record, const Endpoint& from) {
   ++shard_.counters.sync_rows_in;
   switch (record.state) {
     case MemberState::alive:
@@ -53,9 +53,10 @@ void NodeRecords::apply(const MemberRecord& record, const Endpoint& from) {
       break;
     case MemberState::suspect:
     case MemberState::dead:
-      apply_suspect(
-          shard_, now_,
-          {.incarnation = record.incarnation, .node = record.name, .from = shard_.speaker_name()});
+      apply_suspect(shard_, now_,
+                    {.incarnation = record.incarnation,
+                     .node = record.name,
+                     .from = shard_.representative_name()});
       break;
     case MemberState::left:
       apply_dead(shard_, now_,
@@ -73,7 +74,7 @@ void NodeRecords::apply(const MemberRecord& record, const Endpoint& from) {
   apply_leave_intent(shard_, now_, {.time = after, .node = record.name, .prune = false});
 }
 
-void NodeRecords::apply_alive_record(const MemberRecord& record, const Endpoint& from) {
+void ShardRecords::apply_alive_record(const MemberRecord& record, const Endpoint& from) {
   const VersionNumbers versions = write_versions(record.versions);
   TokenBucket& allowance = shard_.sync->gossip_allowance;
   const std::size_t cost = record.name.size() + record.meta.size() + 64;
@@ -89,7 +90,7 @@ void NodeRecords::apply_alive_record(const MemberRecord& record, const Endpoint&
               {.sender = &from, .quiet = !gossip});
 }
 
-void NodeRecords::send(const Endpoint& to, Bytes message) {
+void ShardRecords::send(const Endpoint& to, Bytes message) {
   if (!shard_.alone() && is_sync(message, SyncKind::finished, false)) {
     return hold(shard_, now_, to, message, true);
   }
@@ -97,19 +98,19 @@ void NodeRecords::send(const Endpoint& to, Bytes message) {
   send_uncompressed(shard_, to, message);
 }
 
-std::span<const Symbol> NodeRecords::keep_own(std::span<Symbol> symbols, const SyncHeader& header,
-                                              const Endpoint& to) {
+std::span<const Symbol> ShardRecords::keep_owned(std::span<Symbol> symbols,
+                                                 const SyncHeader& header, const Endpoint& to) {
   if (shard_.alone()) return symbols;
-  return ask_owners(shard_, symbols, header, to);
+  return request_rows_from_owners(shard_, symbols, header, to);
 }
 
-void NodeRecords::send_unseen_of_others(Bucket first, std::uint32_t buckets,
-                                        std::span<const std::uint32_t> fingerprints,
-                                        const SyncHeader& header, const Endpoint& to) {
-  ask_for_unseen(shard_, {first, buckets}, fingerprints, header, to);
+void ShardRecords::send_unseen_of_others(Bucket first, std::uint32_t buckets,
+                                         std::span<const std::uint32_t> fingerprints,
+                                         const SyncHeader& header, const Endpoint& to) {
+  request_unseen_rows(shard_, {first, buckets}, fingerprints, header, to);
 }
 
-RecordSource::PageShare NodeRecords::turn_at(Bucket first, std::uint32_t buckets) const {
+RecordSource::PageShare ShardRecords::page_share_of(Bucket first, std::uint32_t buckets) const {
   const std::uint32_t shards = owners_of(shard_, {first, buckets});
   const std::uint32_t mine = 1u << static_cast<unsigned>(shard_.id);
   const auto of = static_cast<std::uint32_t>(std::popcount(shards));

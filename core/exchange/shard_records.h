@@ -9,11 +9,11 @@
 
 namespace starling {
 
-class NodeRecords final : public RecordSource {
+class ShardRecords final : public RecordSource {
  public:
-  NodeRecords(ShardState& shard, Instant now);
-  NodeRecords(const NodeRecords&) = delete;
-  NodeRecords& operator=(const NodeRecords&) = delete;
+  ShardRecords(ShardState& shard, Instant now);
+  ShardRecords(const ShardRecords&) = delete;
+  ShardRecords& operator=(const ShardRecords&) = delete;
 
   const DigestSum& digest() const override { return digest_; }
   void for_each_in_buckets(Bucket first, std::uint32_t buckets,
@@ -25,12 +25,12 @@ class NodeRecords final : public RecordSource {
   void send(const Endpoint& to, Bytes message) override;
 
   bool owns(NameHash hash) const override { return shard_.owns(hash); }
-  std::span<const Symbol> keep_own(std::span<Symbol> symbols, const SyncHeader& header,
-                                   const Endpoint& to) override;
+  std::span<const Symbol> keep_owned(std::span<Symbol> symbols, const SyncHeader& header,
+                                     const Endpoint& to) override;
   void send_unseen_of_others(Bucket first, std::uint32_t buckets,
                              std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
                              const Endpoint& to) override;
-  PageShare turn_at(Bucket first, std::uint32_t buckets) const override;
+  PageShare page_share_of(Bucket first, std::uint32_t buckets) const override;
 
  private:
   void apply_alive_record(const MemberRecord& record, const Endpoint& from);

@@ -9,24 +9,24 @@ namespace starling {
 namespace {
 
 // A stream counts as idle if it receives fewer bytes than this within the idle timeout.
-constexpr std::size_t heard_bytes = 1024;
+constexpr std::size_t activity_bytes_min = 1024;
 
 bool scarce(const ShardState& shard) {
-  const std::uint32_t most = shard.options.capacity.streams_max;
-  return shard.sessions.used() + (most + 7) / 8 >= most;
+  const std::uint32_t limit = shard.options.capacity.streams_max;
+  return shard.sessions.used() + (limit + 7) / 8 >= limit;
 }
-bool last_one(const ShardState& shard) {
+bool is_last_session(const ShardState& shard) {
   return shard.sessions.used() + 1 >= shard.options.capacity.streams_max;
 }
 
 // With the default stream timeout of 10 s, these are 1.25 s, 100 ms and 20 ms.
-Duration short_patience(const ShardState& shard) {
+Duration short_stream_timeout(const ShardState& shard) {
   return shard.options.swim.stream_timeout / 8;
 }
-Duration silence(const ShardState& shard) {
+Duration idle_timeout(const ShardState& shard) {
   return shard.options.swim.stream_timeout / 100;
 }
-Duration short_silence(const ShardState& shard) {
+Duration short_idle_timeout(const ShardState& shard) {
   return shard.options.swim.stream_timeout / 500;
 }
 
@@ -49,7 +49,7 @@ bool beyond_share(const ShardState& shard, const Session& session) {
 template <class Rank>
 Session* first_by(ShardState& shard, const IpAddress* source, Rank rank) {
   Session* first = nullptr;
-  for (Session& session : shard.sessions.made()) {
+  for (Session& session : shard.sessions.constructed()) {
     if (session.source == 0) continue;
     if (source != nullptr && shard.sessions.source_of(session).address != *source) continue;
     if (first == nullptr || session.*rank < first->*rank) first = &session;
@@ -59,65 +59,65 @@ Session* first_by(ShardState& shard, const IpAddress* source, Rank rank) {
 
 }  // namespace
 
-Session* in_the_way(ShardState& shard, Instant now, const IpAddress& source) {
-  const std::uint32_t most = share(shard);
-  const bool over = shard.sessions.waiting(source) >= most;
+Session* eviction_victim(ShardState& shard, Instant now, const IpAddress& source) {
+  const std::uint32_t limit = share(shard);
+  const bool over = shard.sessions.waiting(source) >= limit;
   if (!over && !scarce(shard)) return nullptr;
   const Sessions::Source* const largest = shard.sessions.largest_source();
   if (largest == nullptr) return nullptr;
-  if (over || largest->waiting > most) {
-    Session* const silent =
+  if (over || largest->waiting > limit) {
+    Session* const idlest =
         first_by(shard, over ? &source : &largest->address, &Session::last_progress);
     // A source beyond its share gains nothing from the eviction, and may just be a burst.
-    Duration least = silence(shard);
-    if (last_one(shard)) least = over ? short_silence(shard) : Duration::zero();
-    if (now - silent->last_progress > least) return silent;
+    Duration idle_min = idle_timeout(shard);
+    if (is_last_session(shard)) idle_min = over ? short_idle_timeout(shard) : Duration::zero();
+    if (now - idlest->last_progress > idle_min) return idlest;
   }
   if (!scarce(shard)) return nullptr;
   Session* const oldest = first_by(shard, nullptr, &Session::due);
-  return now - accepted_at(shard, *oldest) >= short_patience(shard) ? oldest : nullptr;
+  return now - accepted_at(shard, *oldest) >= short_stream_timeout(shard) ? oldest : nullptr;
 }
 
-Instant next_look(const ShardState& shard, Instant now, const Session& session) {
-  if (beyond_share(shard, session)) return std::min(now + silence(shard), session.due);
-  const Instant early = accepted_at(shard, session) + short_patience(shard);
+Instant next_admission_check(const ShardState& shard, Instant now, const Session& session) {
+  if (beyond_share(shard, session)) return std::min(now + idle_timeout(shard), session.due);
+  const Instant early = accepted_at(shard, session) + short_stream_timeout(shard);
   return scarce(shard) && now < early ? early : session.due;
 }
 
 bool overdue(const ShardState& shard, Instant now, const Session& session) {
   const bool beyond = beyond_share(shard, session);
-  if (beyond && now - session.last_progress >= silence(shard)) return true;
-  return (beyond || scarce(shard)) && now - accepted_at(shard, session) >= short_patience(shard);
+  if (beyond && now - session.last_progress >= idle_timeout(shard)) return true;
+  return (beyond || scarce(shard)) &&
+         now - accepted_at(shard, session) >= short_stream_timeout(shard);
 }
 
-Session* in_the_way_of_frame(ShardState& shard, Instant now, const Session& session,
-                             std::size_t bytes) {
+Session* frame_eviction_victim(ShardState& shard, Instant now, const Session& session,
+                               std::size_t bytes) {
   if (session.inbound.frame_bytes_held() == 0) return nullptr;  // a frame starts small
   std::size_t held = bytes;
-  Session* silent = nullptr;
+  Session* idlest = nullptr;
   Session* slowest = nullptr;
-  const auto pace = [&](const Session& one) {
+  const auto rate = [&](const Session& one) {
     const Duration taken = std::max<Duration>(now - accepted_at(shard, one), Duration(1));
     return static_cast<double>(one.inbound.frame_bytes_held()) / static_cast<double>(taken.count());
   };
-  for (Session& one : shard.sessions.made()) {
+  for (Session& one : shard.sessions.constructed()) {
     if (one.kind == Session::Kind::unused || one.inbound.frame_bytes_held() == 0) continue;
     held += one.inbound.frame_bytes_held();
     if (one.source == 0) continue;  // outbound stream
-    const bool is_silent = now - one.last_progress > silence(shard);
-    if (is_silent && (silent == nullptr || one.last_progress < silent->last_progress))
-      silent = &one;
-    if (slowest == nullptr || pace(one) < pace(*slowest)) slowest = &one;
+    const bool is_idle = now - one.last_progress > idle_timeout(shard);
+    if (is_idle && (idlest == nullptr || one.last_progress < idlest->last_progress)) idlest = &one;
+    if (slowest == nullptr || rate(one) < rate(*slowest)) slowest = &one;
   }
   if (held <= shard.options.capacity.stream_frames_bytes_max) return nullptr;
-  return silent != nullptr ? silent : slowest;
+  return idlest != nullptr ? idlest : slowest;
 }
 
 bool has_local_state_for(ShardState& shard, const Session& session) {
   const IpAddress source = source_of(session.peer.address);
   std::uint32_t lent = 0;
   bool to_this_source = false;
-  for (const Session& one : shard.sessions.made()) {
+  for (const Session& one : shard.sessions.constructed()) {
     if (one.local_state_buffer == 0) continue;
     ++lent;
     to_this_source |= source_of(one.peer.address) == source;
@@ -126,13 +126,13 @@ bool has_local_state_for(ShardState& shard, const Session& session) {
 }
 
 Instant next_local_state_attempt(const ShardState& shard, Instant now, const Session& session) {
-  return std::min(now + short_silence(shard) / 4, session.due);
+  return std::min(now + short_idle_timeout(shard) / 4, session.due);
 }
 
-void note_heard(Session& session, Instant now, Bytes bytes) {
-  session.bytes_since_heard += bytes.size();
-  if (session.bytes_since_heard < heard_bytes) return;
-  session.bytes_since_heard = 0;
+void record_stream_activity(Session& session, Instant now, Bytes bytes) {
+  session.bytes_since_progress += bytes.size();
+  if (session.bytes_since_progress < activity_bytes_min) return;
+  session.bytes_since_progress = 0;
   session.last_progress = now;
 }
 

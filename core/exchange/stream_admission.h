@@ -21,16 +21,16 @@ namespace starling {
 
 // Returns the session to evict before accepting a stream from `source`, or nullptr if there is
 // none.
-Session* in_the_way(ShardState& shard, Instant now, const IpAddress& source);
+Session* eviction_victim(ShardState& shard, Instant now, const IpAddress& source);
 // Returns when to recheck a stream that is waiting for the rest of its request.
-Instant next_look(const ShardState& shard, Instant now, const Session& session);
+Instant next_admission_check(const ShardState& shard, Instant now, const Session& session);
 // Returns true if such a waiting stream must be closed before its deadline.
 bool overdue(const ShardState& shard, Instant now, const Session& session);
 // Incomplete frames share CapacityOptions::stream_frames_bytes_max. If `bytes` more for `session`
 // would exceed it, returns the session to evict: the longest idle, or else the slowest. That may be
 // `session` itself. Returns nullptr if the bytes fit or only outbound streams hold frames.
-Session* in_the_way_of_frame(ShardState& shard, Instant now, const Session& session,
-                             std::size_t bytes);
+Session* frame_eviction_victim(ShardState& shard, Instant now, const Session& session,
+                               std::size_t bytes);
 // Returns whether one of the few local state buffers is free for this session. The last buffer is
 // reserved for a source that has none, so a peer that never reads its responses cannot hold them
 // all.
@@ -39,6 +39,6 @@ bool has_local_state_for(ShardState& shard, const Session& session);
 // timeout, and no later than its deadline.
 Instant next_local_state_attempt(const ShardState& shard, Instant now, const Session& session);
 // Records received bytes. A trickle does not count as activity.
-void note_heard(Session& session, Instant now, Bytes bytes);
+void record_stream_activity(Session& session, Instant now, Bytes bytes);
 
 }  // namespace starling

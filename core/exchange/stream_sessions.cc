@@ -50,7 +50,8 @@ Bytes encode_envelope(ShardState& shard, Bytes message, bool dialed, MutableByte
 }
 
 template <class Message>
-Bytes wrap_small(ShardState& shard, Session& session, const Message& message, bool dialed) {
+Bytes encode_small_message(ShardState& shard, Session& session, const Message& message,
+                           bool dialed) {
   std::array<std::byte, 2048> plain;
   Writer out(plain);
   encode(message, out);
@@ -59,15 +60,16 @@ Bytes wrap_small(ShardState& shard, Session& session, const Message& message, bo
 }
 
 // Encodes the local state and its envelope into a pooled buffer. Empty if it does not fit.
-Bytes wrap_state(ShardState& shard, Session& session, const StateWish& wish, bool dialed) {
+Bytes encode_local_state(ShardState& shard, Session& session, const LocalStateOptions& contents,
+                         bool dialed) {
   const MutableBytes buffer = shard.sessions.lend_local_state(session);
   if (buffer.empty()) return {};
-  const Bytes message = build_push_pull(shard, wish, buffer, shard.sessions.message_buffer());
+  const Bytes message = build_push_pull(shard, contents, buffer, shard.sessions.message_buffer());
   if (message.empty()) return {};
   return encode_envelope(shard, message, dialed, buffer);
 }
 
-void note_ended_push_pull(ShardState& shard, Instant now, const Session& session) {
+void count_ended_push_pull(ShardState& shard, Instant now, const Session& session) {
   ++shard.counters.push_pulls_ended;
   shard.counters.push_pull_nanoseconds +=
       static_cast<std::uint64_t>((now - session.started).count());
@@ -94,7 +96,7 @@ void fail(ShardState& shard, Instant now, Session& session, const Failure& failu
                       .error = failure.error},
                      shard.counters);
   if (session.kind == Session::Kind::push_pull) {
-    note_ended_push_pull(shard, now, session);
+    count_ended_push_pull(shard, now, session);
     shard.report.done(now, session.dial.request_id, failure.result, failure.number, failure.text,
                       failure.error);
   }
@@ -117,13 +119,13 @@ void write_state(ShardState& shard, Instant now, Session& session) {
   if (!has_local_state_for(shard, session)) return wait_for_local_state(shard, now, session);
   shard.sessions.end_waiting(session);
   const bool dialed = session.kind == Session::Kind::push_pull;
-  const bool known_peer = !dialed && session.header.digests && shard.sync.has_value();
-  const StateWish wish{
+  const bool starling_peer = !dialed && session.header.digests && shard.sync.has_value();
+  const LocalStateOptions contents{
       .join = dialed ? session.dial.join : session.header.join,
-      .events_only = dialed ? session.dial.events_only : known_peer && session.header.nodes == 0,
+      .events_only = dialed ? session.dial.events_only : starling_peer && session.header.nodes == 0,
       // The parts gathered from other shards are never partial.
-      .partial = shard.alone() && (dialed ? session.dial.partial : known_peer)};
-  const Bytes bytes = wrap_state(shard, session, wish, dialed);
+      .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer)};
+  const Bytes bytes = encode_local_state(shard, session, contents, dialed);
   if (!bytes.empty()) {
     if (!dialed) arm_deadline(shard, session, now + shard.options.swim.stream_timeout);
     return write(shard, session, bytes);
@@ -135,22 +137,22 @@ void write_state(ShardState& shard, Instant now, Session& session) {
 }
 
 // Writes the local state once every shard has delivered its part.
-void want_state(ShardState& shard, Instant now, Session& session) {
+void request_local_state(ShardState& shard, Instant now, Session& session) {
   if (!has_local_state_for(shard, session)) return wait_for_local_state(shard, now, session);
   if (!start_gathering(shard, now)) return write_state(shard, now, session);
-  session.state_wanted = true;
+  session.awaits_state_parts = true;
 }
 
 // A shard's response that takes longer than this would overlap with the next request.
-constexpr Duration peer_patience = std::chrono::seconds(1);
+constexpr Duration peer_request_timeout = std::chrono::seconds(1);
 template <PeerUse use>
-void want_peer(ShardState& shard, ShardId shard_id, std::uint64_t number) {
-  post(shard, shard_id, shard_messages::PeerWanted{.request = number, .use = use});
+void request_random_peer(ShardState& shard, ShardId shard_id, std::uint64_t number) {
+  post(shard, shard_id, shard_messages::PeerRequest{.request = number, .use = use});
 }
 
 template <class Visit>
 void for_each_session(ShardState& shard, Visit&& visit) {
-  for (Session& session : shard.sessions.made()) {
+  for (Session& session : shard.sessions.constructed()) {
     if (session.kind != Session::Kind::unused) visit(session);
   }
 }
@@ -162,14 +164,14 @@ void end_overdue(ShardState& shard, Instant now, Session& session) {
        StreamOp::Kind::close);
 }
 
-void arm_look(ShardState& shard, Instant now, const Session& session) {
+void arm_admission_check(ShardState& shard, Instant now, const Session& session) {
   shard.wheel.arm(shard.session_timer(shard.sessions.index_of(session)),
-                  next_look(shard, now, session));
+                  next_admission_check(shard, now, session));
 }
 
 void accept(ShardState& shard, Instant now, const StreamEvent& event) {
   const IpAddress source = source_of(event.peer.address);
-  if (Session* victim = in_the_way(shard, now, source)) end_overdue(shard, now, *victim);
+  if (Session* victim = eviction_victim(shard, now, source)) end_overdue(shard, now, *victim);
   Session* session = shard.sessions.acquire(Session::Kind::inbound);
   if (session == nullptr) {
     ++shard.counters.streams_refused;
@@ -182,13 +184,13 @@ void accept(ShardState& shard, Instant now, const StreamEvent& event) {
   session->peer = event.peer;
   session->due = now + shard.options.swim.stream_timeout;
   session->last_progress = now;
-  session->bytes_since_heard = 0;
+  session->bytes_since_progress = 0;
   shard.sessions.begin_waiting(*session, source);
-  arm_look(shard, now, *session);
+  arm_admission_check(shard, now, *session);
 }
 
 // Called when the request is complete or invalid. Only the response follows.
-void begin_answer(ShardState& shard, Session& session) {
+void begin_response(ShardState& shard, Session& session) {
   shard.sessions.end_waiting(session);
   session.answered = true;
 }
@@ -201,7 +203,7 @@ void connected(ShardState& shard, Instant now, Session& session) {
     return write(shard, session, bytes);
   }
   arm_deadline(shard, session, now + shard.options.swim.stream_timeout);
-  want_state(shard, now, session);
+  request_local_state(shard, now, session);
 }
 
 void report_refused_merge(ShardState& shard, Instant now, const Session& session) {
@@ -213,7 +215,7 @@ void report_refused_merge(ShardState& shard, Instant now, const Session& session
 
 // Handles a complete inbound request: responds, or ends the stream.
 void serve(ShardState& shard, Instant now, Session& session) {
-  begin_answer(shard, session);
+  begin_response(shard, session);
   if (session.message == Session::Message::liveness) {
     const bool taken = accept_liveness(shard, session);
     return end(shard, session, taken ? std::nullopt : std::optional(StreamOp::Kind::close));
@@ -224,10 +226,10 @@ void serve(ShardState& shard, Instant now, Session& session) {
     ++shard.counters.push_pulls_served;
     shard.report.trace(now, TraceKind::push_pull_served,
                        {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
-    return want_state(shard, now, session);
+    return request_local_state(shard, now, session);
   } else if (session.message == Session::Message::ping) {
-    answer =
-        wrap_small(shard, session, Ack{.sequence = session.ping_sequence, .payload = {}}, false);
+    answer = encode_small_message(shard, session,
+                                  Ack{.sequence = session.ping_sequence, .payload = {}}, false);
   }
   if (answer.empty()) return end(shard, session, StreamOp::Kind::finish);
   arm_deadline(shard, session, now + shard.options.swim.stream_timeout);
@@ -255,7 +257,7 @@ void conclude(ShardState& shard, Instant now, Session& session) {
   if (session.message != Session::Message::push_pull) {
     return fail(
         shard, now, session,
-        {.result = CommandResult::bad_answer, .text = "response is not a push/pull message"},
+        {.result = CommandResult::bad_response, .text = "response is not a push/pull message"},
         StreamOp::Kind::close);
   }
   if (session.merge_refused) {
@@ -263,7 +265,7 @@ void conclude(ShardState& shard, Instant now, Session& session) {
     return fail(shard, now, session, {.result = CommandResult::versions}, StreamOp::Kind::close);
   }
   ++shard.counters.push_pulls_succeeded;
-  note_ended_push_pull(shard, now, session);
+  count_ended_push_pull(shard, now, session);
   shard.report.trace(now, TraceKind::push_pull_sent,
                      {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
   if (session.dial.announce) announce_joins(shard, now);
@@ -271,7 +273,7 @@ void conclude(ShardState& shard, Instant now, Session& session) {
   // may currently hold nothing more than that part.
   const std::int64_t nodes = std::max<std::int64_t>(session.header.nodes, shard.nodes());
   if (session.header.digests && session.header.nodes > 0 && nodes >= partial_nodes_max) {
-    go_on_by_digests(shard, now, session.peer);
+    continue_with_digests(shard, now, session.peer);
   }
   shard.report.done(now, session.dial.request_id, CommandResult::ok);
   end(shard, session, StreamOp::Kind::close);
@@ -279,11 +281,11 @@ void conclude(ShardState& shard, Instant now, Session& session) {
 
 void input_failed(ShardState& shard, Instant now, Session& session, const WireError& error) {
   const bool answer = session.kind == Session::Kind::inbound && !session.answered &&
-                      session.inbound.answer_with_error();
+                      session.inbound.needs_error_response();
   if (!answer) {
     const bool label = std::string_view(error.layer) == "label";
     return fail(shard, now, session,
-                {.result = CommandResult::bad_answer,
+                {.result = CommandResult::bad_response,
                  .error = error,
                  .label = label ? session.inbound.refused_label() : ""},
                 StreamOp::Kind::close);
@@ -291,9 +293,9 @@ void input_failed(ShardState& shard, Instant now, Session& session, const WireEr
   ++shard.counters.streams_failed;
   shard.report.trace(now, TraceKind::stream_failed, {.endpoint = session.peer, .error = error},
                      shard.counters);
-  begin_answer(shard, session);
+  begin_response(shard, session);
   const std::string_view text = encryption_error_text(error);
-  const Bytes bytes = wrap_small(
+  const Bytes bytes = encode_small_message(
       shard, session, ErrorMessage{.text = text.empty() ? to_text(error.fault) : text}, false);
   if (bytes.empty()) return end(shard, session, StreamOp::Kind::close);
   write(shard, session, bytes);
@@ -301,22 +303,22 @@ void input_failed(ShardState& shard, Instant now, Session& session, const WireEr
 
 void readable(ShardState& shard, Instant now, Session& session, Bytes bytes) {
   if (session.answered) return;  // ignore data after the request
-  note_heard(session, now, bytes);
-  while (Session* victim = in_the_way_of_frame(shard, now, session, bytes.size())) {
+  record_stream_activity(session, now, bytes);
+  while (Session* victim = frame_eviction_victim(shard, now, session, bytes.size())) {
     const bool itself = victim == &session;
     end_overdue(shard, now, *victim);
     if (itself) return;
   }
   MergeSink sink(shard, now, session);
   const Decoded<InboundStream::Progress> progress = session.inbound.feed(bytes, sink);
-  if (progress != InboundStream::Progress::more) shard.sessions.note_ended_frame();
+  if (progress != InboundStream::Progress::more) shard.sessions.record_ended_frame();
   if (!progress) return input_failed(shard, now, session, progress.error());
   switch (*progress) {
     case InboundStream::Progress::more:
       return;
     case InboundStream::Progress::refused:
       return fail(shard, now, session,
-                  {.result = CommandResult::bad_answer,
+                  {.result = CommandResult::bad_response,
                    .text = "message is unexpected or addressed to another member"},
                   StreamOp::Kind::close);
     case InboundStream::Progress::done:
@@ -331,14 +333,14 @@ void ended(ShardState& shard, Instant now, Session& session) {
   if (session.kind == Session::Kind::inbound) {
     if (progress) return end(shard, session, StreamOp::Kind::close);
     return fail(shard, now, session,
-                {.result = CommandResult::bad_answer, .error = progress.error()},
+                {.result = CommandResult::bad_response, .error = progress.error()},
                 StreamOp::Kind::close);
   }
   const WireError error =
       progress ? WireError{"stream", "", WireFault::truncated, 0} : progress.error();
   if (session.kind == Session::Kind::ping) return end(shard, session, StreamOp::Kind::close);
   fail(shard, now, session,
-       {.result = CommandResult::bad_answer,
+       {.result = CommandResult::bad_response,
         .text = "peer closed the stream before responding",
         .error = error},
        StreamOp::Kind::close);
@@ -405,9 +407,10 @@ void session_due(ShardState& shard, Instant now, std::uint32_t index) {
     } else if (overdue(shard, now, session)) {
       return end_overdue(shard, now, session);
     } else {
-      arm_look(shard, now, session);
+      arm_admission_check(shard, now, session);
     }
-    if (std::exchange(session.local_state_requested, false)) want_state(shard, now, session);
+    if (std::exchange(session.local_state_requested, false))
+      request_local_state(shard, now, session);
     return;
   }
   fail(shard, now, session, {.result = CommandResult::timed_out, .number = ETIMEDOUT},
@@ -418,7 +421,7 @@ void dial_push_pull(ShardState& shard, Instant now, const Endpoint& peer,
                     const DialOptions& options) {
   if (!shard.options.swim.streams) {
     // Id lists repair events. Requesting the digest summary again would loop forever.
-    return options.events_only ? void() : go_on_by_digests(shard, now, peer);
+    return options.events_only ? void() : continue_with_digests(shard, now, peer);
   }
   Session* session = dial(shard, Session::Kind::push_pull, peer);
   if (session == nullptr) {
@@ -444,8 +447,8 @@ void dial_ping(ShardState& shard, Instant now, const Endpoint& target, const Str
 
 void state_gathered(ShardState& shard, Instant now) {
   for_each_session(shard, [&](Session& session) {
-    if (!session.state_wanted) return;
-    session.state_wanted = false;
+    if (!session.awaits_state_parts) return;
+    session.awaits_state_parts = false;
     write_state(shard, now, session);
   });
 }
@@ -453,27 +456,27 @@ void state_gathered(ShardState& shard, Instant now) {
 void push_pull_tick(ShardState& shard, Instant now) {
   shard.wheel.arm(timer(FixedTimer::push_pull),
                   now + push_pull_scale(shard.options.swim.push_pull_interval, shard.nodes()));
-  const std::optional<Slot> peer = draw_peer(shard, now, PeerUse::push_pull);
+  const std::optional<Slot> peer = pick_sync_peer(shard, now, PeerUse::push_pull);
   if (peer) dial_push_pull(shard, now, shard.members.endpoint(*peer), {});
 }
 
-std::optional<Slot> draw_peer(ShardState& shard, Instant now, PeerUse use) {
+std::optional<Slot> pick_sync_peer(ShardState& shard, Instant now, PeerUse use) {
   const ShardId shard_id =
       shard.alone() ? shard.id
                     : shard.view->pick_shard(&ShardView::live_others, shard.rng, shard.id);
   if (shard_id == shard.id) return random_peer(shard);
   if (use == PeerUse::push_pull) {
-    ask_shards(shard, now, Purpose::push_pull_peer, bit_of(shard_id), want_peer<PeerUse::push_pull>,
-               peer_patience);
+    request_from_shards(shard, now, Purpose::push_pull_peer, bit_of(shard_id),
+                        request_random_peer<PeerUse::push_pull>, peer_request_timeout);
   } else {
-    ask_shards(shard, now, Purpose::repair_peer, bit_of(shard_id), want_peer<PeerUse::event_repair>,
-               peer_patience);
+    request_from_shards(shard, now, Purpose::repair_peer, bit_of(shard_id),
+                        request_random_peer<PeerUse::event_repair>, peer_request_timeout);
   }
   return std::nullopt;
 }
 
-void name_peer(ShardState& shard, ShardId to, const shard_messages::PeerWanted& mail) {
-  shard_messages::Peer answer{.request = mail.request, .use = mail.use};
+void report_random_peer(ShardState& shard, ShardId to, const shard_messages::PeerRequest& message) {
+  shard_messages::Peer answer{.request = message.request, .use = message.use};
   if (const std::optional<Slot> peer = random_peer(shard)) {
     answer.found = true;
     answer.at = shard.members.endpoint(*peer);

@@ -26,9 +26,9 @@ void dial_ping(ShardState& shard, Instant now, const Endpoint& target, const Str
 void state_gathered(ShardState& shard, Instant now);
 // Picks a random live member. Returns nullopt if there is none, or if the choice was delegated to
 // another shard. That shard responds with a shard message that contains the member and `use`.
-std::optional<Slot> draw_peer(ShardState& shard, Instant now, PeerUse use);
+std::optional<Slot> pick_sync_peer(ShardState& shard, Instant now, PeerUse use);
 // Handles another shard's request for a random member of this shard.
-void name_peer(ShardState& shard, ShardId to, const shard_messages::PeerWanted& mail);
+void report_random_peer(ShardState& shard, ShardId to, const shard_messages::PeerRequest& message);
 // Picks a random live member that this shard owns.
 std::optional<Slot> random_peer(ShardState& shard);
 // Starts the periodic push/pull with a random live member. Re-arms its own timer.

@@ -19,30 +19,30 @@ namespace starling {
 
 namespace {
 
-void tell_ignored(ShardState& shard, Instant now, const Alive& alive, std::string_view why) {
+void trace_ignored(ShardState& shard, Instant now, const Alive& alive, std::string_view why) {
   shard.report.trace(now, TraceKind::alive_ignored, {.name = alive.node, .text = why},
                      shard.counters);
 }
 
 void report_ignored(ShardState& shard, Instant now, const Alive& alive, std::string_view why) {
   ++shard.counters.messages_dropped;
-  tell_ignored(shard, now, alive, why);
+  trace_ignored(shard, now, alive, why);
 }
 
 // A full table may reject thousands of members. All are counted, but only the first is reported.
-void refuse_member(ShardState& shard, Instant now, const Alive& alive) {
+void reject_member(ShardState& shard, Instant now, const Alive& alive) {
   ++shard.counters.members_refused;
-  if (std::exchange(shard.rows_full_told, true)) return;
-  tell_ignored(shard, now, alive, "the member table is full");
+  if (std::exchange(shard.table_full_reported, true)) return;
+  trace_ignored(shard, now, alive, "the member table is full");
 }
-void refuse_meta(ShardState& shard, Instant now, const Alive& alive) {
+void reject_metadata(ShardState& shard, Instant now, const Alive& alive) {
   ++shard.counters.metadata_rejected;
-  if (std::exchange(shard.metas_full_told, true)) return;
-  tell_ignored(shard, now, alive, "no space for metadata, storing the member without it");
+  if (std::exchange(shard.metadata_full_reported, true)) return;
+  trace_ignored(shard, now, alive, "no space for metadata, storing the member without it");
 }
 
 // Returns the reason why a member cannot move to the address in the alive message.
-std::string_view why_not_moved(const AliveFacts& facts, const SwimOptions& swim) {
+std::string_view conflict_reason(const AliveFacts& facts, const SwimOptions& swim) {
   if (facts.is_self) return "the name belongs to a local member";
   if (is_exposed(facts.state)) return "the member is alive at the old address";
   if (swim.dead_node_reclaim_time.count() > 0) {
@@ -61,7 +61,7 @@ bool reclaim_due(const ShardState& shard, Instant now, Slot slot) {
 }
 
 // Adds a member to the node list, creating its row if needed. Returns no_slot if the table is full.
-Slot enlist(ShardState& shard, NameHash hash, std::string_view name, Slot row) {
+Slot add_to_node_list(ShardState& shard, NameHash hash, std::string_view name, Slot row) {
   if (row == no_slot) row = shard.members.insert(hash, name);
   if (row == no_slot) return no_slot;
   shard.members.listed(row) = true;
@@ -74,8 +74,8 @@ Slot enlist(ShardState& shard, NameHash hash, std::string_view name, Slot row) {
 
 // Updates the duplicate filter. A message that matches a peer's row has no effect when it is
 // received again, until the row is removed, the member moves, or this node starts hosting it.
-void note_known(ShardState& shard, NameHash hash, const AliveFacts& facts,
-                const AliveOrigin& origin) {
+void update_known_alives(ShardState& shard, NameHash hash, const AliveFacts& facts,
+                         const AliveOrigin& origin) {
   if (!shard.view->known) return;
   if (!facts.is_self && !origin.message.empty()) {
     KnownAlives& known = *shard.view->known;
@@ -88,8 +88,8 @@ void note_known(ShardState& shard, NameHash hash, const AliveFacts& facts,
 
 // Returns the normalized message to gossip: unknown fields and versions are dropped, and a missing
 // port is filled in. The received bytes are nearly always in this form already.
-Bytes to_pass_on(const Alive& alive, const Versions& versions, const Endpoint& at,
-                 const AliveOrigin& origin, MutableBytes buffer) {
+Bytes message_to_forward(const Alive& alive, const Versions& versions, const Endpoint& at,
+                         const AliveOrigin& origin, MutableBytes buffer) {
   const std::size_t numbers = versions_bytes + (versions.abilities != 0 ? 1 : 0);
   if (origin.canonical && alive.port == at.port && alive.versions.size() == numbers) {
     return origin.message;
@@ -111,21 +111,22 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   const RowDigest digest(shard, slot, hash);
   const MemberState before = shard.members.state(slot);
   const bool meta_changed = !equal_short(shard.members.meta(slot), alive.meta);
-  const bool unheard_of = shard.members.incarnation(slot) == Incarnation{0};
+  const bool is_new = shard.members.incarnation(slot) == Incarnation{0};
   // The node list may have dropped the member since it failed, but the Serf layer still has its
   // status.
-  const bool returns = before == MemberState::dead &&
-                       (!unheard_of || shard.serf.status(slot) == MemberStatus::failed);
+  const bool rejoins =
+      before == MemberState::dead && (!is_new || shard.serf.status(slot) == MemberStatus::failed);
   std::array<std::byte, 4096> buffer;
-  const Bytes passed_on = origin.quiet ? Bytes{} : to_pass_on(alive, versions, at, origin, buffer);
+  const Bytes forwarded =
+      origin.quiet ? Bytes{} : message_to_forward(alive, versions, at, origin, buffer);
   if (!origin.quiet) {
     // Refutations of a suspicion or death are sent in full, not by id. So is a hosted member's
     // first claim to a name, which may conflict.
     const bool changed = before == MemberState::alive && meta_changed;
-    const bool by_id = changed || (unheard_of && origin.bootstrap == nullptr);
-    shard.broadcasts.enqueue(subject_of(slot), passed_on, origin.ticket);
-    if (by_id) let_go_by_id(shard, subject_of(slot));
-    if (returns) make_urgent(shard, now, subject_of(slot));
+    const bool by_id = changed || (is_new && origin.bootstrap == nullptr);
+    shard.broadcasts.enqueue(subject_of(slot), forwarded, origin.ticket);
+    if (by_id) announce_by_id(shard, subject_of(slot));
+    if (rejoins) make_urgent(shard, now, subject_of(slot));
   }
 
   if (before != MemberState::alive || shard.members.versions(slot) != versions) {
@@ -136,10 +137,10 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   shard.members.incarnation(slot) = alive.incarnation;
   if (shard.members.endpoint(slot) != at) shard.members.endpoint(slot) = at;
   if (meta_changed && !shard.members.set_meta(slot, alive.meta)) {
-    refuse_meta(shard, now, alive);
+    reject_metadata(shard, now, alive);
     // Without the metadata this node could not serve an IWANT, so it queues the full message.
     if (!origin.quiet && origin.ticket == 0)
-      shard.broadcasts.enqueue(subject_of(slot), passed_on, 0);
+      shard.broadcasts.enqueue(subject_of(slot), forwarded, 0);
   }
   if (before != MemberState::alive) {
     shard.members.set_state_changed(slot, now);
@@ -149,8 +150,8 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
                        shard.counters);
   }
   ++shard.counters.alive_messages_applied;
-  if (meta_changed || !is_exposed(before)) meet_soon(shard, slot, !is_exposed(before));
-  if (returns) watch_again(shard, now, slot);
+  if (meta_changed || !is_exposed(before)) queue_successor_check(shard, slot, !is_exposed(before));
+  if (rejoins) resume_heartbeats(shard, now, slot);
   switch (change_after_alive(before, meta_changed)) {
     case StatusChange::join:
       return serf_joined(shard, now, slot);
@@ -163,7 +164,7 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
 
 // The application may resolve the conflict by a vote. Each repeated claim is reported again.
 void report_conflict(ShardState& shard, Instant now, std::string_view name, const Endpoint& at) {
-  if (!shard.report.calm()) return;
+  if (!shard.report.has_spare_capacity()) return;
   static_cast<void>(shard.report.send(now, events::Conflict{.endpoint = at, .name = name}));
 }
 
@@ -190,7 +191,7 @@ void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
 }
 
 void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused) {
-  member.incarnation = std::max(raised(member.incarnation), raised(accused));
+  member.incarnation = std::max(next_incarnation(member.incarnation), next_incarnation(accused));
   {
     const RowDigest digest(shard, member.slot);
     shard.members.incarnation(member.slot) = member.incarnation;
@@ -253,7 +254,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
   if (facts.exists) {
     facts.stored = shard.members.incarnation(*slot);
     facts.state = shard.members.state(*slot);
-    facts.address_differs = !same_place(shard.members.endpoint(*slot), at);
+    facts.address_differs = !same_endpoint(shard.members.endpoint(*slot), at);
     facts.reclaim_due = facts.address_differs && reclaim_due(shard, now, *slot);
     facts.same_content = facts.is_self && shard.members.endpoint(*slot) == at &&
                          equal(shard.members.meta(*slot), alive.meta) &&
@@ -265,7 +266,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
         if (alive.incarnation == facts.stored) {
           learn_abilities(shard, *slot, versions.abilities);
         }
-        note_known(shard, hash, facts, origin);
+        update_known_alives(shard, hash, facts, origin);
       }
       return;
     case AliveVerdict::conflict:
@@ -274,7 +275,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
                          {.name = alive.node,
                           .endpoint = at,
                           .number = facts.is_self,
-                          .text = why_not_moved(facts, shard.options.swim)},
+                          .text = conflict_reason(facts, shard.options.swim)},
                          shard.counters);
       if (facts.is_self) report_conflict(shard, now, alive.node, at);
       return;
@@ -284,8 +285,8 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
       break;
   }
   if (!facts.exists) {
-    const Slot row = enlist(shard, hash, alive.node, slot.value_or(no_slot));
-    if (row == no_slot) return refuse_member(shard, now, alive);
+    const Slot row = add_to_node_list(shard, hash, alive.node, slot.value_or(no_slot));
+    if (row == no_slot) return reject_member(shard, now, alive);
     slot = row;
   }
   if (facts.is_self) shard.hosted.settle(*self, *slot);
@@ -295,7 +296,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
     shard.wheel.cancel(shard.suspicion_timer(*slot));
   }
   carry_out(shard, now, *slot, hash, alive, versions, at, origin);
-  note_known(shard, hash, facts, origin);
+  update_known_alives(shard, hash, facts, origin);
 }
 
 }  // namespace starling

@@ -14,31 +14,31 @@ namespace starling {
 
 namespace {
 
-enum class Tell : std::uint8_t { cluster, nobody };
+enum class DeathScope : std::uint8_t { cluster, local };
 
 void record_unconfirmed_death(ShardState& shard, Slot slot) {
   using Death = UnconfirmedDeaths::Death;
-  UnconfirmedDeaths& quiet = shard.unconfirmed_deaths;
+  UnconfirmedDeaths& deaths = shard.unconfirmed_deaths;
   const Death death{slot, shard.members.endpoint(slot), shard.members.state_changed(slot)};
-  auto place = std::ranges::find(quiet.last, death.at, &Death::at);
-  if (place == quiet.last.end()) place = std::ranges::min_element(quiet.last, {}, &Death::since);
-  *place = death;
-  quiet.newest = death.since;
+  auto entry = std::ranges::find(deaths.last, death.at, &Death::at);
+  if (entry == deaths.last.end()) entry = std::ranges::min_element(deaths.last, {}, &Death::since);
+  *entry = death;
+  deaths.newest = death.since;
 }
 
 void carry_out(ShardState& shard, Instant now, Slot slot, const Dead& dead, Ticket ticket,
-               Tell tell) {
+               DeathScope scope) {
   const RowDigest digest(shard, slot);
   const bool left = dead.node == dead.from;
-  if (tell == Tell::cluster) broadcast(shard, subject_of(slot), dead, ticket);
+  if (scope == DeathScope::cluster) broadcast(shard, subject_of(slot), dead, ticket);
   shard.members.incarnation(slot) = dead.incarnation;
   {
     const LiveRow live(shard, slot);
     shard.members.state(slot) = state_after_dead(left);
   }
   shard.members.set_state_changed(slot, now);
-  if (tell == Tell::cluster && !left) make_urgent(shard, now, subject_of(slot));
-  if (tell == Tell::nobody) record_unconfirmed_death(shard, slot);
+  if (scope == DeathScope::cluster && !left) make_urgent(shard, now, subject_of(slot));
+  if (scope == DeathScope::local) record_unconfirmed_death(shard, slot);
   ++shard.counters.dead_messages_applied;
   shard.report.trace(now, left ? TraceKind::member_left : TraceKind::member_dead,
                      {.name = dead.node, .from = dead.from, .number = to_number(dead.incarnation)},
@@ -49,16 +49,16 @@ void carry_out(ShardState& shard, Instant now, Slot slot, const Dead& dead, Tick
 // Flap damping; see rounds/flap_damping.h. A member with a detection time that was declared dead
 // twice within a minute may be reachable by only some peers, and would flap forever. It starts a
 // reachability check, and defers refutations while it is barely reachable. Returns true to defer.
-bool looks_first(ShardState& shard, Instant now, const Hosted& self, Incarnation accused) {
-  constexpr Duration a_moment = std::chrono::minutes(1);
-  if (to_number(self.id) != 0 || !detect_time(shard, self.slot).binds()) return false;
+bool defer_refutation(ShardState& shard, Instant now, const Hosted& self, Incarnation accused) {
+  constexpr Duration flap_window = std::chrono::minutes(1);
+  if (to_number(self.id) != 0 || !detect_time(shard, self.slot).is_enforced()) return false;
   FlapDamping& flap_damping = shard.flap_damping;
   flap_damping.accused = std::max(flap_damping.accused, accused);
   if (flap_damping.deferred) return true;
-  const bool again = flap_damping.refuted != Instant{} && now - flap_damping.refuted < a_moment;
+  const bool again = flap_damping.refuted != Instant{} && now - flap_damping.refuted < flap_window;
   flap_damping.refuted = now;
-  if (!again) flap_damping.weak = false;
-  flap_damping.deferred = flap_damping.weak || flap_damping.checking;
+  if (!again) flap_damping.unreachable = false;
+  flap_damping.deferred = flap_damping.unreachable || flap_damping.checking;
   if (again && !flap_damping.checking) {
     flap_damping.checking = true;
     flap_damping.failed_attempts = 0;
@@ -67,7 +67,8 @@ bool looks_first(ShardState& shard, Instant now, const Hosted& self, Incarnation
   return flap_damping.deferred;
 }
 
-void judge_and_apply(ShardState& shard, Instant now, const Dead& dead, Ticket ticket, Tell tell) {
+void judge_and_apply(ShardState& shard, Instant now, const Dead& dead, Ticket ticket,
+                     DeathScope scope) {
   if (dead.from.size() > shard.options.capacity.name_bytes_max) return;
   const std::optional<Slot> slot = shard.members.find(hash_name(dead.node), dead.node);
   if (!slot || !shard.members.listed(*slot)) return;
@@ -84,24 +85,24 @@ void judge_and_apply(ShardState& shard, Instant now, const Dead& dead, Ticket ti
     shard.wheel.cancel(shard.suspicion_timer(*slot));
   }
   if (verdict == Verdict::refute) {
-    if (looks_first(shard, now, *self, dead.incarnation)) return;
+    if (defer_refutation(shard, now, *self, dead.incarnation)) return;
     refute(shard, now, *self, dead.incarnation);
     return make_urgent(shard, now, refutation_subject(shard, *self));
   }
-  if (verdict == Verdict::accept) carry_out(shard, now, *slot, dead, ticket, tell);
+  if (verdict == Verdict::accept) carry_out(shard, now, *slot, dead, ticket, scope);
 }
 
 }  // namespace
 
 void apply_dead(ShardState& shard, Instant now, const Dead& dead, Ticket ticket) {
-  judge_and_apply(shard, now, dead, ticket, Tell::cluster);
+  judge_and_apply(shard, now, dead, ticket, DeathScope::cluster);
 }
 
-void apply_dead_quietly(ShardState& shard, Instant now, const Dead& dead) {
-  judge_and_apply(shard, now, dead, 0, Tell::nobody);
+void apply_unconfirmed_death(ShardState& shard, Instant now, const Dead& dead) {
+  judge_and_apply(shard, now, dead, 0, DeathScope::local);
 }
 
-std::uint32_t addresses_given_up(const ShardState& shard, Instant now) {
+std::uint32_t unconfirmed_death_addresses(const ShardState& shard, Instant now) {
   // An isolated node keeps adding unconfirmed deaths. Once they stop, the remaining members are the
   // cluster.
   if (now - shard.unconfirmed_deaths.newest > 2 * shard.options.swim.gossip_to_the_dead_time)

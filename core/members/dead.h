@@ -10,9 +10,9 @@ namespace starling {
 // `ticket` identifies the waiter for the broadcast of a hosted member's leave, or is 0.
 void apply_dead(ShardState& shard, Instant now, const Dead& dead, Ticket ticket);
 // Marks a member as dead on this node only, without a broadcast. Used when there is no quorum.
-void apply_dead_quietly(ShardState& shard, Instant now, const Dead& dead);
+void apply_unconfirmed_death(ShardState& shard, Instant now, const Dead& dead);
 // Returns the number of addresses with a recent unconfirmed death, at most 16.
-std::uint32_t addresses_given_up(const ShardState& shard, Instant now);
+std::uint32_t unconfirmed_death_addresses(const ShardState& shard, Instant now);
 // Whether a dead member's death is certain not to be an unconfirmed one, so that it may be sent to
 // peers.
 bool death_is_confirmed(const ShardState& shard, Slot slot);

@@ -7,11 +7,11 @@ namespace {
 constexpr LamportTime end_of_time{UINT64_MAX};
 
 // A missed event nearly always arrives within the next two gossip rounds.
-Duration patience(const ShardState& shard) {
+Duration gap_timeout(const ShardState& shard) {
   return 2 * shard.options.swim.gossip_interval;
 }
 
-bool tell_event(ShardState& shard, Instant now, const EventBuffer::Held& event) {
+bool deliver_user_event(ShardState& shard, Instant now, const EventBuffer::Held& event) {
   const events::User report{.time = event.time,
                             .coalesce = event.coalesce,
                             .repeated = event.repeated,
@@ -20,24 +20,24 @@ bool tell_event(ShardState& shard, Instant now, const EventBuffer::Held& event) 
                             .stamp = find_event_part(event.parts, EventPart::stamp)};
   if (shard.report.send(now, report)) return true;
   // Drops an event that can never fit in the ring, because it would block all later events.
-  if (shard.report.ever_takes(report)) return false;
+  if (shard.report.can_ever_fit(report)) return false;
   ++shard.counters.user_events_lost;
   return true;
 }
 
-void tell_up_to(ShardState& shard, Instant now, LamportTime last) {
+void deliver_up_to(ShardState& shard, Instant now, LamportTime last) {
   shard.events.deliver(
-      last, [&](const EventBuffer::Held& event) { return tell_event(shard, now, event); });
+      last, [&](const EventBuffer::Held& event) { return deliver_user_event(shard, now, event); });
 }
 
 void wait_for_gap(ShardState& shard, Instant now, LamportTime clock) {
   shard.event_order.to = clock;
-  shard.wheel.arm(timer(FixedTimer::event_order), now + patience(shard));
+  shard.wheel.arm(timer(FixedTimer::event_order), now + gap_timeout(shard));
 }
 
 }  // namespace
 
-void tell_events(ShardState& shard, Instant now) {
+void deliver_user_events(ShardState& shard, Instant now) {
   EventOrder& order = shard.event_order;
   const TimerId due = timer(FixedTimer::event_order);
   if (shard.events.undelivered() == 0) {
@@ -45,22 +45,22 @@ void tell_events(ShardState& shard, Instant now) {
     return;
   }
   const auto missing = shard.events.first_missing(order.from, shard.events.time());
-  if (!missing || patience(shard) <= Duration::zero()) {
+  if (!missing || gap_timeout(shard) <= Duration::zero()) {
     order.from = shard.events.time();
     shard.wheel.cancel(due);
-    return tell_up_to(shard, now, end_of_time);
+    return deliver_up_to(shard, now, end_of_time);
   }
   order.from = *missing;
-  tell_up_to(shard, now, *missing);  // no event has exactly this time
+  deliver_up_to(shard, now, *missing);  // no event has exactly this time
   if (shard.events.undelivered() > 0 && !shard.wheel.armed(due)) {
     wait_for_gap(shard, now, shard.events.time());
   }
 }
 
-void tell_events_before(ShardState& shard, Instant now, LamportTime time, std::size_t bytes) {
+void deliver_before_eviction(ShardState& shard, Instant now, LamportTime time, std::size_t bytes) {
   if (!shard.events.displaces(time, bytes)) return;
   shard.events.deliver(end_of_time, [&](const EventBuffer::Held& event) {
-    if (!tell_event(shard, now, event)) ++shard.counters.user_events_lost;
+    if (!deliver_user_event(shard, now, event)) ++shard.counters.user_events_lost;
     return true;
   });
 }
@@ -73,7 +73,7 @@ void expect_events(ShardState& shard, Instant now, LamportTime clock) {
 
 void event_order_due(ShardState& shard, Instant now) {
   shard.event_order.from = std::max(shard.event_order.from, shard.event_order.to);
-  tell_events(shard, now);
+  deliver_user_events(shard, now);
 }
 
 }  // namespace starling

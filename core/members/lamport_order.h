@@ -16,9 +16,9 @@
 namespace starling {
 
 // Delivers the events that are not behind a gap. Called at the end of each poll.
-void tell_events(ShardState& shard, Instant now);
+void deliver_user_events(ShardState& shard, Instant now);
 // Delivers all held-back events if accepting an event with this time and size would evict one.
-void tell_events_before(ShardState& shard, Instant now, LamportTime time, std::size_t bytes);
+void deliver_before_eviction(ShardState& shard, Instant now, LamportTime time, std::size_t bytes);
 // Call when a push/pull brings events up to `clock`. They may arrive in parts, so they are held
 // back until the gaps are filled.
 void expect_events(ShardState& shard, Instant now, LamportTime clock);

@@ -108,11 +108,11 @@ void announce_joins(ShardState& shard, Instant now) {
 
 void announce_own_joins(ShardState& shard, Instant now) {
   constexpr std::uint32_t few = 256;
-  const Hosted* const speaker = shard.hosted.speaker();
+  const Hosted* const representative = shard.hosted.representative();
   const bool all = shard.hosted.size() <= few;
   shard.hosted.for_each([&](Hosted& member) {
-    const bool speaks = (all || &member == speaker) && member.leave == LeaveStage::none;
-    if (speaks && shard.at_home(member)) announce_join(shard, now, member);
+    const bool announces = (all || &member == representative) && member.leave == LeaveStage::none;
+    if (announces && shard.at_home(member)) announce_join(shard, now, member);
   });
 }
 

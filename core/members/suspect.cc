@@ -16,9 +16,10 @@ namespace {
 
 SuspicionTiming timing_of(const ShardState& shard) {
   const SwimOptions& swim = shard.options.swim;
-  const Duration least = suspicion_timeout(swim.suspicion_mult, shard.nodes(), swim.probe_interval);
-  return {.min = least,
-          .max = least * static_cast<std::int64_t>(swim.suspicion_max_timeout_mult),
+  const Duration min_timeout =
+      suspicion_timeout(swim.suspicion_mult, shard.nodes(), swim.probe_interval);
+  return {.min = min_timeout,
+          .max = min_timeout * static_cast<std::int64_t>(swim.suspicion_max_timeout_mult),
           .confirmations_needed = suspicion_confirmations(swim.suspicion_mult, shard.nodes())};
 }
 
@@ -31,7 +32,7 @@ void confirm(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) 
   const std::optional<Instant> due = shard.suspicions.confirm(slot, now, hash_name(suspect.from));
   if (!due) return;
   arm_end(shard, slot, *due);
-  if (news_drain(shard)) broadcast(shard, subject_of(slot), suspect);
+  if (gossip_queue_drains(shard)) broadcast(shard, subject_of(slot), suspect);
   shard.report.trace(
       now, TraceKind::suspect_confirmed,
       {.name = suspect.node, .from = suspect.from, .number = shard.suspicions.confirmations(slot)},
@@ -55,29 +56,30 @@ void start(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
 // A peer that suspects a dead member has missed the dead message and would wait out the whole
 // suspicion. Replies with that message. The reply is about as small as the request and is rate
 // limited.
-void tell_late_one(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
-  constexpr Duration between = std::chrono::milliseconds(10);
+void reply_with_death(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
+  constexpr Duration min_interval = std::chrono::milliseconds(10);
   if (shard.members.state(slot) != MemberState::dead || !detect_time(shard, slot)) return;
   if (suspect.incarnation != shard.members.incarnation(slot)) return;
   if (!death_is_confirmed(shard, slot)) return;
   const std::optional<Slot> accuser = shard.members.find(hash_name(suspect.from), suspect.from);
   if (!accuser || shard.is_self(*accuser) || !is_exposed(shard.members.state(*accuser))) return;
-  if (now - shard.urgency.told_late_one < between || shard.out.packets_left() == 0) return;
-  shard.urgency.told_late_one = now;
+  if (now - shard.urgency.last_dead_reply < min_interval || shard.out.packets_left() == 0) return;
+  shard.urgency.last_dead_reply = now;
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
-  encode(
-      Dead{.incarnation = suspect.incarnation, .node = suspect.node, .from = shard.speaker_name()},
-      out);
+  encode(Dead{.incarnation = suspect.incarnation,
+              .node = suspect.node,
+              .from = shard.representative_name()},
+         out);
   if (out.ok()) send_datagram(shard, shard.members.endpoint(*accuser), out.written(), false);
 }
 
 // Whether all heartbeats and the resulting quorum probes have gone unanswered, which means that no
 // datagram reaches this node.
-bool is_deaf(const ShardState& shard) {
+bool receives_no_datagrams(const ShardState& shard) {
   bool asked = false;
-  for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
-    const HeartbeatTarget& row = shard.heartbeats.at(place);
+  for (std::uint32_t index = 0; index < shard.heartbeats.end(); ++index) {
+    const HeartbeatTarget& row = shard.heartbeats.at(index);
     if (!row.used || !row.time || !shard.members.occupied(row.slot)) continue;
     if (!is_exposed(shard.members.state(row.slot))) continue;
     if (row.failed_attempts == 0 || row.cut) return false;
@@ -89,10 +91,11 @@ bool is_deaf(const ShardState& shard) {
 // Whether to leave a suspicion of the local member unrefuted; see rounds/flap_damping.h. A suspect
 // message from this node's own name comes from a push/pull. TCP can still reach a member that
 // receives no datagrams, and refuting would make that member flap.
-bool stays_away(ShardState& shard, Slot self, const Suspect& suspect) {
+bool withholds_refutation(ShardState& shard, Slot self, const Suspect& suspect) {
   if (to_number(shard.hosted.of(self)->id) != 0) return false;
-  return shard.flap_damping.deferred || (suspect.from == shard.speaker_name() &&
-                                         detect_time(shard, self).binds() && is_deaf(shard));
+  return shard.flap_damping.deferred ||
+         (suspect.from == shard.representative_name() && detect_time(shard, self).is_enforced() &&
+          receives_no_datagrams(shard));
 }
 
 }  // namespace
@@ -108,11 +111,11 @@ void apply_suspect(ShardState& shard, Instant now, const Suspect& suspect) {
                     .suspicion_running = shard.suspicions.running(*slot)};
   switch (judge_suspect(known, suspect.incarnation)) {
     case Verdict::ignore:
-      return tell_late_one(shard, now, *slot, suspect);
+      return reply_with_death(shard, now, *slot, suspect);
     case Verdict::confirm:
       return confirm(shard, now, *slot, suspect);
     case Verdict::refute:
-      if (stays_away(shard, *slot, suspect)) return;
+      if (withholds_refutation(shard, *slot, suspect)) return;
       refute(shard, now, *shard.hosted.of(*slot), suspect.incarnation);
       // A higher incarnation means that an observer still considers this member dead; see
       // rounds/heartbeat.cc.
@@ -121,7 +124,8 @@ void apply_suspect(ShardState& shard, Instant now, const Suspect& suspect) {
       }
       return;
     case Verdict::accept:
-      if (keeps_up(shard, now) && news_drain(shard)) return start(shard, now, *slot, suspect);
+      if (is_keeping_up(shard, now) && gossip_queue_drains(shard))
+        return start(shard, now, *slot, suspect);
       ++shard.counters.suspicions_ignored;
       return;
   }

@@ -12,11 +12,11 @@ constexpr Duration ordered_expected_for = std::chrono::hours(1);
 constexpr int probes_for_stamp = 10;
 
 // Call when an event skips Lamport times. `clock` is the event clock before that event arrived.
-void note_event_gap(ShardState& shard, Instant now, LamportTime clock) {
+void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
   if (shard.options.swim.push_pull_interval <= Duration::zero()) return;
   if (shard.wheel.armed(timer(FixedTimer::event_repair))) return;
   shard.event_repair.to = clock;
-  look_for_gaps(shard, now);
+  check_event_gaps(shard, now);
 }
 
 // Whether an event must wait for its stamp. Push/pull strips stamps, so while ordered events are in
@@ -42,13 +42,13 @@ bool is_provisional(ShardState& shard, Instant now, const UserEvent& event, Even
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   const LamportTime clock = shard.events.time();
   if (shard.events.is_plausible(event.time)) {
-    tell_events_before(shard, now, event.time,
-                       event.name.size() + event.payload.size() + event.parts.size());
+    deliver_before_eviction(shard, now, event.time,
+                            event.name.size() + event.payload.size() + event.parts.size());
   }
   const EventId id = EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts);
-  const auto way =
+  const auto requested_source =
       shard.event_wants.size() > 0 ? shard.event_wants.forget(id) : std::optional<EventSource>();
-  if (way && source == EventSource::gossip) source = *way;
+  if (requested_source && source == EventSource::gossip) source = *requested_source;
   const EventBuffer::Origin origin{.coalesce = event.coalesce,
                                    .parts = event.parts,
                                    .provisional = is_provisional(shard, now, event, source)};
@@ -75,7 +75,7 @@ bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, Ev
     held->delivery->received_at = now;
     held->delivery->source = source;
   }
-  if (event.time > clock) note_event_gap(shard, now, clock);
+  if (event.time > clock) record_event_gap(shard, now, clock);
   return true;  // delivered at the end of the poll; see lamport_order.h
 }
 
@@ -88,7 +88,7 @@ Duration gossip_time(const ShardState& shard) {
   return shard.options.swim.gossip_interval * 2 * serf_transmits(shard);
 }
 
-void look_for_gaps(ShardState& shard, Instant now) {
+void check_event_gaps(ShardState& shard, Instant now) {
   EventRepair& repair = shard.event_repair;
   repair.from = repair.to;
   repair.to = shard.events.time();

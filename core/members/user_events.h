@@ -19,6 +19,6 @@ bool gossips_by_ids(const ShardState& shard);
 // ticks, and nearly all members have it long before the first sender stops.
 Duration gossip_time(const ShardState& shard);
 // Checks the Lamport times since the previous check, and arms the repair timer if one is missing.
-void look_for_gaps(ShardState& shard, Instant now);
+void check_event_gaps(ShardState& shard, Instant now);
 
 }  // namespace starling

@@ -37,10 +37,10 @@ std::size_t fill_members(ShardState& shard, CompoundBuilder& builder, std::size_
   const FetchLimits limits{.overhead = compound_part_overhead_bytes,
                            .bytes_max = bytes_max,
                            .transmits_max = membership_transmits(shard)};
-  IdsAlong ids(shard, builder);
+  MemberIdBatch ids(shard, builder);
   const std::size_t used = shard.broadcasts.fetch(limits, [&](Bytes message) {
-    if (starling_peers && goes_by_id(message)) return ids.add(message);
-    builder.add(in_full(shard, message));
+    if (starling_peers && is_announced_by_id(message)) return ids.add(message);
+    builder.add(full_message(shard, message));
     return message.size() + compound_part_overhead_bytes;
   });
   ids.finish();
@@ -55,8 +55,8 @@ std::size_t fill_events(ShardState& shard, CompoundBuilder& builder, std::size_t
                            .bytes_max = bytes_max,
                            .transmits_max = serf_transmits(shard)};
   return shard.event_queue.fetch(limits, [&](Bytes queued) {
-    const auto readers = Readers{std::to_integer<std::uint8_t>(queued.front())};
-    if (starling_peers && readers == Readers::strangers) return;
+    const auto recipients = Recipients{std::to_integer<std::uint8_t>(queued.front())};
+    if (starling_peers && recipients == Recipients::serf_peers) return;
     add_serf(shard, builder, queued.subspan(1));
     ++shard.counters.user_events_out;
   });
@@ -72,9 +72,9 @@ void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ti
   queue_of(shard, queue).enqueue(no_subject, message, ticket);
 }
 
-void broadcast_event(ShardState& shard, Bytes message, Readers readers) {
+void broadcast_event(ShardState& shard, Bytes message, Recipients recipients) {
   Writer out(shard.user_scratch);
-  out.u8(static_cast<std::uint8_t>(readers));
+  out.u8(static_cast<std::uint8_t>(recipients));
   out.put(message);
   if (out.ok()) shard.event_queue.enqueue(no_subject, out.written(), 0);
 }
@@ -89,7 +89,7 @@ std::uint32_t serf_transmits(const ShardState& shard) {
 
 void fill_broadcasts(ShardState& shard, CompoundBuilder& builder, std::size_t bytes_max,
                      bool starling_peers) {
-  if (!anything_to_gossip(shard)) return;
+  if (!has_queued_gossip(shard)) return;
   std::size_t left = bytes_max;
   left -= fill_members(shard, builder, left, starling_peers);
   for (Dissemination* queue : {&shard.intent_queue, &shard.query_queue}) {

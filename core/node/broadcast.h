@@ -32,11 +32,11 @@ void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ti
 // Selects the peers that receive a user event through the broadcast queue. Starling peers get most
 // events through rounds/event_gossip.h instead. A packet to a starling peer still counts as a
 // transmit of the events it omits, so a Serf peer gets as many copies as in a pure Serf cluster.
-enum class Readers : std::uint8_t { everybody, strangers };
-void broadcast_event(ShardState& shard, Bytes message, Readers readers);
+enum class Recipients : std::uint8_t { all, serf_peers };
+void broadcast_event(ShardState& shard, Bytes message, Recipients recipients);
 
 // Whether any message is queued.
-inline bool anything_to_gossip(const ShardState& shard) {
+inline bool has_queued_gossip(const ShardState& shard) {
   return !shard.broadcasts.empty() || !shard.intent_queue.empty() || !shard.query_queue.empty() ||
          !shard.event_queue.empty();
 }

@@ -44,10 +44,10 @@ class Waiters {
   std::optional<Waiter> take(Ticket ticket) {
     const std::uint32_t i = index_of(ticket);
     if (i >= waiters_max || tickets_[i] != ticket) return std::nullopt;
-    return take_place(i);
+    return take_at(i);
   }
   // Removes and returns the waiter at index `i`. Called when its timer fires.
-  std::optional<Waiter> take_place(std::uint32_t i) {
+  std::optional<Waiter> take_at(std::uint32_t i) {
     if (tickets_[i] == 0) return std::nullopt;
     tickets_[i] = 0;
     return waiters_[i];

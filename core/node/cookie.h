@@ -11,6 +11,6 @@ namespace starling {
 // any shard can validate it.
 SyncCookie cookie_for(const ShardState& shard, const IpAddress& address);
 // Writes the cookie for `address` into every extension message (wire/extension.h) in `body`.
-void give_cookies(const ShardState& shard, MutableBytes body, const IpAddress& address);
+void write_cookies(const ShardState& shard, MutableBytes body, const IpAddress& address);
 
 }  // namespace starling

@@ -23,7 +23,7 @@ void measure(ShardState& shard, Instant now, const ProbeMeasurement& measurement
                        {.name = measurement.name, .error = peer.error()}, shard.counters);
     return;
   }
-  if (CoordinateClient::validate(*peer, measurement.round_trip) != CoordinateProblem::none) {
+  if (CoordinateClient::validate(*peer, measurement.round_trip) != CoordinateError::none) {
     ++shard.counters.coordinates_rejected;
     return;
   }
@@ -52,7 +52,7 @@ Bytes own_coordinate_payload(const ShardState& shard) {
   return Bytes(shard.coordinate_payload.buffer).first(shard.coordinate_payload.bytes);
 }
 
-void take_measurement(ShardState& shard, Instant now, const ProbeMeasurement& measurement) {
+void record_measurement(ShardState& shard, Instant now, const ProbeMeasurement& measurement) {
   if (!shard.options.serf.coordinates || measurement.payload.empty()) return;
   if (shard.id == shard_zero) return measure(shard, now, measurement);
   post(shard, shard_zero,
@@ -64,11 +64,11 @@ void take_measurement(ShardState& shard, Instant now, const ProbeMeasurement& me
 void forget_coordinate(ShardState& shard, std::string_view name) {
   if (!shard.options.serf.coordinates) return;
   if (shard.id == shard_zero) return shard.coordinates->cache.forget(hash_name(name));
-  post(shard, shard_zero, shard_messages::CoordinateUseless{.name = name});
+  post(shard, shard_zero, shard_messages::ForgetCoordinate{.name = name});
 }
 
-void answer_coordinate(ShardState& shard, Instant now, std::uint64_t request_id,
-                       const commands::Coordinate& command) {
+void handle_coordinate_request(ShardState& shard, Instant now, std::uint64_t request_id,
+                               const commands::Coordinate& command) {
   events::Done answer{.request_id = request_id};
   CoordinatePayload known;
   if (shard.coordinates) {
@@ -82,15 +82,16 @@ void answer_coordinate(ShardState& shard, Instant now, std::uint64_t request_id,
   shard.report.answer(now, answer);
 }
 
-void apply_measurement(ShardState& shard, Instant now, const shard_messages::Measured& mail) {
+void apply_measurement(ShardState& shard, Instant now, const shard_messages::Measured& message) {
   if (!shard.coordinates) return;
-  measure(shard, now, {.name = mail.name, .payload = mail.payload, .round_trip = mail.round_trip});
+  measure(shard, now,
+          {.name = message.name, .payload = message.payload, .round_trip = message.round_trip});
 }
 
-void take_own_coordinate(ShardState& shard, const shard_messages::OwnCoordinate& mail) {
-  if (mail.payload.size() > shard.coordinate_payload.buffer.size()) return;
-  std::ranges::copy(mail.payload, shard.coordinate_payload.buffer.begin());
-  shard.coordinate_payload.bytes = mail.payload.size();
+void store_own_coordinate(ShardState& shard, const shard_messages::OwnCoordinate& message) {
+  if (message.payload.size() > shard.coordinate_payload.buffer.size()) return;
+  std::ranges::copy(message.payload, shard.coordinate_payload.buffer.begin());
+  shard.coordinate_payload.bytes = message.payload.size();
 }
 
 }  // namespace starling

@@ -24,16 +24,16 @@ void start_coordinates(ShardState& shard);
 Bytes own_coordinate_payload(const ShardState& shard);
 
 // Records a probe that its target acknowledged directly and before the timeout.
-void take_measurement(ShardState& shard, Instant now, const ProbeMeasurement& measurement);
+void record_measurement(ShardState& shard, Instant now, const ProbeMeasurement& measurement);
 // Removes a member's cached coordinate. Called when Serf reaps the member.
 void forget_coordinate(ShardState& shard, std::string_view name);
 
-void answer_coordinate(ShardState& shard, Instant now, std::uint64_t request_id,
-                       const commands::Coordinate& command);
+void handle_coordinate_request(ShardState& shard, Instant now, std::uint64_t request_id,
+                               const commands::Coordinate& command);
 
 // Applies another shard's measurement. Runs on shard 0.
-void apply_measurement(ShardState& shard, Instant now, const shard_messages::Measured& mail);
+void apply_measurement(ShardState& shard, Instant now, const shard_messages::Measured& message);
 // Stores the coordinate that shard 0 has sent. Runs on the other shards.
-void take_own_coordinate(ShardState& shard, const shard_messages::OwnCoordinate& mail);
+void store_own_coordinate(ShardState& shard, const shard_messages::OwnCoordinate& message);
 
 }  // namespace starling

@@ -66,7 +66,7 @@ struct Hosted {
   // The last queries that this member responded to, to allow one response per query. The query's
   // originator drops duplicate responses to older queries.
   std::array<std::uint64_t, 4> answered{};
-  std::uint64_t leave_token = 0;
+  std::uint64_t leave_request_id = 0;
   std::uint32_t generation = 0;  // distinguishes successive uses of this entry across shards
 };
 
@@ -95,8 +95,8 @@ class HostedMembers {
   std::uint32_t capacity() const { return static_cast<std::uint32_t>(hosted_.size()); }
   // One past the highest index in use.
   std::uint32_t end() const { return end_; }
-  Hosted& at(std::uint32_t place) { return hosted_[place]; }
-  const Hosted& at(std::uint32_t place) const { return hosted_[place]; }
+  Hosted& at(std::uint32_t index) { return hosted_[index]; }
+  const Hosted& at(std::uint32_t index) const { return hosted_[index]; }
   std::string_view name(const Hosted& hosted) const { return as_text(names_.get(hosted.name)); }
 
   // find() and of() return nullptr if no hosted member has this name or row.
@@ -110,12 +110,12 @@ class HostedMembers {
 
   // Returns the member that represents the engine as a whole: the first that has not started to
   // leave, or the first if all have. Returns nullptr if no member is hosted.
-  Hosted* speaker();
+  Hosted* representative();
 
   template <std::invocable<Hosted&> Each>
   void for_each(Each&& each) {
-    for (std::uint32_t place = 0; place < end_; ++place) {
-      if (hosted_[place].used) each(hosted_[place]);
+    for (std::uint32_t index = 0; index < end_; ++index) {
+      if (hosted_[index].used) each(hosted_[index]);
     }
   }
 
@@ -123,7 +123,7 @@ class HostedMembers {
   std::size_t home(NameHash hash) const {
     return static_cast<std::size_t>(to_number(hash)) & (index_.size() - 1);
   }
-  std::size_t index_place(const Hosted& hosted) const;
+  std::size_t index_position(const Hosted& hosted) const;
   // Adds `by` (1 or -1) to the counts that include this member. The member must have a row.
   void count(const Hosted& hosted, std::uint32_t by);
 

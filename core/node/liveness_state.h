@@ -30,7 +30,7 @@ struct LivenessTarget {
 struct OutboundLiveness {
   enum class Stage : std::uint8_t {
     unused,
-    rests,       // dialed at `due`
+    waiting,     // dialed at `due`
     connecting,  // abandoned at `due`
     connected,
   };
@@ -66,35 +66,35 @@ struct Refusal {
 struct LivenessConnections {
   // A member normally has three observers and observes three members. The numbers are higher while
   // member tables differ, and in a Serf cluster with few starling peers.
-  static constexpr std::uint32_t own_max = 64;
-  static constexpr std::uint32_t taken_max = 64;
+  static constexpr std::uint32_t outbound_max = 64;
+  static constexpr std::uint32_t inbound_max = 64;
   // Limit on inbound connections from one source. It lets all observers share an address, but stops
   // an untrusted sender from filling the table.
   static constexpr std::uint32_t source_max = 8;
 
   // Buffer for the hello message, large enough for encryption and the longest label.
-  using Greeting = std::array<std::byte, 384>;
+  using HelloBuffer = std::array<std::byte, 384>;
 
   explicit LivenessConnections(Arena& arena)
-      : outbound(arena.make_zeroed<OutboundLiveness>(own_max)),
-        greetings(arena.make_zeroed<Greeting>(own_max)),
-        inbound(arena.make_zeroed<InboundLiveness>(taken_max)),
-        refusals(arena.make_zeroed<Refusal>(own_max)) {}
+      : outbound(arena.make_zeroed<OutboundLiveness>(outbound_max)),
+        hellos(arena.make_zeroed<HelloBuffer>(outbound_max)),
+        inbound(arena.make_zeroed<InboundLiveness>(inbound_max)),
+        refusals(arena.make_zeroed<Refusal>(outbound_max)) {}
   static std::size_t footprint() {
     Footprint sum;
-    sum.make_zeroed<OutboundLiveness>(own_max);
-    sum.make_zeroed<Greeting>(own_max);
-    sum.make_zeroed<InboundLiveness>(taken_max);
-    sum.make_zeroed<Refusal>(own_max);
+    sum.make_zeroed<OutboundLiveness>(outbound_max);
+    sum.make_zeroed<HelloBuffer>(outbound_max);
+    sum.make_zeroed<InboundLiveness>(inbound_max);
+    sum.make_zeroed<Refusal>(outbound_max);
     return sum.total();
   }
 
   std::span<OutboundLiveness> outbound;
-  std::span<Greeting> greetings;  // one per outbound connection, valid until it is written
+  std::span<HelloBuffer> hellos;  // one per outbound connection, valid until it is written
   std::span<InboundLiveness> inbound;
   // Used by every shard:
   std::span<Refusal> refusals;
-  bool wished = false;  // this shard's last list of targets was not empty
+  bool has_targets = false;  // this shard's last list of targets was not empty
 };
 
 }  // namespace starling

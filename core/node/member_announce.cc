@@ -9,48 +9,51 @@ namespace starling {
 namespace {
 
 // Replaces the type byte of a queued alive message that is announced by id.
-constexpr std::byte by_id_mark{extension_message_type};
+constexpr std::byte by_id_tag{extension_message_type};
 
 std::uint32_t starling_peers_estimate(const ShardState& shard) {
   return shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
 }
-bool strangers_about(const ShardState& shard) {
+bool cluster_has_serf_peers(const ShardState& shard) {
   return (shard.alone() ? shard.live_others : shard.view->live_others()) >
          starling_peers_estimate(shard);
 }
 
 }  // namespace
 
-void let_go_by_id(ShardState& shard, Subject subject) {
+void announce_by_id(ShardState& shard, Subject subject) {
   const MutableBytes queued = shard.broadcasts.about(subject);
   // Without digests, this node does not use extension messages and could not serve an IWANT.
   if (!shard.sync || queued.empty()) return;
-  queued.front() = by_id_mark;
+  queued.front() = by_id_tag;
   shard.announcements_queued = starling_peers_estimate(shard) > 0;
 }
 
-bool goes_by_id(Bytes queued) {
-  return queued.front() == by_id_mark;
+bool is_announced_by_id(Bytes queued) {
+  return queued.front() == by_id_tag;
 }
 
-Bytes in_full(ShardState& shard, Bytes queued) {
-  if (!goes_by_id(queued)) return queued;
+Bytes full_message(ShardState& shard, Bytes queued) {
+  if (!is_announced_by_id(queued)) return queued;
   std::ranges::copy(queued, shard.user_scratch.begin());
   shard.user_scratch.front() = std::byte{static_cast<std::uint8_t>(MessageType::alive)};
   return shard.user_scratch.first(queued.size());
 }
 
-IdsAlong::IdsAlong(ShardState& shard, CompoundBuilder& builder)
-    : shard_(shard), builder_(builder), strangers_(strangers_about(shard)), out_(room_) {
+MemberIdBatch::MemberIdBatch(ShardState& shard, CompoundBuilder& builder)
+    : shard_(shard),
+      builder_(builder),
+      has_serf_peers_(cluster_has_serf_peers(shard)),
+      out_(buffer_) {
   begin();
 }
 
-void IdsAlong::begin() {
-  out_ = Writer(room_);
+void MemberIdBatch::begin() {
+  out_ = Writer(buffer_);
   encode(SyncCookie{}, MemberIHave{}, out_);
 }
 
-std::size_t IdsAlong::add(Bytes queued) {
+std::size_t MemberIdBatch::add(Bytes queued) {
   if (out_.space() < member_id_bytes_max) {
     finish();
     begin();
@@ -63,11 +66,11 @@ std::size_t IdsAlong::add(Bytes queued) {
   put_member_id({.name = to_number(hash_name(alive->node)), .incarnation = alive->incarnation},
                 out_);
   ++shard_.counters.member_ids_out;
-  if (strangers_) return queued.size() + compound_part_overhead_bytes;
+  if (has_serf_peers_) return queued.size() + compound_part_overhead_bytes;
   return out_.size() - before + (first ? compound_part_overhead_bytes : 0);
 }
 
-void IdsAlong::finish() {
+void MemberIdBatch::finish() {
   if (out_.size() > extension_header_bytes) builder_.add(out_.written());
 }
 

@@ -18,17 +18,17 @@
 namespace starling {
 
 // Marks the alive message just queued for `subject` to be announced to starling peers by id.
-void let_go_by_id(ShardState& shard, Subject subject);
+void announce_by_id(ShardState& shard, Subject subject);
 
 // Whether a queued message was marked by announce_by_id().
-bool goes_by_id(Bytes queued);
+bool is_announced_by_id(Bytes queued);
 // Returns a queued message in its full wire form. The result is valid until the next call.
-Bytes in_full(ShardState& shard, Bytes queued);
+Bytes full_message(ShardState& shard, Bytes queued);
 
 // Collects the member ids for one datagram to a starling peer. The caller fills in the cookies.
-class IdsAlong {
+class MemberIdBatch {
  public:
-  IdsAlong(ShardState& shard, CompoundBuilder& builder);
+  MemberIdBatch(ShardState& shard, CompoundBuilder& builder);
   // Adds the id of a message for which is_announced_by_id() is true. Returns the number of bytes to
   // charge to the datagram. If the cluster has Serf peers, that is the size of the full message.
   // Otherwise packets to starling peers would use up transmits of messages that do not fit in
@@ -41,8 +41,8 @@ class IdsAlong {
 
   ShardState& shard_;
   CompoundBuilder& builder_;
-  bool strangers_;
-  std::array<std::byte, extension_header_bytes + member_ids_bytes_max> room_;
+  bool has_serf_peers_;
+  std::array<std::byte, extension_header_bytes + member_ids_bytes_max> buffer_;
   Writer out_;
 };
 

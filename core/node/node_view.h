@@ -111,7 +111,7 @@ class NodeView {
   }
   // Whether every shard except `own` has had a poll without datagrams since `since`. If so, their
   // earlier messages for other shards are already in the shard queues.
-  bool heard_since(Instant since, ShardId own) const {
+  bool drained_since(Instant since, ShardId own) const {
     for (std::size_t i = 0; i < shards_.size(); ++i) {
       if (i == static_cast<std::size_t>(own)) continue;
       // Pairs with the release store in Shard::poll().
@@ -121,16 +121,18 @@ class NodeView {
     return true;
   }
   // Whether the coded symbols of all shards' digests are ready to read.
-  bool cells_complete() const {
+  bool coded_symbols_complete() const {
     for (const ShardView& shard : shards_) {
       const DigestTable* const table = shard.digest.load(std::memory_order_acquire);
-      if (table != nullptr && table->cells_held() == 0) return false;
+      if (table != nullptr && table->coded_symbols_held() == 0) return false;
     }
     return true;
   }
   // Counts requests to read the coded symbols. Shards drop symbols that are not being read.
-  std::uint32_t cell_reads() const { return cell_reads_.load(std::memory_order_relaxed); }
-  void note_cell_read() { cell_reads_.fetch_add(1, std::memory_order_relaxed); }
+  std::uint32_t coded_symbol_reads() const {
+    return coded_symbol_reads_.load(std::memory_order_relaxed);
+  }
+  void count_coded_symbol_read() { coded_symbol_reads_.fetch_add(1, std::memory_order_relaxed); }
 
   // Whether the digests of all shards are complete and use the same key.
   bool digests_agree() const {
@@ -161,11 +163,11 @@ class NodeView {
   // is each shard's member count. The count of shard `id` is reduced by `excluded`. Returns the
   // number of packets per shard; the sum is less than `packets` if there are fewer members.
   template <class Rng>
-  std::array<std::uint8_t, shards_max> deal(std::atomic<std::uint32_t> ShardView::*weight, Rng& rng,
-                                            std::size_t packets, ShardId id = {},
-                                            std::uint32_t excluded = 0) const {
+  std::array<std::uint8_t, shards_max> distribute(std::atomic<std::uint32_t> ShardView::*weight,
+                                                  Rng& rng, std::size_t packets, ShardId id = {},
+                                                  std::uint32_t excluded = 0) const {
     std::array<std::uint32_t, shards_max> left{};
-    std::array<std::uint8_t, shards_max> dealt{};
+    std::array<std::uint8_t, shards_max> per_shard{};
     std::uint32_t total = 0;
     for (std::size_t i = 0; i < shards_.size(); ++i) {
       left[i] = (shards_[i].*weight).load(std::memory_order_relaxed);
@@ -173,13 +175,13 @@ class NodeView {
       total += left[i];
     }
     for (; packets > 0 && total > 0; --packets, --total) {
-      std::uint32_t drawn = rng.below(total);
+      std::uint32_t pick = rng.below(total);
       std::size_t shard = 0;
-      while (drawn >= left[shard]) drawn -= left[shard++];
+      while (pick >= left[shard]) pick -= left[shard++];
       --left[shard];
-      ++dealt[shard];
+      ++per_shard[shard];
     }
-    return dealt;
+    return per_shard;
   }
 
   // Returns the health score of a hosted member. Used by shards other than its home shard.
@@ -199,7 +201,7 @@ class NodeView {
 
   std::span<ShardView> shards_;
   std::span<std::atomic<std::int32_t>> scores_;  // by hosted member
-  std::atomic<std::uint32_t> cell_reads_{0};
+  std::atomic<std::uint32_t> coded_symbol_reads_{0};
 };
 
 }  // namespace starling

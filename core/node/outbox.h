@@ -51,7 +51,7 @@ class Outbox {
 
   // A stream event causes a few operations. A poll causes at most a connect, a write and a close
   // per session. Events are accepted while more than half the array, enough for a poll, is free.
-  bool takes_stream_events() const { return ops_.size() - op_count_ > ops_.size() / 2; }
+  bool accepts_stream_events() const { return ops_.size() - op_count_ > ops_.size() / 2; }
   void stream(const StreamOp& op) {
     CHECK(op_count_ < ops_.size());
     ops_[op_count_++] = op;

@@ -16,12 +16,12 @@
 namespace starling {
 
 // Call at the start of each poll, before any other work.
-void note_turn(ShardState& shard, Instant now);
+void record_poll_start(ShardState& shard, Instant now);
 // Records that work due at `due` is running only now.
-void note_delay(ShardState& shard, Instant now, Instant due);
+void record_delay(ShardState& shard, Instant now, Instant due);
 
-bool keeps_up(const ShardState& shard, Instant now);
+bool is_keeping_up(const ShardState& shard, Instant now);
 // Whether the gossip queue will drain within one suspicion timeout.
-bool news_drain(const ShardState& shard);
+bool gossip_queue_drains(const ShardState& shard);
 
 }  // namespace starling

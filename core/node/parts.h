@@ -52,50 +52,50 @@ struct Gossiping {
   std::uint32_t dead_targets = 0;  // dead members that still receive gossip, as of the last tick
   // Credits for weighted round-robin over target groups. Each shard has two groups: its Serf peers
   // and its starling peers.
-  static constexpr std::int64_t nobody_yet = std::numeric_limits<std::int64_t>::min();
+  static constexpr std::int64_t no_credit = std::numeric_limits<std::int64_t>::min();
   std::array<std::int64_t, 2 * shards_max> due = [] {
     std::array<std::int64_t, 2 * shards_max> none;
-    none.fill(nobody_yet);
+    none.fill(no_credit);
     return none;
   }();
   std::array<RecentTargets, shards_max> recent;  // recent local targets, by originating shard
   // A peer that recently received piggybacked gossip. Indexed by a hash of its address.
-  struct Served {
+  struct Piggybacked {
     Endpoint at;
     std::uint32_t times = 0;
     Instant since{};
   };
-  std::array<Served, 64> served{};
+  std::array<Piggybacked, 64> piggybacked{};
   std::uint64_t refutations = 0;  // the refutation counter at the last piggyback decision
 };
 
 // Urgent updates. Used by node/urgent_queue and rounds/urgent.
 struct Urgency {
-  static constexpr std::uint32_t news_max = 2'048;
-  std::span<Subject> news;   // not yet sent to the ring successors, oldest first
-  std::uint32_t count = 0;   // entries in use
-  std::uint32_t next = 0;    // index of the next successor to send to
-  std::uint32_t packed = 0;  // number of updates in the packet being sent, valid if next > 0
-  std::uint32_t rounds = 0;  // urgent gossip rounds remaining
-  bool at_once = false;      // a round starts in this poll
-  std::uint64_t queued = 0;  // total messages queued as of the last send to lone successors
+  static constexpr std::uint32_t urgent_updates_max = 2'048;
+  std::span<Subject> updates;  // not yet sent to the ring successors, oldest first
+  std::uint32_t count = 0;     // entries in use
+  std::uint32_t next = 0;      // index of the next successor to send to
+  std::uint32_t packed = 0;    // number of updates in the packet being sent, valid if next > 0
+  std::uint32_t rounds = 0;    // urgent gossip rounds remaining
+  bool immediate = false;      // a round starts in this poll
+  std::uint64_t queued = 0;    // total messages queued as of the last send to lone successors
   // last dead message sent in reply to a stale suspect; see members/suspect
-  Instant told_late_one{};
+  Instant last_dead_reply{};
   // Rate limit: how often a subject was urgent recently.
-  struct Said {
+  struct RecentSubject {
     Subject subject{};
     Instant since{};
     std::uint32_t times = 0;
   };
-  std::array<Said, 256> said{};
+  std::array<RecentSubject, 256> recent_subjects{};
 };
 
 // State kept between refreshes of the ring successors. Used by rounds/successors.
 struct SuccessorState {
   // refreshes to skip before the next full scan; 0 for short lists
-  std::uint32_t looks_left_out = 0;
-  std::uint64_t reach = 0;  // hash distance from the local member at which the last scan ended
-  Duration least_time{};    // shorter detection times are raised to this minimum
+  std::uint32_t scans_to_skip = 0;
+  std::uint64_t reach = 0;     // hash distance from the local member at which the last scan ended
+  Duration min_detect_time{};  // shorter detection times are raised to this minimum
   // Members with a detection time that joined since the last refresh. If more join within a second,
   // the rest wait for the next full scan.
   std::array<Slot, 64> newcomers{};
@@ -107,31 +107,31 @@ struct SuccessorState {
 struct HostFailure {
   enum class Phase : std::uint8_t {
     none,
-    sought,  // scanning the table for other members at this address
-    asked,   // a quorum probe of the witness is running
-    gone,    // nothing responds at this address
+    scanning,  // scanning the table for other members at this address
+    asked,     // a quorum probe of the witness is running
+    gone,      // nothing responds at this address
   };
   Phase phase = Phase::none;
   Endpoint at;
-  Instant since{};            // no response from this address since then
-  Duration step{};            // step length of the quorum probe; zero if none is needed
-  Slot witness{};             // the remaining member there with the shortest detection time
-  Duration patience{};        // time without a response after which the witness has failed
-  std::uint32_t unclear = 0;  // number of inconclusive quorum probes
+  Instant since{};                 // no response from this address since then
+  Duration step{};                 // step length of the quorum probe; zero if none is needed
+  Slot witness{};                  // the remaining member there with the shortest detection time
+  Duration timeout{};              // time without a response after which the witness has failed
+  std::uint32_t inconclusive = 0;  // number of inconclusive quorum probes
 };
 struct HostFailures {
   std::array<HostFailure, 16> entries;
   Slot next{};        // where the table scan resumes
   Endpoint redialed;  // the address last dialed because a member there rejoined
-  Instant dialled_at{};
+  Instant redialed_at{};
 };
 
 // State for the node's first member after it was declared dead repeatedly. Used by
 // rounds/flap_damping and members/dead.
 struct FlapDamping {
-  bool checking = false;  // a reachability check (quorum probe) is running or scheduled
-  bool weak = false;      // the last check found this node barely reachable
-  bool deferred = false;  // the refutation is deferred until this node is reachable
+  bool checking = false;     // a reachability check (quorum probe) is running or scheduled
+  bool unreachable = false;  // the last check found this node barely reachable
+  bool deferred = false;     // the refutation is deferred until this node is reachable
   std::uint32_t failed_attempts = 0;
   Incarnation accused{};  // the highest incarnation declared dead
   Instant refuted{};      // time of the last refuted death; zero if none
@@ -152,8 +152,8 @@ struct UnconfirmedDeaths {
 // Overload detection. Used by node/overload.
 struct OverloadState {
   Instant poll_start{};               // start of the current poll
-  Instant turn_due = Instant::max();  // the deadline that the previous poll returned
-  Instant late_until{};
+  Instant poll_due = Instant::max();  // the deadline that the previous poll returned
+  Instant overloaded_until{};
   std::uint32_t full_polls = 0;  // consecutive polls that received a full burst of packets
 };
 
@@ -199,11 +199,11 @@ struct EventGossipState {
   static constexpr std::uint32_t events_max = 4'096;
   std::span<EventId> events;  // oldest first
   std::uint32_t events_count = 0;
-  Instant next_round{};  // earliest start of the next round
-  bool at_once = false;  // the next round starts in this poll
+  Instant next_round{};    // earliest start of the next round
+  bool immediate = false;  // the next round starts in this poll
   // The current round: its items, its number of peers, and how many of those have been sent to.
-  std::span<RoundItem> sayings;
-  std::uint32_t sayings_count = 0;
+  std::span<RoundItem> items;
+  std::uint32_t item_count = 0;
   std::uint32_t peers = 0, peers_sent = 0, first = 0;
   std::uint64_t round = 0;
   std::array<std::uint8_t, shards_max> share{};  // number of peers per shard
@@ -233,8 +233,8 @@ struct EventLists {
   std::span<std::uint32_t> tried;
   std::uint32_t failed_attempts = 0;  // consecutive lists for repeated pairs that repaired nothing
   std::uint32_t wait = 0;             // backoff: repeated pairs to skip before the next list
-  bool past_known = false;            // see note_past_known
-  bool without_past = false;          // see note_join
+  bool past_known = false;            // see set_past_known
+  bool without_past = false;          // see on_join_started
   // Recent recipients of a list. Until `until`, ids from that peer are the ones that the list
   // lacked.
   struct Sent {
@@ -290,15 +290,15 @@ struct KeyChange {
 
 // Sums the statistics of all shards for stats commands. Used by shard/stats.
 struct StatsGathering {
-  struct Tokens {
-    static constexpr std::uint32_t tokens_max = 64;
-    std::array<std::uint64_t, tokens_max> all;
+  struct RequestIds {
+    static constexpr std::uint32_t request_ids_max = 64;
+    std::array<std::uint64_t, request_ids_max> all;
     std::uint32_t count = 0;
   };
   Stats sum;
   bool complete = false;  // `sum` includes all shards
-  Tokens asked;           // commands that the current gathering serves
-  Tokens next;            // commands that arrived after it started; the next gathering serves them
+  RequestIds asked;       // commands that the current gathering serves
+  RequestIds next;        // commands that arrived after it started; the next gathering serves them
 };
 
 // Flow control for commands that shard 0 forwards to other shards. Used by shard/shard_messages_in

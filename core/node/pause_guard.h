@@ -18,7 +18,7 @@ class PauseGuard {
   // A poll is late if it starts this long after the requested deadline.
   static constexpr Duration late_after = std::chrono::milliseconds(100);
   // Longer than it takes to drain a socket, and shorter than a suspicion timeout.
-  static constexpr Duration patience_max = std::chrono::seconds(1);
+  static constexpr Duration hold_max = std::chrono::seconds(1);
 
   explicit PauseGuard(Instant start) : due_(start) {}
 
@@ -35,7 +35,7 @@ class PauseGuard {
   void caught_up() { behind_ = waits_ = false; }
   // Whether timers must be delayed.
   bool waits(Instant now) {
-    waits_ = waits_ && now - since_ < patience_max;
+    waits_ = waits_ && now - since_ < hold_max;
     return waits_;
   }
   // Call at the end of each poll. `due` is the deadline of the next poll.

@@ -5,7 +5,7 @@ namespace starling {
 namespace {
 
 // Returns the index entry for a sequence number.
-std::uint32_t& prober_place(ShardState& shard, SequenceNumber sequence) {
+std::uint32_t& prober_entry(ShardState& shard, SequenceNumber sequence) {
   return shard.probing.prober_of[to_number(sequence) & (shard.probing.prober_of.size() - 1)];
 }
 
@@ -13,13 +13,13 @@ std::uint32_t& prober_place(ShardState& shard, SequenceNumber sequence) {
 
 SequenceNumber sequence_for(ShardState& shard, const Hosted& member) {
   SequenceNumber sequence = shard.next_sequence();
-  while (prober_place(shard, sequence) != 0) sequence = shard.next_sequence();
-  prober_place(shard, sequence) = to_number(member.id) + 1;
+  while (prober_entry(shard, sequence) != 0) sequence = shard.next_sequence();
+  prober_entry(shard, sequence) = to_number(member.id) + 1;
   return sequence;
 }
 
 Hosted* prober(ShardState& shard, SequenceNumber sequence) {
-  const std::uint32_t number = prober_place(shard, sequence);
+  const std::uint32_t number = prober_entry(shard, sequence);
   if (number == 0) return nullptr;
   Hosted& member = shard.hosted.at(number - 1);
   const bool runs = member.used && member.probe.stage != Probe::Stage::idle;
@@ -30,7 +30,7 @@ void end_probe(ShardState& shard, Hosted& member) {
   shard.wheel.cancel(shard.probe_timer(member));
   if (member.probe.stage == Probe::Stage::idle) return;
   member.probe.stage = Probe::Stage::idle;
-  prober_place(shard, member.probe.sequence) = 0;
+  prober_entry(shard, member.probe.sequence) = 0;
 }
 
 void stream_ping_acked(ShardState& shard, SequenceNumber sequence) {

@@ -19,16 +19,16 @@ namespace starling {
 
 // Why a quorum probe was started.
 enum class QuorumReason : std::uint8_t {
-  suspicion,     // a SWIM suspicion is about to expire
-  silence,       // an observed member has missed heartbeats
-  weakness,      // missed heartbeats from a member that has recently missed half of its pings
-  host_failure,  // a member has failed: checks whether anything still responds at its address
-  ourselves,     // this node was declared dead again: checks whether peers can reach it
+  suspicion,          // a SWIM suspicion is about to expire
+  missed_heartbeats,  // an observed member has missed heartbeats
+  lossy_link,         // missed heartbeats from a member that has recently missed half of its pings
+  host_failure,       // a member has failed: checks whether anything still responds at its address
+  self_check,         // this node was declared dead again: checks whether peers can reach it
 };
 // Whether the probe measures loss: it pings every voter in each step and does not stop at the first
 // ack.
 constexpr bool counts(QuorumReason reason) {
-  return reason == QuorumReason::weakness || reason == QuorumReason::ourselves;
+  return reason == QuorumReason::lossy_link || reason == QuorumReason::self_check;
 }
 
 struct QuorumProbe {
@@ -38,7 +38,7 @@ struct QuorumProbe {
   std::uint8_t steps = 0;  // total number of steps
   Duration step_length{};
   Slot accused{};
-  NameHash accused_hash{};    // detects reuse of the row by another member
+  NameHash target_hash{};     // detects reuse of the row by another member
   Incarnation incarnation{};  // the target's incarnation when the probe started
   Instant suspected{};        // start of the suspicion that the probe checks
   Instant began{};
@@ -77,20 +77,20 @@ class QuorumProbes {
 
   // Allocates a probe. Returns nullptr if the limit for this reason is reached.
   QuorumProbe* open(QuorumReason reason) {
-    if (sitting_ == quorum_probes_max) return nullptr;
-    if (reason == QuorumReason::suspicion && about_suspicions_ == suspicions_max) return nullptr;
+    if (running_ == quorum_probes_max) return nullptr;
+    if (reason == QuorumReason::suspicion && suspicion_probes_ == suspicions_max) return nullptr;
     std::uint32_t index = 0;
     while (quorum_probes_[index].running) ++index;
     generation_ = (generation_ + 1) & generation_mask;
     quorum_probes_[index] = {.running = true, .reason = reason, .generation = generation_};
-    ++sitting_;
-    about_suspicions_ += reason == QuorumReason::suspicion;
+    ++running_;
+    suspicion_probes_ += reason == QuorumReason::suspicion;
     return &quorum_probes_[index];
   }
   void close(QuorumProbe& quorum_probe) {
     quorum_probe.running = false;
-    --sitting_;
-    about_suspicions_ -= quorum_probe.reason == QuorumReason::suspicion;
+    --running_;
+    suspicion_probes_ -= quorum_probe.reason == QuorumReason::suspicion;
   }
   std::uint32_t index_of(const QuorumProbe& quorum_probe) const {
     return static_cast<std::uint32_t>(&quorum_probe - quorum_probes_.data());
@@ -98,27 +98,27 @@ class QuorumProbes {
 
   // Whether the last suspicions_max probes all confirmed a failure. That indicates a mass failure
   // and not a problem on this node.
-  bool agree() const { return gone_in_a_row_ >= suspicions_max; }
-  void record_result(QuorumResult finding) {
-    gone_in_a_row_ =
-        finding == QuorumResult::gone ? std::min(gone_in_a_row_ + 1, suspicions_max) : 0;
+  bool mass_failure_seen() const { return consecutive_failures_ >= suspicions_max; }
+  void record_result(QuorumResult result) {
+    consecutive_failures_ =
+        result == QuorumResult::gone ? std::min(consecutive_failures_ + 1, suspicions_max) : 0;
   }
 
   // The sequence number of a response encodes the probe index, the responder and the generation.
   // Only quorum probe sequence numbers have this bit set.
   static constexpr std::uint32_t sequence_bit = 1u << 23;
-  static constexpr std::uint32_t the_accused = voters_max;
+  static constexpr std::uint32_t target_responder = voters_max;
   struct ResponseId {
-    std::uint32_t index, who, generation;
+    std::uint32_t index, responder, generation;
   };
-  std::uint32_t sequence(const QuorumProbe& quorum_probe, std::uint32_t who) const {
-    return sequence_bit | index_of(quorum_probe) << 15 | who << 10 | quorum_probe.generation;
+  std::uint32_t sequence(const QuorumProbe& quorum_probe, std::uint32_t responder) const {
+    return sequence_bit | index_of(quorum_probe) << 15 | responder << 10 | quorum_probe.generation;
   }
   static bool is_answer(SequenceNumber number) { return (to_number(number) & sequence_bit) != 0; }
   static ResponseId response_id(SequenceNumber number) {
     const std::uint32_t bits = to_number(number);
     return {.index = bits >> 15 & (quorum_probes_max - 1),
-            .who = bits >> 10 & 31,
+            .responder = bits >> 10 & 31,
             .generation = bits & generation_mask};
   }
 
@@ -126,10 +126,10 @@ class QuorumProbes {
   static constexpr std::uint32_t generation_mask = 0x3ff;
 
   std::span<QuorumProbe> quorum_probes_;
-  std::uint32_t sitting_ = 0;
-  std::uint32_t about_suspicions_ = 0;
+  std::uint32_t running_ = 0;
+  std::uint32_t suspicion_probes_ = 0;
   std::uint32_t generation_ = 0;
-  std::uint32_t gone_in_a_row_ = 0;
+  std::uint32_t consecutive_failures_ = 0;
 };
 
 }  // namespace starling

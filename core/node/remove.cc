@@ -16,7 +16,7 @@ void erase_member(ShardState& shard, Instant now, Slot slot) {
 void release_row(ShardState& shard, Slot slot) {
   if (shard.members.listed(slot) || shard.serf.contains(slot) || shard.report.pending(slot)) return;
   shard.members.erase(slot);
-  shard.rows_full_told = shard.metas_full_told = false;
+  shard.table_full_reported = shard.metadata_full_reported = false;
 }
 
 Duration prune_delay(const ShardState& shard) {
@@ -24,17 +24,17 @@ Duration prune_delay(const ShardState& shard) {
 }
 
 void prune_later(ShardState& shard, Instant now, Slot slot) {
-  for (std::uint32_t place = 0; place < Reaping::prunes_max; ++place) {
-    if (shard.wheel.armed(shard.prune_timer(place))) continue;
-    shard.reaping.prunes[place] = slot;
-    shard.wheel.arm(shard.prune_timer(place), now + prune_delay(shard));
+  for (std::uint32_t index = 0; index < Reaping::prunes_max; ++index) {
+    if (shard.wheel.armed(shard.prune_timer(index))) continue;
+    shard.reaping.prunes[index] = slot;
+    shard.wheel.arm(shard.prune_timer(index), now + prune_delay(shard));
     return;
   }
   // All prune timers are in use. The reaper removes the member on its next tick.
 }
 
-void prune_due(ShardState& shard, Instant now, std::uint32_t place) {
-  const Slot slot = shard.reaping.prunes[place];
+void prune_due(ShardState& shard, Instant now, std::uint32_t index) {
+  const Slot slot = shard.reaping.prunes[index];
   if (!shard.members.occupied(slot) || !shard.serf.contains(slot)) return;
   if (shard.serf.prune_due(slot)) erase_member(shard, now, slot);
 }

@@ -17,6 +17,6 @@ void release_row(ShardState& shard, Slot slot);
 Duration prune_delay(const ShardState& shard);
 // Schedules the removal of a member that is still leaving, after prune_delay().
 void prune_later(ShardState& shard, Instant now, Slot slot);
-void prune_due(ShardState& shard, Instant now, std::uint32_t place);
+void prune_due(ShardState& shard, Instant now, std::uint32_t index);
 
 }  // namespace starling

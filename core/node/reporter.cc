@@ -23,21 +23,21 @@ constexpr std::uint8_t merged(std::uint8_t before, std::uint8_t next) {
 }
 
 // Allows for a short error text. Stats are larger, but are sent only while no response is deferred.
-constexpr std::size_t answer_bytes_usual = 512;
+constexpr std::size_t response_bytes_typical = 512;
 // Doubled because query responses from peers may use half of the ring.
-constexpr std::size_t answers_bytes(std::uint32_t answers_max) {
-  return 2 * answer_bytes_usual * std::size_t{answers_max};
+constexpr std::size_t response_ring_bytes(std::uint32_t answers_max) {
+  return 2 * response_bytes_typical * std::size_t{answers_max};
 }
 }  // namespace
 
 Reporter::Reporter(Arena& arena, const Limits& limits, EventWriter events)
     : Reporter(arena, limits, std::move(events),
-               make_ring(arena, answers_bytes(limits.answers_max))) {}
+               make_ring(arena, response_ring_bytes(limits.answers_max))) {}
 
 Reporter::Reporter(Arena& arena, const Limits& limits, EventWriter events, Ring answers)
     : events_(std::move(events)),
-      answers_in_(std::move(answers.first)),
-      answers_out_(std::move(answers.second)),
+      responses_in_(std::move(answers.first)),
+      responses_out_(std::move(answers.second)),
       pending_(arena.make<std::uint8_t>(limits.members_max)),
       queue_(arena.make<Slot>(limits.members_max)),
       shard_(limits.shard),
@@ -45,7 +45,7 @@ Reporter::Reporter(Arena& arena, const Limits& limits, EventWriter events, Ring 
 
 std::size_t Reporter::footprint(const Limits& limits) {
   Footprint sum;
-  sum.add(ring_footprint(answers_bytes(limits.answers_max)));
+  sum.add(ring_footprint(response_ring_bytes(limits.answers_max)));
   sum.make<std::uint8_t>(limits.members_max);
   sum.make<Slot>(limits.members_max);
   return sum.total();
@@ -75,10 +75,10 @@ void Reporter::member(Instant now, const MemberTable& members, const SerfMembers
   ++counters.member_events_deferred;
 }
 
-bool Reporter::flush_answers() {
-  for (Bytes record = answers_out_.front(); !record.empty(); record = answers_out_.front()) {
+bool Reporter::flush_responses() {
+  for (Bytes record = responses_out_.front(); !record.empty(); record = responses_out_.front()) {
     if (!events_.send_record(record)) return false;
-    answers_out_.drain(1, [](Bytes) {});
+    responses_out_.drain(1, [](Bytes) {});
   }
   return true;
 }

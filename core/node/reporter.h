@@ -32,7 +32,7 @@ class Reporter {
   Reporter(Arena& arena, const Limits& limits, EventWriter events);
   static std::size_t footprint(const Limits& limits);
   // Sets the bit mask of trace kinds to report. All kinds are reported by default.
-  void want_traces(std::uint64_t traces) { traces_ = traces; }
+  void set_trace_mask(std::uint64_t traces) { traces_ = traces; }
 
   // Reports the current content of a row. See events::Member for `change`.
   void member(Instant now, const MemberTable& members, const SerfMembers& serf, Slot slot,
@@ -41,7 +41,7 @@ class Reporter {
   // each row sent.
   template <std::invocable<Slot> OnRow>
   void flush(Instant now, const MemberTable& members, const SerfMembers& serf, OnRow&& on_row) {
-    if (!flush_answers()) return;
+    if (!flush_responses()) return;
     while (queue_count_ > 0) {
       const std::optional<Slot> slot = flush_row(now, members, serf);
       if (!slot) return;
@@ -51,22 +51,22 @@ class Reporter {
   // Whether the row is waiting to be reported. A pending row must not be freed.
   bool pending(Slot slot) const { return pending_[static_cast<std::size_t>(slot)] != 0; }
   // Whether nothing is deferred and the ring has spare capacity.
-  bool calm() const { return !waits() && events_.roomy(); }
+  bool has_spare_capacity() const { return !waits() && events_.roomy(); }
   // Whether responses are deferred. The shard must not accept commands meanwhile.
-  bool behind() const { return !answers_out_.empty(); }
+  bool behind() const { return !responses_out_.empty(); }
   // Whether any response or row is deferred.
   bool waits() const { return queue_count_ > 0 || behind(); }
 
   // Whether the event is small enough to fit in the ring once the ring is drained.
   template <class Kind>
-  bool ever_takes(const Kind& event) const {
-    return events_.ever_takes(event);
+  bool can_ever_fit(const Kind& event) const {
+    return events_.can_ever_fit(event);
   }
   // Sends a command response, deferring it if necessary. Does nothing if its request_id is 0.
   template <class Kind>
   void answer(Instant now, const Kind& answer) {
     if (answer.request_id == 0 || send(now, answer)) return;
-    const bool kept = answers_in_.send(now, answer);
+    const bool kept = responses_in_.send(now, answer);
     DCHECK(kept);
   }
   // Sends an events::Done response.
@@ -77,7 +77,7 @@ class Reporter {
   template <class Kind>
   bool offer(Instant now, const Kind& event) {
     if (send(now, event)) return true;
-    return ever_takes(event) && answers_in_.half_free() && answers_in_.send(now, event);
+    return can_ever_fit(event) && responses_in_.half_free() && responses_in_.send(now, event);
   }
   // Sends an event on a best-effort basis. Returns false if it was dropped.
   template <class Kind>
@@ -104,13 +104,13 @@ class Reporter {
   bool send_row(Instant now, const MemberTable& members, const SerfMembers& serf, Slot slot,
                 std::optional<MemberEventKind> change);
   // Returns false if some responses remain deferred.
-  bool flush_answers();
+  bool flush_responses();
   // Sends the oldest deferred row and returns its slot, or nullopt if the ring is full.
   std::optional<Slot> flush_row(Instant now, const MemberTable& members, const SerfMembers& serf);
 
   EventWriter events_;
-  EventWriter answers_in_;  // overflow ring for deferred responses
-  RingReader answers_out_;
+  EventWriter responses_in_;  // overflow ring for deferred responses
+  RingReader responses_out_;
   std::uint64_t traces_ = ~std::uint64_t{0};
   std::span<std::uint8_t> pending_;  // by slot: the change to report (see code_of), or 0
   std::span<Slot> queue_;            // circular queue of slots with a pending row, oldest first

@@ -28,8 +28,8 @@ ShardId owner_of(const ShardState& shard, SequenceNumber sequence);
 // Sends a message from namespace shard_messages. If the ring is full, counts a drop and returns
 // false.
 template <class Kind>
-bool post(ShardState& shard, ShardId to, const Kind& mail) {
-  const bool sent = shard.queues.send(to, mail);
+bool post(ShardState& shard, ShardId to, const Kind& shard_message) {
+  const bool sent = shard.queues.send(to, shard_message);
   ++(sent ? shard.counters.shard_messages_sent : shard.counters.shard_messages_dropped);
   return sent;
 }
@@ -38,10 +38,10 @@ void post_batch(ShardState& shard, ShardId to, const Endpoint& from,
                 std::span<const RoutedMessage> routed_messages);
 // Sends a message to every other shard.
 template <class Kind>
-void post_all(ShardState& shard, const Kind& mail) {
+void post_all(ShardState& shard, const Kind& shard_message) {
   for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
     const ShardId to{static_cast<std::uint8_t>(shard_id)};
-    if (to != shard.id) post(shard, to, mail);
+    if (to != shard.id) post(shard, to, shard_message);
   }
 }
 

@@ -12,12 +12,12 @@ bool counts(const ShardState& shard, Slot slot) {
   return members.occupied(slot) && members.listed(slot) && is_digested(members.state(slot));
 }
 
-DigestTerm mark_with(const ShardState& shard, Slot slot, const TextHashes& texts) {
-  return mark_of(shard.sync->digest.key(), texts,
-                 {.incarnation = shard.members.incarnation(slot),
-                  .status_time = shard.serf.status_time(slot),
-                  .endpoint = shard.members.endpoint(slot),
-                  .versions = shard.members.versions(slot)});
+DigestTerm term_with(const ShardState& shard, Slot slot, const TextHashes& texts) {
+  return digest_term_of(shard.sync->digest.key(), texts,
+                        {.incarnation = shard.members.incarnation(slot),
+                         .status_time = shard.serf.status_time(slot),
+                         .endpoint = shard.members.endpoint(slot),
+                         .versions = shard.members.versions(slot)});
 }
 
 }  // namespace
@@ -26,9 +26,9 @@ DigestTerm mark_with(const ShardState& shard, Slot slot, const TextHashes& texts
     : shard_(shard),
       slot_(slot),
       hash_(hash),
-      watches_(shard.sync && shard.sync->guarded_row != slot),
-      outer_(watches_ ? std::exchange(shard.sync->guarded_row, slot) : no_slot),
-      before_(watches_ ? current_term() : DigestTerm{}) {}
+      outermost_(shard.sync && shard.sync->guarded_row != slot),
+      outer_(outermost_ ? std::exchange(shard.sync->guarded_row, slot) : no_slot),
+      before_(outermost_ ? current_term() : DigestTerm{}) {}
 
 DigestTerm RowDigest::current_term() {
   if (!counts(shard_, slot_)) return {};
@@ -38,29 +38,30 @@ DigestTerm RowDigest::current_term() {
                    shard_.members.meta(slot_));
   }
   texts_as_of_ = as_of;
-  return mark_with(shard_, slot_, *texts_);
+  return term_with(shard_, slot_, *texts_);
 }
 
 [[gnu::flatten]] RowDigest::~RowDigest() {
-  if (!watches_) return;
+  if (!outermost_) return;
   shard_.sync->guarded_row = outer_;
   const DigestTerm after = current_term();
   if (before_ == after) return;
   DigestTable& digest = shard_.sync->digest;
-  const auto cells = DigestTable::InCells{to_number(slot_) < shard_.sync->celled_end};
+  const auto coded_symbols =
+      DigestTable::InCodedSymbols{to_number(slot_) < shard_.sync->encoded_end};
   if (before_ == DigestTerm{}) {
-    digest.add(after, cells);
+    digest.add(after, coded_symbols);
   } else if (after == DigestTerm{}) {
-    digest.remove(before_, cells);
+    digest.remove(before_, coded_symbols);
   } else {
-    digest.replace(before_, after, cells);
+    digest.replace(before_, after, coded_symbols);
   }
-  note_cell_change(shard_);
+  count_digest_change(shard_);
 }
 
 DigestTerm term_of_row(const ShardState& shard, Slot slot) {
   if (!counts(shard, slot)) return {};
-  return mark_of(shard.sync->digest.key(), record_of(shard, slot));
+  return digest_term_of(shard.sync->digest.key(), record_of(shard, slot));
 }
 
 MemberRecord record_of(const ShardState& shard, Slot slot) {

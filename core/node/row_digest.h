@@ -26,7 +26,7 @@ class RowDigest {
   ShardState& shard_;
   const Slot slot_;
   const NameHash hash_;
-  const bool watches_;
+  const bool outermost_;
   const Slot outer_;
   std::optional<TextHashes> texts_;  // cached hashes of the row's name and metadata
   std::uint32_t texts_as_of_ = 0;    // MemberTable::text_changes when texts_ was computed

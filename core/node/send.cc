@@ -45,23 +45,24 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
 // Limits piggybacking per address. Each update is sent a fixed number of times, and a gateway's
 // pings arrive in bursts, so the acks could use up all transmits on one address. A new refutation
 // is exempt, so that it reaches the peer that sent the suspicion.
-bool gets_news_along(ShardState& shard, const Endpoint& to) {
-  constexpr Duration a_burst = std::chrono::milliseconds(5);
+bool should_piggyback(ShardState& shard, const Endpoint& to) {
+  constexpr Duration burst_window = std::chrono::milliseconds(5);
   constexpr std::uint32_t times_max = 2;
   Gossiping& gossiping = shard.gossiping;
   const Instant now = shard.overload.poll_start;
-  auto& served =
-      gossiping.served[hash_bytes(to.address.bytes(), to.port) % gossiping.served.size()];
-  if (served.at != to || now - served.since >= a_burst) served = {.at = to, .since = now};
+  auto& piggybacked =
+      gossiping.piggybacked[hash_bytes(to.address.bytes(), to.port) % gossiping.piggybacked.size()];
+  if (piggybacked.at != to || now - piggybacked.since >= burst_window)
+    piggybacked = {.at = to, .since = now};
   const std::uint64_t before = std::exchange(gossiping.refutations, shard.counters.refutations);
-  return ++served.times <= times_max || before != shard.counters.refutations;
+  return ++piggybacked.times <= times_max || before != shard.counters.refutations;
 }
 
 // Finishes the datagram and fills in the cookies for its destination.
 Bytes finish_for(ShardState& shard, CompoundBuilder& builder, const Endpoint& to,
                  bool starling_peers) {
   const Bytes body = builder.finish();
-  if (starling_peers) give_cookies(shard, shard.packet_scratch.first(body.size()), to.address);
+  if (starling_peers) write_cookies(shard, shard.packet_scratch.first(body.size()), to.address);
   return body;
 }
 
@@ -110,7 +111,7 @@ void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
                       std::size_t gossip_bytes_max, bool starling_peers) {
   // A bare message is short and has no redundancy. Trying to compress it would cost more than all
   // other work for a ping.
-  if (!anything_to_gossip(shard) || !gets_news_along(shard, to)) {
+  if (!has_queued_gossip(shard) || !should_piggyback(shard, to)) {
     return send_uncompressed(shard, to, message);
   }
   CompoundBuilder builder(shard.packet_scratch);
@@ -158,7 +159,7 @@ bool send_gossip(ShardState& shard, Slot to, Bytes from_another_shard) {
 bool PacketBatcher::add(Bytes message) {
   const std::size_t bytes = builder_.size() + message.size() + 2 * compound_part_overhead_bytes;
   if (bytes > tx_buffer_size(shard_) || builder_.parts() == compound_parts_max) send();
-  return may_answer(shard_) && builder_.add(message);
+  return may_respond(shard_) && builder_.add(message);
 }
 
 void PacketBatcher::send() {

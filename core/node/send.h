@@ -44,7 +44,7 @@ void send_message(ShardState& shard, const Endpoint& to, const Message& message,
 void send_user_message(ShardState& shard, const Endpoint& to, Bytes message);
 
 // Whether a response may be sent without using the tx buffers reserved for timers.
-inline bool may_answer(const ShardState& shard) {
+inline bool may_respond(const ShardState& shard) {
   return shard.out.packets_left() > shard.out.packets_reserved();
 }
 

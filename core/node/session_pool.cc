@@ -62,7 +62,7 @@ Sessions::Sessions(Arena& arena, const EngineOptions& options, const EnvelopePol
   sessions_.reserve(options.capacity.streams_max);
   sources_.resize(options.capacity.streams_max);
   const std::size_t state_bytes = local_state_bytes_max(options);
-  for (MutableBytes& buffer : images_)
+  for (MutableBytes& buffer : local_state_buffers_)
     buffer = arena.bytes(EnvelopeEncoder::stream_bound(state_bytes));
   message_ = arena.bytes(state_bytes);
   compressed_ =
@@ -89,8 +89,8 @@ Session* Sessions::acquire(Session::Kind kind) {
   session->kind = kind;
   session->dial = {};
   session->message = Session::Message::none;
-  session->writing = session->answered = session->state_wanted = session->local_state_requested =
-      false;
+  session->writing = session->answered = session->awaits_state_parts =
+      session->local_state_requested = false;
   session->local_state_buffer = 0;
   session->source = 0;
   session->inbound.reset(kind == Session::Kind::inbound);
@@ -179,7 +179,7 @@ MutableBytes Sessions::lend_local_state(Session& session) {
     if (local_state_lent_[i]) continue;
     local_state_lent_[i] = true;
     session.local_state_buffer = i + 1;
-    return images_[i];
+    return local_state_buffers_[i];
   }
   return {};
 }

@@ -49,7 +49,7 @@ struct Session {
   // For an inbound session whose request is incomplete:
   std::uint32_t source = 0;  // 1 + index into Sessions::sources_; 0 if not waiting
   Instant last_progress{};   // time of the accept, or of the last sufficient progress
-  std::size_t bytes_since_heard = 0;
+  std::size_t bytes_since_progress = 0;
 
   DialOptions dial;                       // push_pull
   SequenceNumber ping_sequence{};         // ping
@@ -57,7 +57,7 @@ struct Session {
   std::size_t ping_bytes = 0;
 
   Message message = Message::none;
-  bool state_wanted = false;           // the write waits for the local state parts of all shards
+  bool awaits_state_parts = false;     // the write waits for the local state parts of all shards
   bool local_state_requested = false;  // the write waits for a free local state buffer
   bool writing = false;                // a write is in progress; its bytes must stay valid
   bool answered = false;  // inbound: the response is being written, then the stream closes
@@ -106,7 +106,7 @@ class Sessions {
     return sessions_[index];
   }
   // Returns all sessions constructed so far, including unused ones.
-  std::span<Session> made() { return sessions_; }
+  std::span<Session> constructed() { return sessions_; }
   std::uint32_t index_of(const Session& session) const {
     return static_cast<std::uint32_t>(&session - sessions_.data());
   }
@@ -133,7 +133,7 @@ class Sessions {
   void return_local_state(Session& session);  // no-op if the session has no buffer
   // See Shard::take_idle_memory. Returns immediately unless a stream or frame has ended.
   MutableBytes take_idle_memory();
-  void note_ended_frame() { idle_frames_ = true; }
+  void record_ended_frame() { idle_frames_ = true; }
   MutableBytes message_buffer() { return message_; }
   MutableBytes compress_buffer() { return compressed_; }
 
@@ -147,7 +147,7 @@ class Sessions {
   MutableBytes buffers_;           // backing memory for all sessions
   std::vector<Session> sessions_;  // constructed so far; full capacity is reserved
   std::vector<Source> sources_;    // one entry per session; an entry with waiting == 0 is free
-  std::array<MutableBytes, local_states_max> images_;
+  std::array<MutableBytes, local_states_max> local_state_buffers_;
   std::array<bool, local_states_max> local_state_lent_{};
   MutableBytes message_;
   MutableBytes compressed_;

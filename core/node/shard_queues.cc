@@ -27,24 +27,24 @@ std::size_t ring_bytes_of(std::size_t from, std::size_t to, std::size_t ring_byt
 
 }  // namespace
 
-std::size_t read_batch(Bytes bundle, std::span<RoutedMessage, batch_messages_max> routed_messages) {
+std::size_t read_batch(Bytes batch, std::span<RoutedMessage, batch_messages_max> routed_messages) {
   std::size_t count = 0;
-  while (!bundle.empty() && count < routed_messages.size()) {
+  while (!batch.empty() && count < routed_messages.size()) {
     RoutingLabel label;
-    CHECK(bundle.size() >= sizeof label);
-    std::memcpy(&label, bundle.data(), sizeof label);
-    bundle = bundle.subspan(sizeof label);
-    CHECK(bundle.size() >= label.bytes);
-    routed_messages[count++] = {label.subject, bundle.first(label.bytes), label.sum};
-    bundle = bundle.subspan(label.bytes);
+    CHECK(batch.size() >= sizeof label);
+    std::memcpy(&label, batch.data(), sizeof label);
+    batch = batch.subspan(sizeof label);
+    CHECK(batch.size() >= label.bytes);
+    routed_messages[count++] = {label.subject, batch.first(label.bytes), label.sum};
+    batch = batch.subspan(label.bytes);
   }
   return count;
 }
 
-bool ShardQueues::takes(ShardId to, std::size_t bytes, bool gives_way) const {
+bool ShardQueues::has_space(ShardId to, std::size_t bytes, bool low_priority) const {
   const RingWriter& ring = ends_.to[static_cast<std::size_t>(to)];
   if (bytes > ring.record_bytes_max()) return false;
-  return !gives_way || ring.space() >= bytes + ring.record_bytes_max() / reserved_share;
+  return !low_priority || ring.space() >= bytes + ring.record_bytes_max() / reserved_share;
 }
 
 // Copies the messages directly into the ring, without an intermediate buffer.
@@ -53,12 +53,12 @@ bool ShardQueues::send_batch(ShardId to, const Endpoint& from,
   std::size_t content = routed_messages.size() * sizeof(RoutingLabel);
   for (const RoutedMessage& routed : routed_messages) content += routed.message.size();
   const std::size_t bytes = ShardMessageRecords::bytes(shard_messages::MessageBatch{}) + content;
-  if (!takes(to, bytes, true)) return false;
+  if (!has_space(to, bytes, true)) return false;
   MutableBytes buffer = ring_to(to).claim(bytes);
   if (buffer.empty()) return false;
-  const shard_messages::MessageBatch bundle{
+  const shard_messages::MessageBatch batch{
       .from = from, .routed_messages = buffer.last(content)};  // the content is written below
-  buffer = buffer.subspan(ShardMessageRecords::write_struct(buffer, {}, bundle));
+  buffer = buffer.subspan(ShardMessageRecords::write_struct(buffer, {}, batch));
   const auto append = [&buffer](Bytes part) {
     if (!part.empty()) std::memcpy(buffer.data(), part.data(), part.size());
     buffer = buffer.subspan(part.size());
@@ -70,11 +70,11 @@ bool ShardQueues::send_batch(ShardId to, const Endpoint& from,
     append(routed.message);
   }
   ring_to(to).commit();
-  note_written(to);
+  record_written(to);
   return true;
 }
 
-bool ShardQueues::takes_commands() const {
+bool ShardQueues::accepts_commands() const {
   for (const RingWriter& ring : ends_.to) {
     if (ring.space() < std::min(ring.record_bytes_max(), command_message_bytes)) return false;
   }
@@ -103,9 +103,9 @@ std::vector<ShardQueues> make_shard_queues(Arena& arena, std::uint32_t shards,
       ends[to].from.push_back(std::move(reader));
     }
   }
-  std::vector<ShardQueues> boxes;
-  for (ShardQueues::Ends& end : ends) boxes.emplace_back(std::move(end));
-  return boxes;
+  std::vector<ShardQueues> queues;
+  for (ShardQueues::Ends& end : ends) queues.emplace_back(std::move(end));
+  return queues;
 }
 
 std::size_t shard_queues_footprint(std::uint32_t shards, std::size_t ring_bytes) {

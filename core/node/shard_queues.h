@@ -47,20 +47,20 @@ struct MessageBatch {
   Endpoint from;
   Bytes routed_messages;
   static constexpr auto views = std::tuple(&MessageBatch::routed_messages);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // An alive, suspect or dead message from a push/pull.
 struct Merged {
   Bytes message;
   static constexpr auto views = std::tuple(&Merged::message);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // The push/pull state of merge number `merge` lists a member as left.
 struct LeftListed {
   std::uint32_t merge = 0;
   std::string_view name;
   static constexpr auto views = std::tuple(&LeftListed::name);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // The push/pull state of merge number `merge` gives a member's status time.
 struct StatusListed {
@@ -68,7 +68,7 @@ struct StatusListed {
   LamportTime time{};
   std::string_view name;
   static constexpr auto views = std::tuple(&StatusListed::name);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 
 // ---- sending to members that another shard owns -------------------------------------------------
@@ -79,14 +79,14 @@ struct Gossip {
   bool starling_peers = false;  // true: prefer a starling peer; false: a Serf peer
   Bytes body;
   static constexpr auto views = std::tuple(&Gossip::body);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // A datagram body for the ring successors that the receiving shard owns; see rounds/urgent.h.
 struct Urgent {
   bool lone = false;  // only for successors that gossip would miss in a cluster of gateways
   Bytes body;
   static constexpr auto views = std::tuple(&Urgent::body);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // Part of an event gossip round, for number `member` of the `members` starling peers that the
 // receiving shard picks.
@@ -95,16 +95,16 @@ struct Extension {
   std::uint8_t member = 0, members = 0;
   Bytes body;
   static constexpr auto views = std::tuple(&Extension::body);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // A peer's event checksum, which differs from that of shard 0.
-struct EventsOf {
+struct PeerEventChecksum {
   Endpoint peer;
   std::uint32_t sum = 0;
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // Shard 0 requests the addresses of `members` random starling peers of the receiving shard.
-struct TracePeersWanted {
+struct TracePeersRequest {
   std::uint32_t trace = 0;
   std::uint8_t members = 0;
 };
@@ -112,15 +112,15 @@ struct TracePeersWanted {
 struct TracePeer {
   std::uint32_t trace = 0;
   Endpoint at;
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // An indirect ping to send to `members` random members of the receiving shard.
-struct RelayWanted {
+struct RelayRequest {
   SequenceNumber probe{};
   std::uint32_t members = 0;
   Bytes ping;
-  static constexpr auto views = std::tuple(&RelayWanted::ping);
-  static constexpr bool gives_way = true;
+  static constexpr auto views = std::tuple(&RelayRequest::ping);
+  static constexpr bool low_priority = true;
 };
 // Confirms that one indirect ping of a RelayRequest was sent.
 struct RelaySent {
@@ -147,14 +147,14 @@ struct Voters {
   std::array<Endpoint, voters_max> at;
 };
 // A Serf message to relay through `members` random members of the receiving shard.
-struct AnswerRelays {
+struct ResponseRelays {
   std::uint32_t members = 0;
   Bytes message;
-  static constexpr auto views = std::tuple(&AnswerRelays::message);
-  static constexpr bool gives_way = true;
+  static constexpr auto views = std::tuple(&ResponseRelays::message);
+  static constexpr bool low_priority = true;
 };
 // Shard 0 requests a random member.
-struct PeerWanted {
+struct PeerRequest {
   std::uint64_t request = 0;
   PeerUse use{};
 };
@@ -187,8 +187,8 @@ struct StreamPingAcked {
 // The members to which the sender requests liveness connections, as an array of LivenessTarget. See
 // rounds/liveness_dial.h.
 struct LivenessRequest {
-  Bytes wishes;
-  static constexpr auto views = std::tuple(&LivenessRequest::wishes);
+  Bytes targets;
+  static constexpr auto views = std::tuple(&LivenessRequest::targets);
 };
 // A liveness connection that the receiving shard requested has closed.
 struct LivenessClosed {
@@ -213,19 +213,19 @@ struct Measured {
   std::string_view name;
   Bytes payload;
   static constexpr auto views = std::tuple(&Measured::name, &Measured::payload);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // This node's coordinate, encoded as an ack payload.
 struct OwnCoordinate {
   Bytes payload;
   static constexpr auto views = std::tuple(&OwnCoordinate::payload);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // Serf has reaped a member, so its cached coordinate can be removed.
-struct CoordinateUseless {
+struct ForgetCoordinate {
   std::string_view name;
-  static constexpr auto views = std::tuple(&CoordinateUseless::name);
-  static constexpr bool gives_way = true;
+  static constexpr auto views = std::tuple(&ForgetCoordinate::name);
+  static constexpr bool low_priority = true;
 };
 
 // ---- digest-based anti-entropy; see exchange/digest_shards.h ------------------------------------
@@ -235,7 +235,7 @@ struct SyncPart {
   Endpoint from;
   Bytes message;
   static constexpr auto views = std::tuple(&SyncPart::message);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // The receiving shard sends `to` its rows in these buckets whose names match none of the
 // fingerprints.
@@ -246,25 +246,25 @@ struct SyncUnseen {
   Endpoint to;
   Bytes fingerprints;  // four bytes each
   static constexpr auto views = std::tuple(&SyncUnseen::fingerprints);
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // The receiving shard asks the peer which of the shard's failed members have left.
 struct SyncFailed {
   SyncHeader question;
   Endpoint peer;
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
-// A barrier. The receiving shard responds with SyncThrough once it has processed all earlier
+// A barrier. The receiving shard responds with SyncBarrierAck once it has processed all earlier
 // messages.
-struct SyncWait {
+struct SyncBarrier {
   std::uint64_t number = 0;
 };
-struct SyncThrough {
+struct SyncBarrierAck {
   std::uint64_t number = 0;
 };
 // An exchange needs the coded symbols of the receiving shard's digest.
-struct CellsWanted {
-  static constexpr bool gives_way = true;
+struct CodedSymbolsRequest {
+  static constexpr bool low_priority = true;
 };
 
 // ---- commands from the application --------------------------------------------------------------
@@ -291,7 +291,7 @@ struct Unhosted {
   std::uint32_t generation = 0;
 };
 // Starts the leave of all hosted members whose home is the receiving shard.
-struct LeaveWanted {
+struct LeaveRequest {
   std::uint64_t request = 0;
 };
 struct LeaveBegun {
@@ -302,7 +302,7 @@ struct Leaving {
   HostedId id{};
   std::uint32_t generation = 0;
   LeaveStage stage{};
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
 // Broadcasts join intents for the hosted members whose home is the receiving shard.
 struct Announce {};
@@ -310,15 +310,15 @@ struct Announce {};
 struct Health {
   HostedId id{};
   std::int32_t change = 0;
-  static constexpr bool gives_way = true;
+  static constexpr bool low_priority = true;
 };
-struct StatsWanted {
+struct StatsRequest {
   std::uint64_t request = 0;
 };
 struct StatsPart {
   std::uint64_t request = 0;
   Stats stats;
-  static constexpr bool gives_way = true;  // requested again if dropped
+  static constexpr bool low_priority = true;  // requested again if dropped
 };
 // The complete keyring; see shard/rekey.cc.
 struct Keys {
@@ -327,18 +327,18 @@ struct Keys {
   Bytes keyring;
   static constexpr auto views = std::tuple(&Keys::keyring);
 };
-struct KeysTaken {
+struct KeysApplied {
   std::uint64_t request = 0;
 };
 
-using Any =
-    std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Urgent, Extension,
-                 EventsOf, TracePeersWanted, TracePeer, RelayWanted, RelaySent, HostSuspected,
-                 VotersRequest, Voters, AnswerRelays, PeerWanted, Peer, Dial, StreamPing,
-                 StreamPingAcked, LivenessRequest, LivenessClosed, LocalStateRequest, LocalState,
-                 Measured, OwnCoordinate, CoordinateUseless, SyncPart, SyncUnseen, SyncFailed,
-                 SyncWait, SyncThrough, CellsWanted, Command, Host, Unhosted, LeaveWanted,
-                 LeaveBegun, Leaving, Announce, Health, StatsWanted, StatsPart, Keys, KeysTaken>;
+using Any = std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Urgent, Extension,
+                         PeerEventChecksum, TracePeersRequest, TracePeer, RelayRequest, RelaySent,
+                         HostSuspected, VotersRequest, Voters, ResponseRelays, PeerRequest, Peer,
+                         Dial, StreamPing, StreamPingAcked, LivenessRequest, LivenessClosed,
+                         LocalStateRequest, LocalState, Measured, OwnCoordinate, ForgetCoordinate,
+                         SyncPart, SyncUnseen, SyncFailed, SyncBarrier, SyncBarrierAck,
+                         CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest, LeaveBegun,
+                         Leaving, Announce, Health, StatsRequest, StatsPart, Keys, KeysApplied>;
 
 }  // namespace shard_messages
 
@@ -354,7 +354,7 @@ struct RoutedMessage {
 // Limit on messages per batch. Each message may require a response from the receiver.
 inline constexpr std::size_t batch_messages_max = 32;
 // Unpacks a batch in order and returns the number of messages. Their views point into the batch.
-std::size_t read_batch(Bytes bundle, std::span<RoutedMessage, batch_messages_max> routed_messages);
+std::size_t read_batch(Bytes batch, std::span<RoutedMessage, batch_messages_max> routed_messages);
 
 // One shard's ends of all its rings. Move-only; used only on the shard's thread.
 class ShardQueues {
@@ -369,13 +369,13 @@ class ShardQueues {
 
   // Returns false if the ring is full. The message is then dropped.
   template <class Kind>
-  bool send(ShardId to, const Kind& mail) {
-    constexpr bool gives_way = requires {
-      Kind::gives_way;
+  bool send(ShardId to, const Kind& shard_message) {
+    constexpr bool low_priority = requires {
+      Kind::low_priority;
     };
-    if (!takes(to, ShardMessageRecords::bytes(mail), gives_way)) return false;
-    if (!ShardMessageRecords::send(ring_to(to), {}, mail)) return false;
-    note_written(to);
+    if (!has_space(to, ShardMessageRecords::bytes(shard_message), low_priority)) return false;
+    if (!ShardMessageRecords::send(ring_to(to), {}, shard_message)) return false;
+    record_written(to);
     return true;
   }
   // Sends a MessageBatch of 1 to batch_messages_max messages, each smaller than 64 KiB.
@@ -402,7 +402,7 @@ class ShardQueues {
     return false;
   }
   // Whether every outgoing ring has space for the messages that one command can cause.
-  bool takes_commands() const;
+  bool accepts_commands() const;
   // Whether every outgoing ring has ample free space, so that a stream that feeds the rings may
   // continue.
   bool roomy() const;
@@ -415,8 +415,8 @@ class ShardQueues {
 
   RingWriter& ring_to(ShardId shard) { return ends_.to[static_cast<std::size_t>(shard)]; }
   // Whether the ring to shard `to` has space for a record of this size.
-  bool takes(ShardId to, std::size_t bytes, bool gives_way) const;
-  void note_written(ShardId to) { written_ |= 1u << static_cast<unsigned>(to); }
+  bool has_space(ShardId to, std::size_t bytes, bool low_priority) const;
+  void record_written(ShardId to) { written_ |= 1u << static_cast<unsigned>(to); }
 
   Ends ends_;
   std::uint32_t written_ = 0;

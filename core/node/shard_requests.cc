@@ -5,14 +5,14 @@ namespace starling {
 namespace {
 
 // Longer than one poll of a busy shard. A ring stays full for at most one burst of packets.
-constexpr Duration between_questions = std::chrono::milliseconds(20);
+constexpr Duration resend_interval = std::chrono::milliseconds(20);
 
-void ask_again_later(ShardState& shard, Instant now) {
+void schedule_resend(ShardState& shard, Instant now) {
   const TimerId again = timer(FixedTimer::requests);
-  if (!shard.wheel.armed(again)) shard.wheel.arm(again, now + between_questions);
+  if (!shard.wheel.armed(again)) shard.wheel.arm(again, now + resend_interval);
 }
 
-void ask_missing(ShardState& shard, const Request& request) {
+void send_to_missing(ShardState& shard, const Request& request) {
   for_each_shard(request.missing,
                  [&](ShardId shard_id) { request.ask(shard, shard_id, request.number); });
 }
@@ -23,15 +23,15 @@ Request& request_for(ShardState& shard, Purpose purpose) {
 
 }  // namespace
 
-std::uint64_t ask_shards(ShardState& shard, Instant now, Purpose purpose, std::uint32_t shards,
-                         Request::Ask ask, Duration patience) {
+std::uint64_t request_from_shards(ShardState& shard, Instant now, Purpose purpose,
+                                  std::uint32_t shards, Request::Ask ask, Duration timeout) {
   Request& request = request_for(shard, purpose);
   request = {.ask = ask,
              .number = request.number + 1,
              .missing = shards,
-             .until = patience == Duration::max() ? Instant::max() : now + patience};
-  ask_missing(shard, request);
-  if (shards != 0) ask_again_later(shard, now);
+             .until = timeout == Duration::max() ? Instant::max() : now + timeout};
+  send_to_missing(shard, request);
+  if (shards != 0) schedule_resend(shard, now);
   return request.number;
 }
 
@@ -40,29 +40,29 @@ bool awaits(const ShardState& shard, Purpose purpose, ShardId from, std::uint64_
   return request.number == number && (request.missing & bit_of(from)) != 0;
 }
 
-bool take_answer(ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number) {
+bool record_shard_response(ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number) {
   if (!awaits(shard, purpose, from, number)) return false;
   Request& request = request_for(shard, purpose);
   request.missing &= ~bit_of(from);
   return request.missing == 0;
 }
 
-bool under_way(const ShardState& shard, Purpose purpose) {
+bool request_pending(const ShardState& shard, Purpose purpose) {
   return shard.requests[static_cast<std::size_t>(purpose)].missing != 0;
 }
 
-void give_up(ShardState& shard, Purpose purpose) {
+void cancel_request(ShardState& shard, Purpose purpose) {
   request_for(shard, purpose).missing = 0;
 }
 
-void ask_again(ShardState& shard, Instant now) {
+void resend_requests(ShardState& shard, Instant now) {
   bool missing = false;
   for (Request& request : shard.requests) {
     if (now >= request.until) request.missing = 0;
-    ask_missing(shard, request);
+    send_to_missing(shard, request);
     missing |= request.missing != 0;
   }
-  if (missing) ask_again_later(shard, now);
+  if (missing) schedule_resend(shard, now);
 }
 
 }  // namespace starling

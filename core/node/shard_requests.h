@@ -35,17 +35,18 @@ void for_each_shard(std::uint32_t shards, Fn&& fn) {
 // Sends a request to the shards in the mask `shards`, and resends it until they respond or
 // `timeout` expires. Abandons any pending request with the same purpose. Returns the request
 // number.
-std::uint64_t ask_shards(ShardState& shard, Instant now, Purpose purpose, std::uint32_t shards,
-                         Request::Ask ask, Duration patience = Duration::max());
+std::uint64_t request_from_shards(ShardState& shard, Instant now, Purpose purpose,
+                                  std::uint32_t shards, Request::Ask ask,
+                                  Duration timeout = Duration::max());
 // Records a response. Returns true if it was the last one outstanding.
-bool take_answer(ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number);
+bool record_shard_response(ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number);
 // Whether a response from shard `from` to request `number` is outstanding.
 bool awaits(const ShardState& shard, Purpose purpose, ShardId from, std::uint64_t number);
 // Whether any response is outstanding.
-bool under_way(const ShardState& shard, Purpose purpose);
+bool request_pending(const ShardState& shard, Purpose purpose);
 // Abandons the request.
-void give_up(ShardState& shard, Purpose purpose);
+void cancel_request(ShardState& shard, Purpose purpose);
 // Timer handler: resends pending requests.
-void ask_again(ShardState& shard, Instant now);
+void resend_requests(ShardState& shard, Instant now);
 
 }  // namespace starling

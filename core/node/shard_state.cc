@@ -22,7 +22,7 @@ std::uint32_t subjects_of(const EngineOptions& options) {
 }
 
 // At least twice the number of concurrent probes, so that a free entry is quick to find.
-std::size_t prober_places(const CapacityOptions& capacity) {
+std::size_t prober_index_size(const CapacityOptions& capacity) {
   return std::bit_ceil(std::size_t{capacity.hosted_max} * 2 + 14);
 }
 
@@ -45,11 +45,11 @@ AllowList allow_list_of(const EngineOptions& options) {
 // Returns the largest message that fits in a datagram. A larger one would never leave its queue.
 std::uint32_t queued_bytes_max(const EngineOptions& options, std::size_t part_overhead) {
   const EnvelopePolicy policy = policy_of(options);
-  const std::size_t sealing = options.keyring.empty()          ? 0
-                              : policy.encryption_version == 0 ? encrypt_overhead_v0_max
-                                                               : encrypt_overhead_v1;
+  const std::size_t encryption_bytes = options.keyring.empty()          ? 0
+                                       : policy.encryption_version == 0 ? encrypt_overhead_v0_max
+                                                                        : encrypt_overhead_v1;
   const std::size_t overhead =
-      compound_header_bytes + label_overhead(options.label) + sealing + part_overhead;
+      compound_header_bytes + label_overhead(options.label) + encryption_bytes + part_overhead;
   CHECK(overhead < options.swim.udp_buffer_bytes);
   return static_cast<std::uint32_t>(options.swim.udp_buffer_bytes - overhead);
 }
@@ -110,12 +110,12 @@ TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
 
 std::size_t stream_ops_max(const CapacityOptions& capacity) {
   // See Outbox::accepts_stream_events. A liveness connection can be closed and redialed.
-  return std::size_t{capacity.streams_max} * 8 + LivenessConnections::own_max * 8 + 64;
+  return std::size_t{capacity.streams_max} * 8 + LivenessConnections::outbound_max * 8 + 64;
 }
 
 // Returns the options that the shard keeps: abilities are filled in and secrets are removed. Keys
 // change at run time, and a copy of the initial keys would outlive their removal.
-EngineOptions settled(const EngineOptions& given) {
+EngineOptions runtime_options(const EngineOptions& given) {
   EngineOptions options = given;
   options.versions.abilities =
       SyncState::possible(given) ? ability_extensions | ability_heartbeats : std::uint8_t{0};
@@ -127,7 +127,7 @@ EngineOptions settled(const EngineOptions& given) {
 // Domain separators for values derived from the entropy; see Keystream.
 constexpr std::uint32_t purpose_nonces = 1;
 constexpr std::uint32_t purpose_cookies = 2;
-constexpr std::uint32_t purpose_places = 3;
+constexpr std::uint32_t purpose_hash_keys = 3;
 constexpr std::uint32_t purpose_known = 4;
 constexpr std::uint32_t purpose_coordinates = 5;
 
@@ -157,7 +157,7 @@ std::uint64_t seed_of(const EngineOptions& options, ShardId id) {
 }
 
 // Derives a secret key for a hash table, so that untrusted senders cannot predict its indexes.
-HashKey place_key(const EngineOptions& given, std::uint32_t purpose, ShardId id = {}) {
+HashKey derive_hash_key(const EngineOptions& given, std::uint32_t purpose, ShardId id = {}) {
   const KeystreamBlock block = secret_of(given, purpose, id);
   std::uint64_t secret = 0;
   std::memcpy(&secret, block.data(), sizeof secret);
@@ -168,14 +168,14 @@ NodeView* view_of(Arena& arena, const EngineOptions& options, NodeView* shared,
                   std::optional<NodeView>& own) {
   if (shared != nullptr) return shared;
   NodeView& view = own.emplace(arena, 1, options.capacity.hosted_max);
-  view.known.emplace(arena, options.capacity.members_max, key_of_known(options));
+  view.known.emplace(arena, options.capacity.members_max, known_alives_key(options));
   return &view;
 }
 
 }  // namespace
 
-HashKey key_of_known(const EngineOptions& given) {
-  return place_key(given, purpose_known);
+HashKey known_alives_key(const EngineOptions& given) {
+  return derive_hash_key(given, purpose_known);
 }
 
 std::size_t ShardState::footprint(const EngineOptions& options) {
@@ -194,11 +194,11 @@ std::size_t ShardState::footprint(const EngineOptions& options) {
   need.add(Suspicions::footprint(members));
   need.add(QuorumProbes::footprint());
   need.add(HeartbeatTable::footprint(capacity.heartbeat_targets_max, members));
-  need.make_zeroed<Subject>(Urgency::news_max);
+  need.make_zeroed<Subject>(Urgency::urgent_updates_max);
   need.add(Dissemination::footprint(membership_limits(options)));
   need.make<ProbeRelay>(capacity.relays_max);
   need.add(HostedMembers::footprint(capacity.hosted_max, members));
-  need.make<std::uint32_t>(prober_places(capacity));
+  need.make<std::uint32_t>(prober_index_size(capacity));
   need.add(SerfMembers::footprint(members));
   need.add(RecentIntents::footprint(recent_intents_max));
   need.add(EventBuffer::footprint(event_limits(options)));
@@ -228,23 +228,24 @@ std::size_t ShardState::footprint(const EngineOptions& options) {
 }
 
 ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
-                       EventWriter event_writer, ShardPlacement place)
-    : options(settled(given)),
+                       EventWriter event_writer, ShardPlacement placement)
+    : options(runtime_options(given)),
       policy(policy_of(options)),
       timers(options.capacity),
-      id(place.id),
-      shards(place.shards),
-      rng(seed_of(options, place.id)),
-      nonces(given.entropy, purpose_nonces, static_cast<std::uint32_t>(place.id)),
+      id(placement.id),
+      shards(placement.shards),
+      rng(seed_of(options, placement.id)),
+      nonces(given.entropy, purpose_nonces, static_cast<std::uint32_t>(placement.id)),
       cookie_key(cookie_key_of(given)),
-      buckets(buckets_of(options, place.shards, rng)),
+      buckets(buckets_of(options, placement.shards, rng)),
       wheel(arena, timers.end, start),
       pause_guard(start),
       out(arena, stream_ops_max(options.capacity)),
-      view(view_of(arena, given, place.view, own_view)),
-      queues(std::move(place.queues)),
+      view(view_of(arena, given, placement.view, own_view)),
+      queues(std::move(placement.queues)),
       report(arena,
-             report_limits(options.capacity, static_cast<std::uint32_t>(place.id), place.shards),
+             report_limits(options.capacity, static_cast<std::uint32_t>(placement.id),
+                           placement.shards),
              std::move(event_writer)),
       keyring(given.keyring),
       cipher(keyring),
@@ -254,24 +255,25 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       packet_scratch(arena.bytes(scratch_bytes)),
       user_scratch(arena.bytes(scratch_bytes)),
       members(arena, options.capacity.members_max, options.capacity.slab_bytes(),
-              place_key(given, purpose_places, place.id)),
+              derive_hash_key(given, purpose_hash_keys, placement.id)),
       peers(arena, options.capacity.members_max),
       suspicions(arena, options.capacity.members_max),
       quorum_probes(arena),
       heartbeats(arena, options.capacity.heartbeat_targets_max, options.capacity.members_max,
                  options.seed),
-      urgency{.news = arena.make_zeroed<Subject>(Urgency::news_max)},
+      urgency{.updates = arena.make_zeroed<Subject>(Urgency::urgent_updates_max)},
       hosted(arena, options.capacity.hosted_max, options.capacity.members_max),
       broadcasts(arena, membership_limits(given)),
       gossiping{.allowance = TokenBucket(gossip_rate(options.swim), start)},
       admission(allow_list_of(options)),
-      probing{.prober_of = arena.make<std::uint32_t>(prober_places(options.capacity)),
+      probing{.prober_of = arena.make<std::uint32_t>(prober_index_size(options.capacity)),
               .relays = arena.make<ProbeRelay>(options.capacity.relays_max)},
       serf(arena, options.capacity.members_max, options.serf.flap_timeout),
-      recent_intents(arena, recent_intents_max, place_key(given, purpose_places, place.id)),
-      events(arena, event_limits(options), place_key(given, purpose_places, place.id)),
+      recent_intents(arena, recent_intents_max,
+                     derive_hash_key(given, purpose_hash_keys, placement.id)),
+      events(arena, event_limits(options), derive_hash_key(given, purpose_hash_keys, placement.id)),
       event_gossip{.events = arena.make<EventId>(EventGossipState::events_max),
-                   .sayings = arena.make_zeroed<RoundItem>(EventGossipState::events_max)},
+                   .items = arena.make_zeroed<RoundItem>(EventGossipState::events_max)},
       event_wants(arena),
       member_wants(arena),
       event_lists{.tried = arena.make<std::uint32_t>(EventLists::tried_max)},
@@ -279,7 +281,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
                         arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)},
       queries(arena, query_limits(options)),
       open_queries(arena, open_query_limits(options.capacity),
-                   place_key(given, purpose_places, place.id)),
+                   derive_hash_key(given, purpose_hash_keys, placement.id)),
       answerable(arena, answerable_limits(options.capacity)),
       intent_queue(arena, serf_limits(given, 0)),
       event_queue(arena, serf_limits(given, 1)),
@@ -287,19 +289,19 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       sessions(arena, options, policy, cipher),
       merging{.left = arena.make<std::uint32_t>(options.capacity.members_max)},
       liveness_connections(arena) {
-  if (place.shards > 1)
+  if (placement.shards > 1)
     local_state_gather.part_buffer = arena.bytes(Sessions::local_state_bytes_max(options));
   // As in Serf, a node that starts without keys cannot be given any later.
   if (cipher.enabled()) cipher.reserve(Keyring::keys_max);
-  if (options.serf.coordinates && place.id == ShardId{0}) {
-    coordinates.emplace(arena, options, place_key(given, purpose_coordinates));
+  if (options.serf.coordinates && placement.id == ShardId{0}) {
+    coordinates.emplace(arena, options, derive_hash_key(given, purpose_coordinates));
   }
   if (SyncState::possible(options)) {
     sync.emplace(arena, given, start);
     // Pairs with the acquire loads in NodeView.
     view->shard(id).digest.store(&sync->digest, std::memory_order_release);
   }
-  report.want_traces(options.traces);
+  report.set_trace_mask(options.traces);
   // Each Lamport clock starts at 1 and advances past the time saved by the previous run.
   member_clock.increment();
   // Restored times are trusted, however large the jump.
@@ -316,12 +318,12 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
   queries.raise_minimum(restored.query_minimum);
 }
 
-std::string_view ShardState::speaker_name() {
-  const Hosted* speaker = hosted.speaker();
-  return speaker == nullptr ? std::string_view(options.name) : hosted.name(*speaker);
+std::string_view ShardState::representative_name() {
+  const Hosted* representative = hosted.representative();
+  return representative == nullptr ? std::string_view(options.name) : hosted.name(*representative);
 }
 
-bool ShardState::any_alive_itself() const {
+bool ShardState::any_hosted_staying() const {
   return (alone() ? hosted.staying() : view->hosted_staying()) > 0;
 }
 

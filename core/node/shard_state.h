@@ -70,8 +70,8 @@ enum class FixedTimer : std::uint32_t {
   member_wants,        // an IWANT request for member updates has timed out
   provisional_events,  // no starling peer has sent the stamps of events from a push/pull
   event_trace,         // sends or resends trace requests
-  cells,               // builds the digest's coded symbols, or resumes an exchange that needs them
-  followers,           // refreshes the ring successors
+  coded_symbols,       // builds the digest's coded symbols, or resumes an exchange that needs them
+  successors,          // refreshes the ring successors
   urgent,              // starts the next round of urgent gossip
   urgent_more,         // sends urgent updates to the remaining ring successors
   flap_damping,        // checks whether peers can reach this node
@@ -82,8 +82,8 @@ enum class FixedTimer : std::uint32_t {
 };
 
 struct TimerRanges {
-  std::uint32_t waiters, prunes, quorum_probes, sessions, relays, queries, probes, leaves, watches,
-      suspicions, end;
+  std::uint32_t waiters, prunes, quorum_probes, sessions, relays, queries, probes, leaves,
+      heartbeats, suspicions, end;
   explicit TimerRanges(const CapacityOptions& capacity)
       : waiters(static_cast<std::uint32_t>(FixedTimer::count)),
         prunes(waiters + Waiters::waiters_max),
@@ -93,8 +93,8 @@ struct TimerRanges {
         queries(relays + capacity.relays_max),
         probes(queries + capacity.open_queries_max),
         leaves(probes + capacity.hosted_max),
-        watches(leaves + capacity.hosted_max),
-        suspicions(watches + capacity.heartbeat_targets_max),
+        heartbeats(leaves + capacity.hosted_max),
+        suspicions(heartbeats + capacity.heartbeat_targets_max),
         end(suspicions + capacity.members_max) {}
 };
 constexpr TimerId timer(FixedTimer fixed) {
@@ -103,9 +103,9 @@ constexpr TimerId timer(FixedTimer fixed) {
 
 // The network coordinate of this node and the cached coordinates of peers; see coordinate_update.h.
 struct CoordinateState {
-  CoordinateState(Arena& arena, const EngineOptions& options, HashKey places)
+  CoordinateState(Arena& arena, const EngineOptions& options, HashKey hash_key)
       : client(options.seed ^ 0x636f'6f72'6469'6e61),
-        cache(arena, options.coordinates_max(), places) {}
+        cache(arena, options.coordinates_max(), hash_key) {}
 
   CoordinateClient client;
   CoordinateCache cache;
@@ -125,11 +125,11 @@ struct ShardPlacement {
 };
 
 // Returns the hash key of the KnownAlives table. All shards of a node get the same key.
-HashKey key_of_known(const EngineOptions& given);
+HashKey known_alives_key(const EngineOptions& given);
 
 struct ShardState {
   ShardState(Arena& arena, const EngineOptions& options, Instant start, EventWriter events,
-             ShardPlacement place = {});
+             ShardPlacement placement = {});
 
   // Returns the number of bytes that one ShardState allocates from its arena.
   static std::size_t footprint(const EngineOptions& options);
@@ -146,7 +146,7 @@ struct ShardState {
   TimerId leave_timer(const Hosted& member) const {
     return TimerId{timers.leaves + to_number(member.id)};
   }
-  TimerId heartbeat_timer(std::uint32_t i) const { return TimerId{timers.watches + i}; }
+  TimerId heartbeat_timer(std::uint32_t i) const { return TimerId{timers.heartbeats + i}; }
   TimerId suspicion_timer(Slot slot) const {
     return TimerId{timers.suspicions + static_cast<std::uint32_t>(slot)};
   }
@@ -154,9 +154,9 @@ struct ShardState {
   // Whether this node hosts the member. Corresponds to memberlist's local node.
   bool is_self(Slot slot) const { return hosted.of(slot) != nullptr; }
   // The member name to use as the sender of suspect and dead messages that this node originates.
-  std::string_view speaker_name();
+  std::string_view representative_name();
   // Whether any hosted member has not started to leave.
-  bool any_alive_itself() const;
+  bool any_hosted_staying() const;
   // Whether all hosted members have left.
   bool all_left() const;
   bool alone() const { return shards == 1; }
@@ -174,7 +174,7 @@ struct ShardState {
   std::uint32_t serf_total() const {
     return alone() ? serf.counts().total : std::max(1u, view->serf_total());
   }
-  bool anybody_else() const { return live_others > 0 || (!alone() && view->live_others() > 0); }
+  bool has_live_peers() const { return live_others > 0 || (!alone() && view->live_others() > 0); }
   // Returns the member clock, advanced to the latest time that any shard has witnessed.
   LamportTime member_time();
   std::int32_t health(const Hosted& member) const {
@@ -229,7 +229,7 @@ struct ShardState {
   Suspicions suspicions;
   QuorumProbes quorum_probes;
   HeartbeatTable heartbeats;
-  SuccessorState following;
+  SuccessorState successor_state;
   Urgency urgency;
   Addresses addresses;
   UnconfirmedDeaths unconfirmed_deaths;
@@ -249,7 +249,7 @@ struct ShardState {
   // by node/live_row.h.
   std::uint32_t live_others = 0, live_starling_peers = 0;
   // Set after "table full" or "no space for metadata" was reported. Cleared when a row is freed.
-  bool rows_full_told = false, metas_full_told = false;
+  bool table_full_reported = false, metadata_full_reported = false;
 
   // Serf layer.
   SerfMembers serf;

@@ -17,10 +17,10 @@
 namespace starling {
 
 // Counts a row change, and drops the symbols if they are no longer worth maintaining.
-void note_cell_change(ShardState& shard);
+void count_digest_change(ShardState& shard);
 // Whether the symbols of all shards are ready to read. If not, starts building them.
-bool cells_ready(ShardState& shard, Instant now);
+bool coded_symbols_ready(ShardState& shard, Instant now);
 // Adds the next batch of rows to this shard's symbols. Arms the timer if rows remain.
-void gather_cells(ShardState& shard, Instant now);
+void build_coded_symbols(ShardState& shard, Instant now);
 
 }  // namespace starling

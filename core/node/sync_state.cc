@@ -13,7 +13,7 @@ namespace {
 // Coded symbols can decode a difference of about a third of their number. A small table needs few,
 // because streaming it is fast. The symbols of all shards are summed, so each shard keeps as many
 // as the whole node needs.
-std::uint32_t cells_for(const EngineOptions& options) {
+std::uint32_t coded_symbols_for(const EngineOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.capacity.members_max} * options.shards / 32;
   return static_cast<std::uint32_t>(std::bit_ceil(std::clamp<std::uint64_t>(rows, 1024u, 32'768u)));
 }
@@ -23,7 +23,7 @@ constexpr std::size_t envelope_overhead_bytes = 64;
 
 ExchangeOptions exchange_options(const EngineOptions& options) {
   ExchangeOptions exchange;
-  exchange.cells_max = cells_for(options);
+  exchange.coded_symbols_max = coded_symbols_for(options);
   exchange.space = SyncState::space(options);
   return exchange;
 }
@@ -37,19 +37,19 @@ constexpr TokenBucket::Rate synced_rows_rate{.bytes_per_second = 4'096,
 SyncState::SyncState(Arena& arena, const EngineOptions& options, Instant start)
     : digest(arena,
              DigestKey(options.keyring.empty() ? Bytes{} : options.keyring.primary().bytes()),
-             cells_for(options)),
+             coded_symbols_for(options)),
       exchange(arena, exchange_options(options)),
       gossip_allowance(synced_rows_rate, start) {
   // A single shard builds the symbols of a small table in the poll that needs them. Several shards
   // take longer, so they start with symbols to avoid delaying the first exchange.
   if (options.shards > 1) return;
-  digest.drop_cells();
-  celled_end = 0;
+  digest.drop_coded_symbols();
+  encoded_end = 0;
 }
 
 std::size_t SyncState::footprint(const EngineOptions& options) {
   Footprint sum;
-  sum.add(DigestTable::footprint(cells_for(options)));
+  sum.add(DigestTable::footprint(coded_symbols_for(options)));
   sum.add(Exchange::footprint(exchange_options(options)));
   return sum.total();
 }
@@ -61,7 +61,8 @@ std::size_t SyncState::space(const EngineOptions& options) {
 
 bool SyncState::possible(const EngineOptions& options) {
   return options.swim.digests && options.capacity.name_bytes_max <= sync_name_bytes_max &&
-         options.swim.udp_buffer_bytes >= sync_room_min + envelope_overhead_bytes + label_bytes_max;
+         options.swim.udp_buffer_bytes >=
+             sync_buffer_bytes_min + envelope_overhead_bytes + label_bytes_max;
 }
 
 }  // namespace starling

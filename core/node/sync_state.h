@@ -33,13 +33,13 @@ struct SyncState {
   TokenBucket gossip_allowance;
   Slot guarded_row = no_slot;  // the row that a RowDigest currently guards
   // header of the last exchange/left_sync.h request; matches its responses
-  SyncHeader left_question{};
+  SyncHeader left_request{};
   bool reported = true;  // the outcome of the exchange has been reported
 
   // Rows before this slot are included in the coded symbols; see sync_cells.h.
-  std::uint32_t celled_end = UINT32_MAX;
-  std::uint32_t cell_changes = 0;  // row changes since the last check for reads
-  std::uint32_t cell_reads = 0;    // NodeView::cell_reads at that time
+  std::uint32_t encoded_end = UINT32_MAX;
+  std::uint32_t changes_since_read = 0;  // row changes since the last check for reads
+  std::uint32_t coded_symbol_reads = 0;  // NodeView::coded_symbol_reads at that time
   // An exchange that waits for the coded symbols of all shards.
   struct Waiting {
     Endpoint peer;

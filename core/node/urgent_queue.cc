@@ -10,37 +10,41 @@ DetectTime detect_time(const ShardState& shard, Slot slot) {
 }
 
 void make_urgent(ShardState& shard, Instant now, Subject subject) {
-  constexpr Duration a_moment = std::chrono::seconds(1);
-  constexpr std::uint32_t often = 3;
+  constexpr Duration rate_window = std::chrono::seconds(1);
+  constexpr std::uint32_t urgent_per_window_max = 3;
   Urgency& urgency = shard.urgency;
   // On a collision the newer subject takes the entry, so only a flapping member is rate limited.
-  auto& said = urgency.said[static_cast<std::uint32_t>(subject) % urgency.said.size()];
-  if (said.subject != subject || now - said.since >= a_moment) said = {subject, now, 0};
-  if (++said.times > often) return;
+  auto& recent_subjects =
+      urgency.recent_subjects[static_cast<std::uint32_t>(subject) % urgency.recent_subjects.size()];
+  if (recent_subjects.subject != subject || now - recent_subjects.since >= rate_window)
+    recent_subjects = {subject, now, 0};
+  if (++recent_subjects.times > urgent_per_window_max) return;
   const unsigned peers = std::max(1u, shard.options.swim.gossip_nodes);
-  urgency.at_once = true;
+  urgency.immediate = true;
   urgency.rounds = membership_transmits(shard) / peers + 1;
-  if (urgency.count < urgency.news.size()) urgency.news[urgency.count++] = subject;
+  if (urgency.count < urgency.updates.size()) urgency.updates[urgency.count++] = subject;
 }
 
-void meet_soon(ShardState& shard, Slot slot, bool came) {
-  SuccessorState& following = shard.following;
-  if (following.looks_left_out == 0 || following.count == following.newcomers.size()) return;
+void queue_successor_check(ShardState& shard, Slot slot, bool came) {
+  SuccessorState& successor_state = shard.successor_state;
+  if (successor_state.scans_to_skip == 0 ||
+      successor_state.count == successor_state.newcomers.size())
+    return;
   const DetectTime time = detect_time_of(shard.members.meta(slot));
   if (!time || shard.is_self(slot)) return;
   const NameHash hash = shard.members.hash(slot);
-  if (to_number(hash) - to_number(shard.hosted.at(0).hash) > following.reach) return;
+  if (to_number(hash) - to_number(shard.hosted.at(0).hash) > successor_state.reach) return;
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
   if (row != nullptr && came) row->counted = false;  // its address may have changed
   if (row != nullptr && row->hash == hash && row->counted && row->time == time) return;
-  following.newcomers[following.count++] = slot;
+  successor_state.newcomers[successor_state.count++] = slot;
 }
 
-void watch_again(ShardState& shard, Instant now, Slot slot) {
+void resume_heartbeats(ShardState& shard, Instant now, Slot slot) {
   // The host is reachable after all, so its remaining members are not declared dead.
-  for (HostFailure& place : shard.host_failures.entries) {
-    if (place.phase == HostFailure::Phase::gone && place.at == shard.members.endpoint(slot))
-      place = {};
+  for (HostFailure& failure : shard.host_failures.entries) {
+    if (failure.phase == HostFailure::Phase::gone && failure.at == shard.members.endpoint(slot))
+      failure = {};
   }
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
   if (row == nullptr) return;

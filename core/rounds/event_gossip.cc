@@ -17,7 +17,7 @@ namespace {
 std::uint32_t starling_peers(const ShardState& shard) {
   return shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
 }
-std::uint32_t others(const ShardState& shard) {
+std::uint32_t live_peer_count(const ShardState& shard) {
   return shard.alone() ? shard.live_others : shard.view->live_others();
 }
 
@@ -39,35 +39,36 @@ GossipPart read_gossip_part(Bytes parts) {
 
 // ---- Target selection ----
 
-bool place_among(const ShardState& shard, std::span<const Slot> slots, const Endpoint& place) {
+bool contains_endpoint(const ShardState& shard, std::span<const Slot> slots,
+                       const Endpoint& endpoint) {
   return std::ranges::any_of(slots,
-                             [&](Slot slot) { return shard.members.endpoint(slot) == place; });
+                             [&](Slot slot) { return shard.members.endpoint(slot) == endpoint; });
 }
 
 // Picks random live starling peers with distinct addresses. Returns the number picked.
 std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
   if (shard.live_starling_peers == 0) return 0;
-  std::array<Slot, stop_fanout_max> drawn;
-  const auto stranger = [&](Slot slot) {
+  std::array<Slot, stop_fanout_max> sampled;
+  const auto ineligible = [&](Slot slot) {
     return shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
            !speaks_extensions(shard.members.versions(slot));
   };
   std::size_t found =
-      shard.peers.sample(shard.rng, std::span(drawn).first(chosen.size()), stranger);
+      shard.peers.sample(shard.rng, std::span(sampled).first(chosen.size()), ineligible);
   std::uint32_t count = 0;
-  for (const Slot slot : std::span(drawn).first(found)) {
-    if (place_among(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
+  for (const Slot slot : std::span(sampled).first(found)) {
+    if (contains_endpoint(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
     chosen[count++] = slot;
   }
   if (count == found) return count;
   // Some picks shared an address. Make one attempt to replace them.
   const std::span<const Slot> before = chosen.first(count);
-  found =
-      shard.peers.sample(shard.rng, std::span(drawn).first(chosen.size() - count), [&](Slot slot) {
-        return stranger(slot) || place_among(shard, before, shard.members.endpoint(slot));
+  found = shard.peers.sample(
+      shard.rng, std::span(sampled).first(chosen.size() - count), [&](Slot slot) {
+        return ineligible(slot) || contains_endpoint(shard, before, shard.members.endpoint(slot));
       });
-  for (const Slot slot : std::span(drawn).first(found)) {
-    if (place_among(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
+  for (const Slot slot : std::span(sampled).first(found)) {
+    if (contains_endpoint(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
     chosen[count++] = slot;
   }
   return count;
@@ -81,7 +82,7 @@ void send_body(ShardState& shard, Slot to, std::size_t bytes) {
   if (!shard.members.occupied(to) || !speaks_extensions(shard.members.versions(to))) return;
   const Endpoint at = shard.members.endpoint(to);
   const MutableBytes body = shard.packet_scratch.first(bytes);
-  give_cookies(shard, body, at.address);
+  write_cookies(shard, body, at.address);
   // Ids do not compress. UDP's checksum is enough, because a corrupt id only costs one IWANT.
   if (body.front() == std::byte{extension_message_type}) return send_uncompressed(shard, at, body);
   send_datagram(shard, at, body, shard.members.versions(to).protocol_max >= 5);
@@ -101,9 +102,9 @@ Target target_of(const EventGossipState& event_gossip, std::uint32_t number) {
 }
 
 // Packs the messages for one target into as few packets as possible.
-class Telling {
+class RoundPacker {
  public:
-  Telling(ShardState& shard, Target target)
+  RoundPacker(ShardState& shard, Target target)
       : shard_(shard), target_(target), builder_(shard.packet_scratch) {}
 
   void id(EventId id) {
@@ -176,7 +177,7 @@ class Telling {
 };
 
 // Updates the event's count of idle rounds from the responses to the previous round.
-void settle(const EventGossipState& event_gossip, DeliveryRecord& delivery) {
+void update_idle_rounds(const EventGossipState& event_gossip, DeliveryRecord& delivery) {
   GossipProgress& progress = delivery.progress;
   if (progress.rounds == 0) return;
   if (delivery.rule.kind == StopKind::digest) {
@@ -198,7 +199,7 @@ void begin_round(ShardState& shard) {
   EventGossipState& event_gossip = shard.event_gossip;
   const std::uint32_t members = starling_peers(shard) + 1;
   std::uint32_t left = 0;
-  event_gossip.sayings_count = 0;
+  event_gossip.item_count = 0;
   event_gossip.peers_sent = event_gossip.peers = 0;
   std::uint32_t sums_peers = 0;
   for (const EventId id : event_gossip.events.first(event_gossip.events_count)) {
@@ -211,7 +212,7 @@ void begin_round(ShardState& shard) {
       event_gossip.events[left++] = id;
       continue;
     }
-    settle(event_gossip, delivery);
+    update_idle_rounds(event_gossip, delivery);
     const Step step = next_step(delivery.rule, delivery.progress, members,
                                 static_cast<std::uint32_t>(shard.rng.next()));
     if (step.done) continue;
@@ -221,7 +222,7 @@ void begin_round(ShardState& shard) {
     if (step.action == GossipAction::nothing) continue;
     if (step.action == GossipAction::checksum)
       sums_peers = std::max<std::uint32_t>(sums_peers, step.peers);
-    event_gossip.sayings[event_gossip.sayings_count++] = {id, step.action, step.peers};
+    event_gossip.items[event_gossip.item_count++] = {id, step.action, step.peers};
     event_gossip.peers = std::max<std::uint32_t>(event_gossip.peers, step.peers);
   }
   event_gossip.events_count = left;
@@ -235,7 +236,7 @@ void begin_round(ShardState& shard) {
     event_gossip.share[own] = static_cast<std::uint8_t>(event_gossip.peers);
   } else {
     event_gossip.share =
-        shard.view->deal(&ShardView::live_starling_peers, shard.rng, event_gossip.peers);
+        shard.view->distribute(&ShardView::live_starling_peers, shard.rng, event_gossip.peers);
   }
   event_gossip.share[own] = static_cast<std::uint8_t>(
       sample_starling_peers(shard, std::span(event_gossip.chosen).first(event_gossip.share[own])));
@@ -245,20 +246,20 @@ void begin_round(ShardState& shard) {
   event_gossip.sums_sent = std::min(event_gossip.peers, sums_peers);
 }
 
-void tell(ShardState& shard, std::uint32_t number) {
+void send_round_to(ShardState& shard, std::uint32_t number) {
   const EventGossipState& event_gossip = shard.event_gossip;
   // Some rules use only the first few targets. The random offset spreads those over the shards.
-  Telling telling(shard,
-                  target_of(event_gossip, (number + event_gossip.first) % event_gossip.peers));
-  bool summed = false;
-  for (const RoundItem& item : event_gossip.sayings.first(event_gossip.sayings_count)) {
+  RoundPacker packer(shard,
+                     target_of(event_gossip, (number + event_gossip.first) % event_gossip.peers));
+  bool checksum_sent = false;
+  for (const RoundItem& item : event_gossip.items.first(event_gossip.item_count)) {
     if (number >= item.peers) continue;
-    if (item.action == GossipAction::id) telling.id(item.id);
-    if (item.action == GossipAction::checksum && !std::exchange(summed, true)) telling.sum();
+    if (item.action == GossipAction::id) packer.id(item.id);
+    if (item.action == GossipAction::checksum && !std::exchange(checksum_sent, true)) packer.sum();
     if (item.action != GossipAction::event) continue;
-    if (const auto event = shard.events.find(item.id)) telling.event(*event);
+    if (const auto event = shard.events.find(item.id)) packer.event(*event);
   }
-  telling.finish();
+  packer.finish();
 }
 
 }  // namespace
@@ -275,20 +276,20 @@ Bytes gossip_part(StopRule rule, GossipPartBuffer& buffer) {
 }
 
 void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes message,
-                  bool ours) {
+                  bool is_local) {
   const auto held =
       shard.events.find(EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts));
-  if (!held || !shard.sync) return broadcast_event(shard, message, Readers::everybody);
+  if (!held || !shard.sync) return broadcast_event(shard, message, Recipients::all);
   const GossipPart part = read_gossip_part(event.parts);
   held->delivery->rule = part.rule;
-  held->delivery->progress.hop = ours ? std::uint8_t{0} : std::max<std::uint8_t>(part.hops, 1);
+  held->delivery->progress.hop = is_local ? std::uint8_t{0} : std::max<std::uint8_t>(part.hops, 1);
   if (part.rule.kind == StopKind::count) {
-    return broadcast_event(shard, message, Readers::everybody);
+    return broadcast_event(shard, message, Recipients::all);
   }
   // Serf peers need the broadcast queue. A node without peers also queues the event, until one
   // joins.
-  if (others(shard) == 0 || others(shard) > starling_peers(shard))
-    broadcast_event(shard, message, Readers::strangers);
+  if (live_peer_count(shard) == 0 || live_peer_count(shard) > starling_peers(shard))
+    broadcast_event(shard, message, Recipients::serf_peers);
   if (!fits_datagram(shard, *held)) return;
 
   EventGossipState& event_gossip = shard.event_gossip;
@@ -301,7 +302,7 @@ void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes 
   event_gossip.events[event_gossip.events_count++] = held->id;
   // Send in this poll. A timer would add up to a millisecond at each hop.
   if (event_gossip.next_round <= now) {
-    event_gossip.at_once = true;
+    event_gossip.immediate = true;
     return;
   }
   const TimerId due = timer(FixedTimer::event_gossip);
@@ -309,7 +310,7 @@ void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes 
 }
 
 void event_gossip_tick(ShardState& shard, Instant now) {
-  if (std::exchange(shard.event_gossip.at_once, false)) event_gossip_due(shard, now);
+  if (std::exchange(shard.event_gossip.immediate, false)) event_gossip_due(shard, now);
 }
 
 void event_gossip_due(ShardState& shard, Instant now) {
@@ -321,7 +322,7 @@ void event_gossip_due(ShardState& shard, Instant now) {
   }
   const std::uint64_t bytes_before = shard.counters.bytes_out;
   while (event_gossip.peers_sent < event_gossip.peers && shard.out.packets_left() > 0)
-    tell(shard, event_gossip.peers_sent++);
+    send_round_to(shard, event_gossip.peers_sent++);
   spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
   if (event_gossip.peers_sent < event_gossip.peers) {
     shard.wheel.arm(due, now);
@@ -330,16 +331,16 @@ void event_gossip_due(ShardState& shard, Instant now) {
   }
 }
 
-void forward_extension(ShardState& shard, ShardId from, const shard_messages::Extension& mail) {
+void forward_extension(ShardState& shard, ShardId from, const shard_messages::Extension& request) {
   EventRound& round = shard.event_round;
-  if (round.shard != from || round.number != mail.round) {
-    round = {.shard = from, .number = mail.round};
-    const std::size_t members = std::min<std::size_t>(mail.members, round.chosen.size());
+  if (round.shard != from || round.number != request.round) {
+    round = {.shard = from, .number = request.round};
+    const std::size_t members = std::min<std::size_t>(request.members, round.chosen.size());
     round.count = sample_starling_peers(shard, std::span(round.chosen).first(members));
   }
-  if (mail.member >= round.count || mail.body.size() > shard.packet_scratch.size()) return;
-  std::ranges::copy(mail.body, shard.packet_scratch.begin());
-  send_body(shard, round.chosen[mail.member], mail.body.size());
+  if (request.member >= round.count || request.body.size() > shard.packet_scratch.size()) return;
+  std::ranges::copy(request.body, shard.packet_scratch.begin());
+  send_body(shard, round.chosen[request.member], request.body.size());
 }
 
 }  // namespace starling

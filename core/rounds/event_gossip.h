@@ -17,14 +17,15 @@
 namespace starling {
 
 // Starts forwarding a new event that apply_user_event has accepted. `message` is the event as
-// received, without memberlist's type byte. `ours` is true if this node originated the event.
-void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes message, bool ours);
+// received, without memberlist's type byte. `is_local` is true if this node originated the event.
+void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes message,
+                  bool is_local);
 // Called at the end of a poll. Starts a round if a new event can be sent immediately.
 void event_gossip_tick(ShardState& shard, Instant now);
 // Timer handler. Starts the next round, or resumes a round that ran out of tx buffers.
 void event_gossip_due(ShardState& shard, Instant now);
 // Sends a packet from another shard's round to a member that this shard owns.
-void forward_extension(ShardState& shard, ShardId from, const shard_messages::Extension& mail);
+void forward_extension(ShardState& shard, ShardId from, const shard_messages::Extension& request);
 
 // gossip_part encodes the event part that carries `rule` into `buffer`. The result is empty for the
 // default rule.

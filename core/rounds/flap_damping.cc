@@ -17,8 +17,8 @@ constexpr std::uint32_t doublings_max = 2;
 // After this many failed checks (about a minute), the member refutes regardless.
 constexpr std::uint32_t failed_checks_max = 14;
 constexpr std::uint8_t steps = 5;
-constexpr Duration step_least = std::chrono::milliseconds(5);
-constexpr Duration step_most = std::chrono::milliseconds(100);
+constexpr Duration check_step_min = std::chrono::milliseconds(5);
+constexpr Duration check_step_max = std::chrono::milliseconds(100);
 // Used until a round-trip time has been measured.
 constexpr Duration step_unmeasured = std::chrono::milliseconds(125);
 
@@ -32,17 +32,17 @@ Duration step_length(const ShardState& shard, const Hosted& self) {
   if (longest == Duration::zero()) return step_unmeasured;
   const DetectTime time = detect_time(shard, self.slot);
   const Duration within = time ? time.within : DetectTime::within_max;
-  return std::max(longest, std::clamp(within / 16, step_least, step_most));
+  return std::max(longest, std::clamp(within / 16, check_step_min, check_step_max));
 }
 
-void say_no(ShardState& shard, Instant now, Hosted& self) {
+void refute_pending(ShardState& shard, Instant now, Hosted& self) {
   shard.flap_damping.deferred = false;
   shard.flap_damping.refuted = now;
   refute(shard, now, self, shard.flap_damping.accused);
   make_urgent(shard, now, refutation_subject(shard, self));
 }
 
-void ask_later(ShardState& shard, Instant now) {
+void schedule_next_check(ShardState& shard, Instant now) {
   const std::uint32_t doublings = std::min(shard.flap_damping.failed_attempts++, doublings_max);
   shard.wheel.arm(timer(FixedTimer::flap_damping), now + first_pause * (1 << doublings));
 }
@@ -62,12 +62,12 @@ void flap_damping_due(ShardState& shard, Instant now) {
   if (!shard.flap_damping.checking) return;
   const Hosted* const self = damped_member(shard);
   if (self == nullptr) return;
-  const bool called = start_quorum_probe(shard, now,
-                                         {.accused = self->slot,
-                                          .reason = QuorumReason::ourselves,
-                                          .step_length = step_length(shard, *self),
-                                          .steps = steps});
-  if (!called) shard.wheel.arm(timer(FixedTimer::flap_damping), now + first_pause);
+  const bool started = start_quorum_probe(shard, now,
+                                          {.accused = self->slot,
+                                           .reason = QuorumReason::self_check,
+                                           .step_length = step_length(shard, *self),
+                                           .steps = steps});
+  if (!started) shard.wheel.arm(timer(FixedTimer::flap_damping), now + first_pause);
 }
 
 void flap_damping_on_no_result(ShardState& shard, Instant now) {
@@ -78,19 +78,19 @@ void flap_damping_on_no_result(ShardState& shard, Instant now) {
   flap_damping_due(shard, now);
 }
 
-void flap_damping_on_result(ShardState& shard, Instant now, const QuorumTally& seen) {
+void flap_damping_on_result(ShardState& shard, Instant now, const QuorumTally& tally) {
   FlapDamping& flap_damping = shard.flap_damping;
   if (!flap_damping.checking) return;
   Hosted* const self = damped_member(shard);
   if (self == nullptr) return;
   // Without voters there is nothing to measure, so the member counts as reachable.
-  flap_damping.weak = seen.voters > 0 && !is_reached(seen);
-  if (flap_damping.weak && flap_damping.deferred &&
+  flap_damping.unreachable = tally.voters > 0 && !is_reached(tally);
+  if (flap_damping.unreachable && flap_damping.deferred &&
       flap_damping.failed_attempts < failed_checks_max) {
-    return ask_later(shard, now);
+    return schedule_next_check(shard, now);
   }
   flap_damping.checking = false;
-  if (flap_damping.deferred) say_no(shard, now, *self);
+  if (flap_damping.deferred) refute_pending(shard, now, *self);
 }
 
 }  // namespace starling

@@ -18,7 +18,7 @@ namespace starling {
 
 // Timer handler. Starts the next reachability check.
 void flap_damping_due(ShardState& shard, Instant now);
-void flap_damping_on_result(ShardState& shard, Instant now, const QuorumTally& seen);
+void flap_damping_on_result(ShardState& shard, Instant now, const QuorumTally& tally);
 // Restarts a check that was canceled because the shard stalled or was overloaded. If a refutation
 // is pending, the check counts as failed, so that the delay stays bounded.
 void flap_damping_on_no_result(ShardState& shard, Instant now);

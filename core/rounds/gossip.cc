@@ -30,17 +30,17 @@ bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
 // Picks members that satisfy `eligible` and returns their number. Prefers members that did not
 // receive the last packets of shard `shard_id`, then the least recent recipients. Each transmission
 // of an update thus reaches a different member, which covers all of a small cluster.
-template <class Wanted>
+template <class Eligible>
 std::size_t sample(ShardState& shard, ShardId shard_id, std::span<Slot> chosen,
-                   const Wanted& wanted) {
+                   const Eligible& eligible) {
   RecentTargets& recent = shard.gossiping.recent[static_cast<std::size_t>(shard_id)];
   recent.keep(std::max<std::size_t>(serf_transmits(shard), shard.options.swim.gossip_nodes) - 1);
   std::size_t found = shard.peers.sample(
-      shard.rng, chosen, [&](Slot slot) { return recent.contains(slot) || !wanted(slot); });
+      shard.rng, chosen, [&](Slot slot) { return recent.contains(slot) || !eligible(slot); });
   for (std::size_t back = recent.size(); back > 0 && found < chosen.size(); --back) {
     const Slot slot = recent.at(back - 1);
-    const bool there = shard.members.occupied(slot) && shard.members.listed(slot);
-    if (there && wanted(slot)) chosen[found++] = slot;
+    const bool listed = shard.members.occupied(slot) && shard.members.listed(slot);
+    if (listed && eligible(slot)) chosen[found++] = slot;
   }
   for (const Slot slot : chosen.first(found)) recent.add(slot);
   return found;
@@ -65,9 +65,9 @@ bool send_to_own_members(ShardState& shard, Instant now, std::size_t packets) {
   // The queues may have nothing for a starling peer but something for the next target.
   bool sent = false;
   for (const Slot slot : std::span(chosen).first(count)) {
-    const bool told = send_gossip(shard, slot);
-    sent |= told;
-    if (!told && !anything_to_gossip(shard)) break;
+    const bool sent_to_member = send_gossip(shard, slot);
+    sent |= sent_to_member;
+    if (!sent_to_member && !has_queued_gossip(shard)) break;
   }
   return sent;
 }
@@ -82,7 +82,7 @@ struct Group {
 // Picks the group for the next packet by smooth weighted round-robin, weighted by member count. In
 // a small cluster, consecutive packets thus reach every member. `picked` is the number of packets
 // already assigned in this round. Returns nullopt if that covers all members.
-std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
+std::optional<Group> next_group(ShardState& shard, std::size_t picked) {
   std::array<std::int64_t, 2 * shards_max> members{};
   std::int64_t total = 0;
   for (std::uint32_t i = 0; i < shard.shards; ++i) {
@@ -94,16 +94,16 @@ std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
     members[2 * i + 1] = starling_peers;
     total += targets;
   }
-  if (static_cast<std::int64_t>(drawn) >= total) return std::nullopt;
+  if (static_cast<std::int64_t>(picked) >= total) return std::nullopt;
   std::array<std::int64_t, 2 * shards_max>& due = shard.gossiping.due;
   std::size_t next = due.size();
   for (std::size_t i = 0; i < 2 * shard.shards; ++i) {
     if (members[i] == 0) {
-      due[i] = Gossiping::nobody_yet;
+      due[i] = Gossiping::no_credit;
       continue;
     }
     // Start at a random credit, so that nodes do not pick the same group at the same time.
-    if (due[i] == Gossiping::nobody_yet) {
+    if (due[i] == Gossiping::no_credit) {
       due[i] =
           static_cast<std::int64_t>(shard.rng.below(static_cast<std::uint64_t>(total))) - total / 2;
     }
@@ -119,15 +119,15 @@ std::optional<Group> next_group(ShardState& shard, std::size_t drawn) {
 // Gossip for members of other shards is passed to their owners in shard messages.
 bool send_through_shards(ShardState& shard, Instant now, std::size_t packets) {
   bool sent = false;
-  for (std::size_t drawn = 0; drawn < packets; ++drawn) {
-    const std::optional<Group> group = next_group(shard, drawn);
+  for (std::size_t picked = 0; picked < packets; ++picked) {
+    const std::optional<Group> group = next_group(shard, picked);
     if (!group) break;
     if (group->shard == shard.id) {
       sent |= send_to_own_members(shard, now, 1);
       continue;
     }
     const Bytes body = gossip_body(shard, group->starling_peers);
-    if (body.empty() && !anything_to_gossip(shard)) break;
+    if (body.empty() && !has_queued_gossip(shard)) break;
     if (body.empty()) continue;
     sent |= post(shard, group->shard,
                  shard_messages::Gossip{.starling_peers = group->starling_peers, .body = body});
@@ -190,18 +190,18 @@ void gossip_surplus_tick(ShardState& shard, Instant now) {
   }
 }
 
-void send_for_others(ShardState& shard, Instant now, ShardId from,
-                     const shard_messages::Gossip& mail) {
+void forward_shard_gossip(ShardState& shard, Instant now, ShardId from,
+                          const shard_messages::Gossip& request) {
   std::array<Slot, 1> chosen;
   std::size_t found = sample(shard, from, chosen, [&](Slot slot) {
     const bool starling_peers = speaks_extensions(shard.members.versions(slot));
-    return starling_peers == mail.starling_peers && gets_gossip(shard, now, slot);
+    return starling_peers == request.starling_peers && gets_gossip(shard, now, slot);
   });
   // The group had a member when the packet was built. Fall back to any target.
   if (found == 0) {
     found = sample(shard, from, chosen, [&](Slot slot) { return gets_gossip(shard, now, slot); });
   }
-  if (found > 0) send_gossip(shard, chosen[0], mail.body);
+  if (found > 0) send_gossip(shard, chosen[0], request.body);
 }
 
 }  // namespace starling

@@ -23,8 +23,8 @@ bool gossip_round(ShardState& shard, Instant now);
 bool may_send_more(ShardState& shard, Instant now);
 // Sends another shard's gossip to a random member of this shard, and fills the remaining space with
 // this shard's updates. The packets of one round go to different members.
-void send_for_others(ShardState& shard, Instant now, ShardId from,
-                     const shard_messages::Gossip& mail);
+void forward_shard_gossip(ShardState& shard, Instant now, ShardId from,
+                          const shard_messages::Gossip& request);
 // Sends surplus rounds between ticks, while the backlog exceeds the packets of one tick.
 void gossip_surplus_tick(ShardState& shard, Instant now);
 

@@ -19,32 +19,32 @@ namespace {
 
 // The limit per node. Above it, the shortest detection times are extended.
 constexpr double pings_per_second_max = 20'000;
-double pings_a_second(Duration within) {
+double heartbeat_rate(Duration within) {
   return 4e9 / static_cast<double>(within.count());
 }
 // The interval between dead messages to a dead member is at least dead_notice_min, and at least the
 // time since its death divided by dead_notice_divisor.
-constexpr Duration tell_least = std::chrono::milliseconds(100);
-constexpr int tell_share = 32;
+constexpr Duration dead_notice_min = std::chrono::milliseconds(100);
+constexpr int dead_notice_divisor = 32;
 constexpr std::uint8_t acks_while_dead_max = 8;
 // A member that has never acked may not exist, because any sender can announce any address. It may
 // also be real and have failed along with its earlier observers. So a quorum probe starts after two
 // pings, and then at most once a minute.
-constexpr Duration first_answer_interval = std::chrono::seconds(1);
-constexpr Duration first_answer_soon = std::chrono::milliseconds(250);
-constexpr Duration serf_quorum_interval = std::chrono::minutes(1);
-constexpr Duration serf_quorum_step = std::chrono::milliseconds(100);
-constexpr std::uint8_t pings_to_a_stranger = 2, serf_quorum_steps = 5;
+constexpr Duration first_ack_interval = std::chrono::seconds(1);
+constexpr Duration first_ack_retry = std::chrono::milliseconds(250);
+constexpr Duration unverified_quorum_interval = std::chrono::minutes(1);
+constexpr Duration unverified_quorum_step = std::chrono::milliseconds(100);
+constexpr std::uint8_t unverified_pings = 2, unverified_quorum_steps = 5;
 // The resolution of the timing wheel. A timer may fire this much late.
 constexpr Duration wheel_step = std::chrono::milliseconds(1);
 // If this many of the last 32 pings were missed, the member may be lossy and acks are counted.
-constexpr int missed_of_the_weak = 16;
-// A two-member cluster has no voters. If missed_of_the_doubtful pings were lost before the current
-// outage, the number of direct pings is multiplied by patience_of_two.
-constexpr int missed_of_the_doubtful = 4;
-constexpr std::uint32_t patience_of_two = 8;
+constexpr int lossy_missed_min = 16;
+// A two-member cluster has no voters. If pair_missed_min pings were lost before the current
+// outage, the number of direct pings is multiplied by pair_timeout_factor.
+constexpr int pair_missed_min = 4;
+constexpr std::uint32_t pair_timeout_factor = 8;
 // Outages of at most this many steps are not traced.
-constexpr int steps_of_note = 2;
+constexpr int untraced_steps_max = 2;
 
 // The schedule from the first missed heartbeat to the decision.
 struct Steps {
@@ -54,11 +54,11 @@ struct Steps {
   bool enough() const { return alone > 0; }
 };
 Steps steps_of(const HeartbeatTarget& row) {
-  constexpr std::int64_t most = 8, least = 4, from_quorum_probe = 5;
+  constexpr std::int64_t upper = 8, lower = 4, from_quorum_probe = 5;
   const Duration within = row.time.within;
   const Duration length = std::max({within / 16, 2 * row.round_trip, wheel_step});
-  const std::int64_t count = std::min<std::int64_t>(most, within / 2 / length);
-  if (count < least) return {.length = length};
+  const std::int64_t count = std::min<std::int64_t>(upper, within / 2 / length);
+  if (count < lower) return {.length = length};
   const std::int64_t alone = std::max<std::int64_t>(1, count - from_quorum_probe);
   return {.length = within / 2 / count,
           .alone = static_cast<std::uint32_t>(alone),
@@ -69,7 +69,7 @@ int missed_before(const HeartbeatTarget& row) {
   return std::popcount(row.missed >> std::min<std::uint32_t>(row.sent, 31));
 }
 
-void look(ShardState& shard, HeartbeatTarget& row, Instant due) {
+void schedule_heartbeat(ShardState& shard, HeartbeatTarget& row, Instant due) {
   row.due = due;
   shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.place_of(row)), due);
 }
@@ -77,17 +77,17 @@ void look(ShardState& shard, HeartbeatTarget& row, Instant due) {
 // Schedules the next regular heartbeat, with a period of a quarter of the detection time. The phase
 // depends on this node's name, so observers are staggered. Groups of eight rows share a phase to
 // reduce wakeups.
-void look_soon(ShardState& shard, Instant now, HeartbeatTarget& row) {
+void schedule_regular_heartbeat(ShardState& shard, Instant now, HeartbeatTarget& row) {
   const Duration period = row.time.within / 4;
   const std::uint64_t group = shard.heartbeats.place_of(row) / 8 * 0x9e37'79b9'7f4a'7c15;
   const std::uint64_t moment = to_number(shard.hosted.at(0).hash) + group;
   const Duration phase(
       static_cast<Duration::rep>(moment % static_cast<std::uint64_t>(period.count())));
   const Duration since = now.time_since_epoch() - phase;
-  look(shard, row, Instant{phase + (since / period + 1) * period});
+  schedule_heartbeat(shard, row, Instant{phase + (since / period + 1) * period});
 }
 
-bool still_there(const ShardState& shard, const HeartbeatTarget& row) {
+bool row_is_current(const ShardState& shard, const HeartbeatTarget& row) {
   return shard.members.occupied(row.slot) && shard.members.hash(row.slot) == row.hash;
 }
 
@@ -99,13 +99,13 @@ Ping ping_of(const ShardState& shard, const HeartbeatTarget& row) {
           .digest_summary = digest_summary_brief};
 }
 
-void ask(ShardState& shard, Instant now, HeartbeatTarget& row) {
+void send_heartbeat(ShardState& shard, Instant now, HeartbeatTarget& row) {
   if (row.sent == 0) row.unheard = now;
   if (row.sent < 255) ++row.sent;
-  shard.heartbeats.draw_number(shard.rng, row);
+  shard.heartbeats.pick_sequence_number(shard.rng, row);
   row.missed = row.missed << 1 | 1;
   row.asked = now;
-  repeat_ping(shard, row);
+  resend_heartbeat(shard, row);
 }
 
 // A dead member that acks without refuting has already refuted, but every copy was lost. It ignores
@@ -116,48 +116,51 @@ void write_accusation(ShardState& shard, const HeartbeatTarget& row, Writer& out
   const std::string_view name = shard.members.name(row.slot);
   const Incarnation later{to_number(known) + (2u << row.acks_while_dead)};
   if (row.acks_while_dead == 0 || later < known) {
-    return encode(Dead{.incarnation = known, .node = name, .from = shard.speaker_name()}, out);
+    return encode(Dead{.incarnation = known, .node = name, .from = shard.representative_name()},
+                  out);
   }
-  encode(Suspect{.incarnation = later, .node = name, .from = shard.speaker_name()}, out);
+  encode(Suspect{.incarnation = later, .node = name, .from = shard.representative_name()}, out);
 }
 
 // Sends a dead member a ping and an accusation, so that it can refute.
-void tell_the_failed(ShardState& shard, Instant now, HeartbeatTarget& row) {
+void notify_dead_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
   row.sent = 0;
   row.judged = false;
   if (!row.time || row.time.dry_run || row.heard == Instant{}) return;
   std::array<std::byte, 2048> ping_buffer, dead_buffer;
   Writer ping(ping_buffer), dead(dead_buffer);
   // Not a brief ping: the ack may be the only packet that can carry the refutation.
-  Ping question = ping_of(shard, row);
-  question.digest_summary = {};
-  encode(question, ping);
+  Ping full_ping = ping_of(shard, row);
+  full_ping.digest_summary = {};
+  encode(full_ping, ping);
   write_accusation(shard, row, dead);
   CompoundBuilder builder(shard.packet_scratch);
   if (ping.ok() && dead.ok() && builder.add(dead.written()) && builder.add(ping.written())) {
     send_datagram(shard, shard.members.endpoint(row.slot), builder.finish(), false);
   }
   const Duration dead_for = now - shard.members.state_changed(row.slot);
-  look(shard, row, now + std::max({row.time.within, tell_least, dead_for / tell_share}));
+  schedule_heartbeat(
+      shard, row,
+      now + std::max({row.time.within, dead_notice_min, dead_for / dead_notice_divisor}));
 }
 
 // Returns true if the shard can run a quorum probe and process the acks in time.
-bool may_judge(const ShardState& shard) {
-  return !shard.is_overloaded() && news_drain(shard);
+bool may_start_quorum_probe(const ShardState& shard) {
+  return !shard.is_overloaded() && gossip_queue_drains(shard);
 }
 
 // `step` is passed to check_host_failure.
-void call_dead(ShardState& shard, Instant now, HeartbeatTarget& row, Duration step) {
-  look(shard, row, now + std::max(row.time.within, tell_least));
-  const shard_messages::HostSuspected fell{.at = shard.members.endpoint(row.slot),
-                                           .since = std::max(row.unheard, row.heard),
-                                           .step = step};
-  look_for_others_at(shard, now, fell);
-  if (!shard.alone()) post_all(shard, fell);
+void declare_target_dead(ShardState& shard, Instant now, HeartbeatTarget& row, Duration step) {
+  schedule_heartbeat(shard, row, now + std::max(row.time.within, dead_notice_min));
+  const shard_messages::HostSuspected suspected{.at = shard.members.endpoint(row.slot),
+                                                .since = std::max(row.unheard, row.heard),
+                                                .step = step};
+  check_host_failure(shard, now, suspected);
+  if (!shard.alone()) post_all(shard, suspected);
   apply_dead(shard, now,
              {.incarnation = shard.members.incarnation(row.slot),
               .node = shard.members.name(row.slot),
-              .from = shard.speaker_name()},
+              .from = shard.representative_name()},
              0);
 }
 
@@ -165,20 +168,20 @@ void declare(ShardState& shard, Instant now, HeartbeatTarget& row) {
   row.verdict = now;
   if (row.time.dry_run) {
     ++shard.counters.heartbeat_failures_dry_run;
-    return look(shard, row, now + row.time.within / 4);
+    return schedule_heartbeat(shard, row, now + row.time.within / 4);
   }
   ++shard.counters.heartbeat_failures;
-  shard.report.trace(now, TraceKind::silence_failed,
+  shard.report.trace(now, TraceKind::heartbeat_failed,
                      {.name = shard.members.name(row.slot), .number = row.there}, shard.counters);
-  call_dead(shard, now, row, steps_of(row).length);
+  declare_target_dead(shard, now, row, steps_of(row).length);
 }
 
 void answered(ShardState& shard, Instant now, HeartbeatTarget& row) {
   const Duration gap = now - row.unheard;
-  if (row.sent > steps_of_note) {
+  if (row.sent > untraced_steps_max) {
     const bool would_have_failed = row.verdict != Instant{};
     shard.report.trace(
-        now, would_have_failed ? TraceKind::dry_run_failure : TraceKind::silence_ended,
+        now, would_have_failed ? TraceKind::dry_run_failure : TraceKind::heartbeat_resumed,
         {.name = shard.members.name(row.slot), .number = static_cast<std::uint64_t>(gap.count())},
         shard.counters);
   }
@@ -189,10 +192,10 @@ void answered(ShardState& shard, Instant now, HeartbeatTarget& row) {
   row.cut = false;
   row.judged = false;  // cancels a running quorum probe
   row.heard = now;
-  look_soon(shard, now, row);
+  schedule_regular_heartbeat(shard, now, row);
 }
 
-void note_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Duration trip) {
+void update_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Duration trip) {
   // Adopt a lower sample immediately. Smooth a higher one, which may be due to a short pause.
   const bool first = row.heard == Instant{};
   row.round_trip =
@@ -200,7 +203,7 @@ void note_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Durat
   // Do not warn on the first sample alone.
   const bool far = !first && !steps_of(row).enough();
   if (far && !row.far) {
-    shard.report.trace(now, TraceKind::too_far,
+    shard.report.trace(now, TraceKind::rtt_too_long,
                        {.name = shard.members.name(row.slot),
                         .number = static_cast<std::uint64_t>(row.round_trip.count())},
                        shard.counters);
@@ -210,52 +213,53 @@ void note_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Durat
 
 // Returns the minimum detection time that keeps the heartbeat rate within the limit, or zero if the
 // rate is within it already. Members with longer times are unaffected.
-Duration least_time(const ShardState& shard) {
+Duration min_detect_time(const ShardState& shard) {
   std::array<std::uint32_t, 64> shorter_than{};  // histogram of log2(detection time)
   double pings = 0;
-  for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
-    const HeartbeatTarget& row = shard.heartbeats.at(place);
+  for (std::uint32_t index = 0; index < shard.heartbeats.end(); ++index) {
+    const HeartbeatTarget& row = shard.heartbeats.at(index);
     if (!row.used || row.heard == Instant{}) continue;
     const DetectTime time = detect_time(shard, row.slot);
     if (!time) continue;
     ++shorter_than[static_cast<std::size_t>(
         std::bit_width(static_cast<std::uint64_t>(time.within.count())))];
-    pings += pings_a_second(time.within);
+    pings += heartbeat_rate(time.within);
   }
-  const double most = pings_per_second_max / shard.shards;
-  if (pings <= most) return {};
+  const double upper = pings_per_second_max / shard.shards;
+  if (pings <= upper) return {};
   // Add up an upper bound on each bucket's ping rate, starting with the longest times.
   std::uint32_t rows = std::accumulate(shorter_than.begin(), shorter_than.end(), 0u);
   double slower = 0;
   for (std::size_t power = shorter_than.size() - 1; power-- > 0;) {
     const Duration time(Duration::rep{1} << power);
-    slower += shorter_than[power + 1] * pings_a_second(time);
+    slower += shorter_than[power + 1] * heartbeat_rate(time);
     rows -= shorter_than[power + 1];
-    if (slower + rows * pings_a_second(time) > most) return 2 * time;
+    if (slower + rows * heartbeat_rate(time) > upper) return 2 * time;
   }
   return {};
 }
 
-void ask_the_unheard(ShardState& shard, Instant now, HeartbeatTarget& row) {
+void ping_unverified(ShardState& shard, Instant now, HeartbeatTarget& row) {
   const bool asked_lately =
-      row.missed_at != Instant{} && now - row.missed_at < serf_quorum_interval;
-  if (row.sent >= pings_to_a_stranger && !asked_lately && may_judge(shard)) {
+      row.missed_at != Instant{} && now - row.missed_at < unverified_quorum_interval;
+  if (row.sent >= unverified_pings && !asked_lately && may_start_quorum_probe(shard)) {
     row.missed_at = now;
-    row.judged = start_quorum_probe(
-        shard, now,
-        {.accused = row.slot,
-         .reason = QuorumReason::silence,
-         .step_length = std::max(row.time.within / 2 / serf_quorum_steps, serf_quorum_step),
-         .steps = serf_quorum_steps});
+    row.judged =
+        start_quorum_probe(shard, now,
+                           {.accused = row.slot,
+                            .reason = QuorumReason::missed_heartbeats,
+                            .step_length = std::max(row.time.within / 2 / unverified_quorum_steps,
+                                                    unverified_quorum_step),
+                            .steps = unverified_quorum_steps});
     row.weighed = false;
     if (row.judged) return;
   }
-  ask(shard, now, row);
-  const bool soon = row.sent <= pings_to_a_stranger && !asked_lately;
-  look(shard, row, now + (soon ? first_answer_soon : first_answer_interval));
+  send_heartbeat(shard, now, row);
+  const bool soon = row.sent <= unverified_pings && !asked_lately;
+  schedule_heartbeat(shard, row, now + (soon ? first_ack_retry : first_ack_interval));
 }
 
-void take_time(ShardState& shard, Instant now, HeartbeatTarget& row) {
+void load_detect_time(ShardState& shard, Instant now, HeartbeatTarget& row) {
   const TimerId due = shard.heartbeat_timer(shard.heartbeats.place_of(row));
   const Duration before = row.time.within;
   row.time = detect_time(shard, row.slot);
@@ -263,9 +267,10 @@ void take_time(ShardState& shard, Instant now, HeartbeatTarget& row) {
     row.judged = false;
     return shard.wheel.cancel(due);
   }
-  row.time.within = std::max(row.time.within, shard.following.least_time);
+  row.time.within = std::max(row.time.within, shard.successor_state.min_detect_time);
   const bool sooner = row.time.within < before;
-  if (!row.judged && (sooner || !shard.wheel.armed(due))) look_soon(shard, now, row);
+  if (!row.judged && (sooner || !shard.wheel.armed(due)))
+    schedule_regular_heartbeat(shard, now, row);
 }
 
 auto endpoints_of(const ShardState& shard) {
@@ -275,36 +280,37 @@ auto endpoints_of(const ShardState& shard) {
 }  // namespace
 
 void observe_successors(ShardState& shard, Instant now) {
-  const auto lives = [&](const HeartbeatTarget& row) {
+  const auto is_live = [&](const HeartbeatTarget& row) {
     return is_exposed(shard.members.state(row.slot));
   };
-  shard.heartbeats.choose_speakers(lives, endpoints_of(shard));
-  shard.following.least_time = least_time(shard);
-  for (std::uint32_t place = 0; place < shard.heartbeats.end(); ++place) {
-    HeartbeatTarget& row = shard.heartbeats.at(place);
-    if (row.used) take_time(shard, now, row);
+  shard.heartbeats.choose_representatives(is_live, endpoints_of(shard));
+  shard.successor_state.min_detect_time = min_detect_time(shard);
+  for (std::uint32_t index = 0; index < shard.heartbeats.end(); ++index) {
+    HeartbeatTarget& row = shard.heartbeats.at(index);
+    if (row.used) load_detect_time(shard, now, row);
   }
 }
 
 void observe_new_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
   // Member rows may have been released since the last rebuild.
-  const auto lives = [&](const HeartbeatTarget& other) {
-    return still_there(shard, other) && is_exposed(shard.members.state(other.slot));
+  const auto is_live = [&](const HeartbeatTarget& other) {
+    return row_is_current(shard, other) && is_exposed(shard.members.state(other.slot));
   };
-  shard.heartbeats.count_at_address(row, lives, endpoints_of(shard));
-  take_time(shard, now, row);
+  shard.heartbeats.count_at_address(row, is_live, endpoints_of(shard));
+  load_detect_time(shard, now, row);
 }
 
 void stop_heartbeats(ShardState& shard, const HeartbeatTarget& row) {
   shard.wheel.cancel(shard.heartbeat_timer(shard.heartbeats.place_of(row)));
 }
 
-void look_now(ShardState& shard, Instant now, Slot slot) {
+void heartbeat_now(ShardState& shard, Instant now, Slot slot) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
-  if (row != nullptr && row->time && !row->judged && row->sent == 0) look(shard, *row, now);
+  if (row != nullptr && row->time && !row->judged && row->sent == 0)
+    schedule_heartbeat(shard, *row, now);
 }
 
-void repeat_ping(ShardState& shard, const HeartbeatTarget& row) {
+void resend_heartbeat(ShardState& shard, const HeartbeatTarget& row) {
   ++shard.counters.heartbeats_sent;
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
@@ -318,58 +324,59 @@ void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row) {
   ++shard.counters.process_exits_detected;
   shard.report.trace(now, TraceKind::process_ended, {.name = shard.members.name(row.slot)},
                      shard.counters);
-  call_dead(shard, now, row, Duration::zero());
+  declare_target_dead(shard, now, row, Duration::zero());
 }
 
-void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place) {
-  HeartbeatTarget& row = shard.heartbeats.at(place);
-  if (!row.used || !row.time || row.judged || !still_there(shard, row)) return;
+void heartbeat_due(ShardState& shard, Instant now, std::uint32_t index) {
+  HeartbeatTarget& row = shard.heartbeats.at(index);
+  if (!row.used || !row.time || row.judged || !row_is_current(shard, row)) return;
   const MemberState state = shard.members.state(row.slot);
-  if (state == MemberState::dead) return tell_the_failed(shard, now, row);
+  if (state == MemberState::dead) return notify_dead_member(shard, now, row);
   if (!is_exposed(state)) return;
-  if (row.heard == Instant{}) return ask_the_unheard(shard, now, row);
+  if (row.heard == Instant{}) return ping_unverified(shard, now, row);
   const Steps steps = steps_of(row);
   if (row.verdict != Instant{}) {
     // In a dry run, keep pinging until the member acks. Otherwise the member has refuted, and
     // normal heartbeats resume.
     if (row.time.dry_run) {
-      ask(shard, now, row);
-      return look(shard, row, now + row.time.within / 4);
+      send_heartbeat(shard, now, row);
+      return schedule_heartbeat(shard, row, now + row.time.within / 4);
     }
     row.verdict = {};
     row.sent = 0;
-    bring_back_others_at(shard, now, row.slot);
+    resync_recovered_host(shard, now, row.slot);
   }
   // Restart the count after a local stall, because acks missed during it prove nothing.
   if (now - row.due > steps.length + wheel_step) row.sent = 0;
   const bool others = (shard.alone() ? shard.live_others : shard.view->live_others()) > 1;
-  const bool weak = others && std::popcount(row.missed) >= missed_of_the_weak;
-  const bool doubtful = !others && missed_before(row) >= missed_of_the_doubtful;
-  const std::uint32_t alone = doubtful ? patience_of_two * steps.alone : steps.alone;
+  const bool weak = others && std::popcount(row.missed) >= lossy_missed_min;
+  const bool doubtful = !others && missed_before(row) >= pair_missed_min;
+  const std::uint32_t alone = doubtful ? pair_timeout_factor * steps.alone : steps.alone;
   if (steps.enough() && row.sent >= alone) {
     // If the direct path is broken, the quorum probe alone must span half the detection time.
     const Duration step =
         row.cut && !weak ? row.time.within / 2 / (steps.quorum_probe - 1) : steps.length;
-    if (!may_judge(shard)) {
+    if (!may_start_quorum_probe(shard)) {
       row.sent = 0;
-    } else if (start_quorum_probe(shard, now,
-                                  {.accused = row.slot,
-                                   .reason = weak ? QuorumReason::weakness : QuorumReason::silence,
-                                   .step_length = step,
-                                   .steps = static_cast<std::uint8_t>(steps.quorum_probe)})) {
+    } else if (start_quorum_probe(
+                   shard, now,
+                   {.accused = row.slot,
+                    .reason = weak ? QuorumReason::lossy_link : QuorumReason::missed_heartbeats,
+                    .step_length = step,
+                    .steps = static_cast<std::uint8_t>(steps.quorum_probe)})) {
       row.judged = true;
       row.weighed = weak;
       return;
     }
   }
-  ask(shard, now, row);
-  look(shard, row, now + steps.length);
+  send_heartbeat(shard, now, row);
+  schedule_heartbeat(shard, row, now + steps.length);
 }
 
 void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
   std::uint32_t age = 0;
   HeartbeatTarget* const row = shard.heartbeats.row_for_ack(sequence, age);
-  if (row == nullptr || !row->time || !still_there(shard, *row)) {
+  if (row == nullptr || !row->time || !row_is_current(shard, *row)) {
     ++shard.counters.acks_unmatched;
     return;
   }
@@ -379,45 +386,46 @@ void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence
   if (shard.members.state(row->slot) == MemberState::dead &&
       row->acks_while_dead < acks_while_dead_max) {
     // Wait briefly, because the refutation may follow the ack.
-    if (++row->acks_while_dead == 1) look(shard, *row, now + row->time.within / 4);
+    if (++row->acks_while_dead == 1) schedule_heartbeat(shard, *row, now + row->time.within / 4);
   }
   if (row->judged && row->weighed) return;
   if (row->sent == 0 || !is_exposed(shard.members.state(row->slot))) return;
   // Unacked pings are sent one step apart.
-  const Duration apart = row->heard == Instant{} ? first_answer_interval : steps_of(*row).length;
-  if (age < row->sent) note_round_trip(shard, now, *row, now - row->asked + age * apart);
+  const Duration apart = row->heard == Instant{} ? first_ack_interval : steps_of(*row).length;
+  if (age < row->sent) update_round_trip(shard, now, *row, now - row->asked + age * apart);
   answered(shard, now, *row);
 }
 
-void silence_judged(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
-                    const QuorumTally& seen) {
+void heartbeat_on_result(ShardState& shard, Instant now, Slot slot, QuorumResult result,
+                         const QuorumTally& tally) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
   if (row == nullptr || !row->judged) return;
   row->judged = false;
-  row->voters = static_cast<std::uint8_t>(seen.voters);
-  row->there = static_cast<std::uint8_t>(seen.there);
-  if (finding == QuorumResult::gone || finding == QuorumResult::lossy)
+  row->voters = static_cast<std::uint8_t>(tally.voters);
+  row->there = static_cast<std::uint8_t>(tally.there);
+  if (result == QuorumResult::gone || result == QuorumResult::lossy)
     return declare(shard, now, *row);
   // The direct path is broken, or this node is isolated. The member has other observers, so back
   // off exponentially.
   if (row->failed_attempts < 4) ++row->failed_attempts;
   const int quorum_probes = row->failed_attempts;
-  row->cut = finding == QuorumResult::alive;
+  row->cut = result == QuorumResult::alive;
   const Duration within = row->time.within;
   row->sent = 0;
-  if (finding == QuorumResult::alive) {
-    return look(shard, *row,
-                now + (quorum_probes == 1 ? within / 4 : within * (1 << (quorum_probes - 2))));
+  if (result == QuorumResult::alive) {
+    return schedule_heartbeat(
+        shard, *row, now + (quorum_probes == 1 ? within / 4 : within * (1 << (quorum_probes - 2))));
   }
-  look(shard, *row, quorum_probes == 1 ? now : now + within * (1 << (quorum_probes - 1)));
+  schedule_heartbeat(shard, *row,
+                     quorum_probes == 1 ? now : now + within * (1 << (quorum_probes - 1)));
 }
 
-void silence_unjudged(ShardState& shard, Instant now, Slot slot) {
+void heartbeat_on_no_result(ShardState& shard, Instant now, Slot slot) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
   if (row == nullptr || !row->judged) return;
   row->judged = false;
   row->sent = 0;
-  look(shard, *row, now);
+  schedule_heartbeat(shard, *row, now);
 }
 
 }  // namespace starling

@@ -32,20 +32,20 @@ void observe_new_member(ShardState& shard, Instant now, HeartbeatTarget& row);
 // Cancels the timer of a member that is no longer a successor.
 void stop_heartbeats(ShardState& shard, const HeartbeatTarget& row);
 // Schedules an immediate heartbeat, because there is a sign that the member may be down.
-void look_now(ShardState& shard, Instant now, Slot slot);
+void heartbeat_now(ShardState& shard, Instant now, Slot slot);
 // Resends the last ping without counting another missed heartbeat.
-void repeat_ping(ShardState& shard, const HeartbeatTarget& row);
+void resend_heartbeat(ShardState& shard, const HeartbeatTarget& row);
 // Declares the member dead without a quorum probe, because its process has exited.
 void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row);
 
 // Timer handler for the heartbeat table row at `index`.
-void heartbeat_due(ShardState& shard, Instant now, std::uint32_t place);
+void heartbeat_due(ShardState& shard, Instant now, std::uint32_t index);
 // Handles an ack to a heartbeat.
 void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence);
 // Handles the result of a quorum probe that missed heartbeats started.
-void silence_judged(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
-                    const QuorumTally& seen);
+void heartbeat_on_result(ShardState& shard, Instant now, Slot slot, QuorumResult result,
+                         const QuorumTally& tally);
 // Handles the cancellation of that quorum probe, because the shard stalled or the member responded.
-void silence_unjudged(ShardState& shard, Instant now, Slot slot);
+void heartbeat_on_no_result(ShardState& shard, Instant now, Slot slot);
 
 }  // namespace starling

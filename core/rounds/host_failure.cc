@@ -20,34 +20,34 @@ constexpr std::uint32_t rows_per_poll = 8'192;
 constexpr std::uint32_t deaths_per_poll = 128;
 constexpr std::uint8_t quorum_steps = 5;
 constexpr std::uint32_t host_quorum_probes_max = 4;
-constexpr Duration patience_with_others = std::chrono::seconds(1);
+constexpr Duration default_host_timeout = std::chrono::seconds(1);
 // Members with a longer timeout are left to SWIM.
-constexpr Duration patience_max = std::chrono::seconds(2);
+constexpr Duration host_timeout_max = std::chrono::seconds(2);
 
 // Returns how long the address must be unresponsive before this member is declared dead.
-Duration patience_with(const ShardState& shard, const HostFailure& failure, Slot slot) {
+Duration host_timeout_for(const ShardState& shard, const HostFailure& failure, Slot slot) {
   const DetectTime time = detect_time(shard, slot);
   if (time.dry_run) return Duration::max();
   if (failure.step == Duration::zero()) return Duration::zero();
-  return time ? time.within / 2 : patience_with_others;
+  return time ? time.within / 2 : default_host_timeout;
 }
 
 // Restarts the scan at the first row. One scan serves all addresses, in any phase.
-void search_again(ShardState& shard, Instant now) {
+void restart_host_scan(ShardState& shard, Instant now) {
   shard.host_failures.next = Slot{0};
   shard.wheel.arm(timer(FixedTimer::host_failures), now);
 }
 
-void call_witness(ShardState& shard, Instant now, HostFailure& failure) {
+void probe_witness(ShardState& shard, Instant now, HostFailure& failure) {
   // Stretch the steps so that the quorum probe lasts until the timeout.
-  const Duration left = failure.since + failure.patience - now;
-  const bool called =
+  const Duration left = failure.since + failure.timeout - now;
+  const bool started =
       start_quorum_probe(shard, now,
                          {.accused = failure.witness,
                           .reason = QuorumReason::host_failure,
                           .step_length = std::max(failure.step, left / quorum_steps + Duration(1)),
                           .steps = quorum_steps});
-  failure.phase = called ? Phase::asked : Phase::none;
+  failure.phase = started ? Phase::asked : Phase::none;
 }
 
 void declare_host_failure(ShardState& shard, Instant now, Slot slot) {
@@ -57,54 +57,56 @@ void declare_host_failure(ShardState& shard, Instant now, Slot slot) {
   apply_dead(shard, now,
              {.incarnation = shard.members.incarnation(slot),
               .node = shard.members.name(slot),
-              .from = shard.speaker_name()},
+              .from = shard.representative_name()},
              0);
 }
 
 // Called when the scan has covered the whole table.
-void search_ended(ShardState& shard, Instant now) {
+void finish_host_scan(ShardState& shard, Instant now) {
   bool again = false;
   for (HostFailure& failure : shard.host_failures.entries) {
-    if (failure.phase == Phase::sought) {
-      failure.witness != no_slot ? call_witness(shard, now, failure) : void(failure = {});
+    if (failure.phase == Phase::scanning) {
+      failure.witness != no_slot ? probe_witness(shard, now, failure) : void(failure = {});
     } else if (failure.phase == Phase::gone) {
       // Members with longer timeouts may remain.
       const bool all = failure.step == Duration::zero();
-      failure.phase = all ? Phase::none : Phase::sought;
+      failure.phase = all ? Phase::none : Phase::scanning;
       failure.witness = no_slot;
       again |= !all;
     }
   }
-  if (again) search_again(shard, now);
+  if (again) restart_host_scan(shard, now);
 }
 
 }  // namespace
 
-void look_for_others_at(ShardState& shard, Instant now, const shard_messages::HostSuspected& fell) {
+void check_host_failure(ShardState& shard, Instant now,
+                        const shard_messages::HostSuspected& suspected) {
   auto& places = shard.host_failures.entries;
   const auto known = std::ranges::find_if(places, [&](const HostFailure& failure) {
-    return failure.phase != Phase::none && failure.at == fell.at;
+    return failure.phase != Phase::none && failure.at == suspected.at;
   });
-  const bool gone = fell.step == Duration::zero();
+  const bool gone = suspected.step == Duration::zero();
   if (known != places.end() && !gone) return;
   const auto failure =
       known != places.end() ? known : std::ranges::find(places, Phase::none, &HostFailure::phase);
   if (failure == places.end()) return;
-  *failure = {.phase = gone ? Phase::gone : Phase::sought,
-              .at = fell.at,
-              .since = fell.since,
-              .step = fell.step,
+  *failure = {.phase = gone ? Phase::gone : Phase::scanning,
+              .at = suspected.at,
+              .since = suspected.since,
+              .step = suspected.step,
               .witness = no_slot};
-  search_again(shard, now);
+  restart_host_scan(shard, now);
 }
 
-void bring_back_others_at(ShardState& shard, Instant now, Slot returned) {
+void resync_recovered_host(ShardState& shard, Instant now, Slot returned) {
   if (!speaks_extensions(shard.members.versions(returned))) return;  // Serf has no gateways
   HostFailures& host_failures = shard.host_failures;
   const Endpoint at = shard.members.endpoint(returned);
-  if (at == host_failures.redialed && now - host_failures.dialled_at < patience_with_others) return;
+  if (at == host_failures.redialed && now - host_failures.redialed_at < default_host_timeout)
+    return;
   host_failures.redialed = at;
-  host_failures.dialled_at = now;
+  host_failures.redialed_at = now;
   dial_again(shard, now, at);
 }
 
@@ -116,21 +118,21 @@ void host_failure_due(ShardState& shard, Instant now) {
   const std::uint32_t end = to_number(shard.members.slots_end());
   std::uint32_t row = to_number(host_failures.next);
   std::uint32_t deaths = 0;
-  for (std::uint32_t looked = 0; row < end && looked < rows_per_poll && deaths < deaths_per_poll;
-       ++looked, ++row) {
+  for (std::uint32_t scanned = 0; row < end && scanned < rows_per_poll && deaths < deaths_per_poll;
+       ++scanned, ++row) {
     const Slot slot{row};
     if (!shard.members.occupied(slot) || !is_exposed(shard.members.state(slot))) continue;
     const Endpoint& at = shard.members.endpoint(slot);
     for (HostFailure& failure : host_failures.entries) {
       if (failure.phase == Phase::none || !(failure.at == at) || shard.is_self(slot)) continue;
-      const Duration patience = patience_with(shard, failure, slot);
-      if (patience > patience_max) continue;
-      if (failure.phase == Phase::sought &&
-          (failure.witness == no_slot || patience < failure.patience)) {
+      const Duration timeout = host_timeout_for(shard, failure, slot);
+      if (timeout > host_timeout_max) continue;
+      if (failure.phase == Phase::scanning &&
+          (failure.witness == no_slot || timeout < failure.timeout)) {
         failure.witness = slot;
-        failure.patience = patience;
+        failure.timeout = timeout;
       }
-      if (failure.phase != Phase::gone || patience > failure.patience) continue;
+      if (failure.phase != Phase::gone || timeout > failure.timeout) continue;
       ++deaths;
       declare_host_failure(shard, now, slot);
       break;
@@ -138,24 +140,25 @@ void host_failure_due(ShardState& shard, Instant now) {
   }
   host_failures.next = Slot{row};
   if (row < end) return shard.wheel.arm(timer(FixedTimer::host_failures), soon);
-  search_ended(shard, now);
+  finish_host_scan(shard, now);
 }
 
-void place_judged(ShardState& shard, Instant now, Slot witness, QuorumResult finding) {
+void host_failure_on_result(ShardState& shard, Instant now, Slot witness, QuorumResult result) {
   for (HostFailure& failure : shard.host_failures.entries) {
     if (failure.phase != Phase::asked || failure.witness != witness) continue;
     // If the witness has been declared dead in the meantime, look for another one.
-    const bool lives = shard.members.occupied(witness) && is_exposed(shard.members.state(witness));
+    const bool is_live =
+        shard.members.occupied(witness) && is_exposed(shard.members.state(witness));
     // The voters may have been busy. Retry with longer steps.
-    const bool again =
-        lives && finding == QuorumResult::unclear && ++failure.unclear < host_quorum_probes_max;
+    const bool again = is_live && result == QuorumResult::inconclusive &&
+                       ++failure.inconclusive < host_quorum_probes_max;
     if (again) failure.step *= 2;
-    failure.patience = now - failure.since;  // the proven duration of the outage
-    failure.phase = finding == QuorumResult::gone ? Phase::gone
-                    : lives && !again             ? Phase::none
-                                                  : Phase::sought;
+    failure.timeout = now - failure.since;  // the proven duration of the outage
+    failure.phase = result == QuorumResult::gone ? Phase::gone
+                    : is_live && !again          ? Phase::none
+                                                 : Phase::scanning;
     failure.witness = no_slot;
-    if (failure.phase != Phase::none) search_again(shard, now);
+    if (failure.phase != Phase::none) restart_host_scan(shard, now);
   }
 }
 

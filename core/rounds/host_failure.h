@@ -15,12 +15,13 @@
 
 namespace starling {
 
-void look_for_others_at(ShardState& shard, Instant now, const shard_messages::HostSuspected& fell);
+void check_host_failure(ShardState& shard, Instant now,
+                        const shard_messages::HostSuspected& suspected);
 // Timer handler. Scans the next batch of rows.
 void host_failure_due(ShardState& shard, Instant now);
-void place_judged(ShardState& shard, Instant now, Slot witness, QuorumResult finding);
+void host_failure_on_result(ShardState& shard, Instant now, Slot witness, QuorumResult result);
 // Starts a push/pull with the node of a member that has refuted its death. The other members that
 // were declared dead with it learn of that through the push/pull, and refute.
-void bring_back_others_at(ShardState& shard, Instant now, Slot returned);
+void resync_recovered_host(ShardState& shard, Instant now, Slot returned);
 
 }  // namespace starling

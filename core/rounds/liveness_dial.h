@@ -26,7 +26,8 @@ namespace starling {
 // Sends this shard's liveness targets to shard 0. Called after the successor list has changed.
 void choose_liveness_targets(ShardState& shard, Instant now);
 // Handles the closing of a connection that this shard requested.
-void liveness_closed(ShardState& shard, Instant now, const shard_messages::LivenessClosed& mail);
+void liveness_closed(ShardState& shard, Instant now,
+                     const shard_messages::LivenessClosed& closed_message);
 // Timer handler. Pings the members that refused a connection, and declares them dead if none acks.
 void refusals_due(ShardState& shard, Instant now);
 

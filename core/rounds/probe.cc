@@ -19,7 +19,7 @@ namespace starling {
 
 namespace {
 
-bool target_still_there(const ShardState& shard, const Probe& probe) {
+bool target_is_listed(const ShardState& shard, const Probe& probe) {
   return shard.members.occupied(probe.target) && shard.members.listed(probe.target) &&
          shard.members.hash(probe.target) == probe.target_hash;
 }
@@ -57,7 +57,7 @@ void send_direct(ShardState& shard, const Hosted& member) {
 
 void start(ShardState& shard, Instant now, Hosted& member, Slot target) {
   Probe& probe = member.probe;
-  const Duration whole = shard.options.swim.probe_interval * (shard.health(member) + 1);
+  const Duration probe_budget = shard.options.swim.probe_interval * (shard.health(member) + 1);
   probe = {.stage = Probe::Stage::direct,
            .tick_pending = probe.tick_pending,
            .sequence = sequence_for(shard, member),
@@ -65,12 +65,12 @@ void start(ShardState& shard, Instant now, Hosted& member, Slot target) {
            .target_hash = shard.members.hash(target),
            .incarnation = shard.members.incarnation(target),
            .started = now,
-           .deadline = now + whole};
-  shard.counters.probes_slowed += whole > shard.options.swim.probe_interval;
+           .deadline = now + probe_budget};
+  shard.counters.probes_slowed += probe_budget > shard.options.swim.probe_interval;
   shard.report.trace(now, TraceKind::probe, {.name = shard.members.name(target)}, shard.counters);
   send_direct(shard, member);
   shard.wheel.arm(shard.probe_timer(member),
-                  now + std::min(shard.options.swim.probe_timeout, whole));
+                  now + std::min(shard.options.swim.probe_timeout, probe_budget));
 }
 
 void start_next(ShardState& shard, Instant now, Hosted& member) {
@@ -86,10 +86,10 @@ void start_next(ShardState& shard, Instant now, Hosted& member) {
 // Ends the probe. If a tick fired during it, starts the next probe immediately.
 void finish(ShardState& shard, Instant now, Hosted& member) {
   ++shard.counters.probes_ended;
-  const auto took = static_cast<std::uint64_t>((now - member.probe.started).count());
-  shard.counters.probe_nanoseconds += took;
+  const auto elapsed = static_cast<std::uint64_t>((now - member.probe.started).count());
+  shard.counters.probe_nanoseconds += elapsed;
   for (const ProbeBucket& bucket : probe_buckets) {
-    shard.counters.*bucket.counter += took <= bucket.nanoseconds_max;
+    shard.counters.*bucket.counter += elapsed <= bucket.nanoseconds_max;
   }
   end_probe(shard, member);
   if (!member.probe.tick_pending) return;
@@ -98,7 +98,7 @@ void finish(ShardState& shard, Instant now, Hosted& member) {
 }
 
 // Starts the TCP fallback ping. Shard 0 opens the connection.
-void ask_over_stream(ShardState& shard, Instant now, const Hosted& member) {
+void send_stream_ping(ShardState& shard, Instant now, const Hosted& member) {
   const Probe& probe = member.probe;
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
@@ -117,7 +117,7 @@ void ask_over_stream(ShardState& shard, Instant now, const Hosted& member) {
 }
 
 // Sends the indirect ping to `relay`.
-void send_through(ShardState& shard, Slot relay, IndirectPing& ping) {
+void send_indirect_ping(ShardState& shard, Slot relay, IndirectPing& ping) {
   ping.nack = shard.members.versions(relay).protocol_max >= 4;
   ++shard.counters.indirect_pings_sent;
   send_message(shard, shard.members.endpoint(relay), ping);
@@ -129,13 +129,13 @@ std::size_t sample_relays(ShardState& shard, std::span<Slot> chosen, Slot target
   });
 }
 
-std::size_t ask_own_members(ShardState& shard, Probe& probe, IndirectPing& ping,
-                            std::size_t wanted) {
+std::size_t ping_via_own_members(ShardState& shard, Probe& probe, IndirectPing& ping,
+                                 std::size_t requested) {
   std::array<Slot, 16> chosen;
-  const std::size_t count =
-      sample_relays(shard, std::span(chosen).first(std::min(wanted, chosen.size())), probe.target);
+  const std::size_t count = sample_relays(
+      shard, std::span(chosen).first(std::min(requested, chosen.size())), probe.target);
   for (const Slot relay : std::span(chosen).first(count)) {
-    send_through(shard, relay, ping);
+    send_indirect_ping(shard, relay, ping);
     if (ping.nack) ++probe.nacks_expected;
   }
   return count;
@@ -143,27 +143,29 @@ std::size_t ask_own_members(ShardState& shard, Probe& probe, IndirectPing& ping,
 
 // Divides the relays among the shards in proportion to their live members, excluding the target.
 // Returns the number of relays requested.
-std::size_t ask_all_shards(ShardState& shard, Probe& probe, IndirectPing& ping,
-                           std::size_t wanted) {
+std::size_t ping_via_all_shards(ShardState& shard, Probe& probe, IndirectPing& ping,
+                                std::size_t requested) {
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
   encode(ping, out);
   if (!out.ok()) return 0;
-  const auto share = shard.view->deal(&ShardView::live_others, shard.rng, wanted, shard.id, 1);
-  std::size_t asked = 0;
+  const auto share =
+      shard.view->distribute(&ShardView::live_others, shard.rng, requested, shard.id, 1);
+  std::size_t relays_requested = 0;
   for (std::uint32_t i = 0; i < shard.shards; ++i) {
     const ShardId shard_id{static_cast<std::uint8_t>(i)};
     if (shard_id == shard.id || share[i] == 0) continue;
     if (post(shard, shard_id,
-             shard_messages::RelayWanted{
+             shard_messages::RelayRequest{
                  .probe = ping.sequence, .members = share[i], .ping = out.written()})) {
-      asked += share[i];
+      relays_requested += share[i];
     }
   }
-  return asked + ask_own_members(shard, probe, ping, share[static_cast<std::size_t>(shard.id)]);
+  return relays_requested +
+         ping_via_own_members(shard, probe, ping, share[static_cast<std::size_t>(shard.id)]);
 }
 
-void ask_others(ShardState& shard, Instant now, Hosted& member) {
+void start_indirect_stage(ShardState& shard, Instant now, Hosted& member) {
   Probe& probe = member.probe;
   probe.stage = Probe::Stage::indirect;
   const Endpoint target = shard.members.endpoint(probe.target);
@@ -173,13 +175,13 @@ void ask_others(ShardState& shard, Instant now, Hosted& member) {
                     .node = shard.members.name(probe.target),
                     .nack = false,
                     .source = own_source(shard, member)};
-  const std::size_t wanted = shard.options.swim.indirect_checks;
-  const std::size_t count = shard.alone() ? ask_own_members(shard, probe, ping, wanted)
-                                          : ask_all_shards(shard, probe, ping, wanted);
+  const std::size_t requested = shard.options.swim.indirect_checks;
+  const std::size_t count = shard.alone() ? ping_via_own_members(shard, probe, ping, requested)
+                                          : ping_via_all_shards(shard, probe, ping, requested);
   shard.report.trace(now, TraceKind::probe_indirect, {.name = ping.node, .number = count},
                      shard.counters);
   if (shard.options.swim.stream_pings && shard.members.versions(probe.target).protocol_max >= 3) {
-    ask_over_stream(shard, now, member);
+    send_stream_ping(shard, now, member);
   }
   shard.wheel.arm(shard.probe_timer(member), probe.deadline);
 }
@@ -210,7 +212,7 @@ void fail(ShardState& shard, Instant now, Hosted& member) {
 
 // Abandons the probe because the shard is overloaded. The ack may be waiting unread, and indirect
 // pings would add load.
-void excuse(ShardState& shard, Instant now, Hosted& member) {
+void abandon_overloaded_probe(ShardState& shard, Instant now, Hosted& member) {
   ++shard.counters.probe_failures_ignored;
   change_health(shard, now, member, +1);
   finish(shard, now, member);
@@ -244,11 +246,11 @@ void probe_tick(ShardState& shard, Instant now, Hosted& member) {
 constexpr std::uint32_t ticks_per_poll = 64;
 // Anti-amplification: a ping chooses the destination of its response, so the piggybacked gossip is
 // limited by the size of the ping. A regular probe is long enough to allow a full packet.
-std::size_t gossip_along(const Question& question) {
-  return 20 * question.bytes;
+std::size_t piggyback_limit(const PingOrigin& origin) {
+  return 20 * origin.bytes;
 }
 
-Endpoint answer_to(const Source& source, const Endpoint& from) {
+Endpoint reply_endpoint(const Source& source, const Endpoint& from) {
   if (source.address.empty() || source.port == 0) return from;
   return {IpAddress(source.address), source.port};
 }
@@ -257,7 +259,7 @@ Endpoint answer_to(const Source& source, const Endpoint& from) {
 
 void probe_ticks(ShardState& shard, Instant now) {
   reap_more_nodes(shard, now);
-  note_delay(shard, now, shard.probing.tick_due);
+  record_delay(shard, now, shard.probing.tick_due);
   const Duration spacing = shard.probe_spacing();
   // After a pause, catch up on at most one interval of ticks.
   shard.probing.tick_due =
@@ -278,25 +280,25 @@ void probe_ticks(ShardState& shard, Instant now) {
 
 void probe_stage_due(ShardState& shard, Instant now, Hosted& member) {
   if (!member.used || member.probe.stage == Probe::Stage::idle) return;
-  if (!target_still_there(shard, member.probe)) return finish(shard, now, member);
-  if (!keeps_up(shard, now)) return excuse(shard, now, member);
+  if (!target_is_listed(shard, member.probe)) return finish(shard, now, member);
+  if (!is_keeping_up(shard, now)) return abandon_overloaded_probe(shard, now, member);
   // The last poll received a full batch, so the ack may still be in the receive queue.
   if (shard.overload.full_polls > 0) return shard.wheel.arm(shard.probe_timer(member), now);
-  if (member.probe.stage == Probe::Stage::direct) return ask_others(shard, now, member);
+  if (member.probe.stage == Probe::Stage::direct) return start_indirect_stage(shard, now, member);
   fail(shard, now, member);
 }
 
-void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question& question) {
+void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrigin& origin) {
   if (!ping.node.empty() && shard.hosted.find(ping.node) == nullptr) {
     shard.report.trace(now, TraceKind::message_dropped,
                        {.name = ping.node,
-                        .endpoint = question.from,
+                        .endpoint = origin.from,
                         .error = {.layer = "ping", .field = "Node", .fault = WireFault::mismatch}},
                        shard.counters);
     ++shard.counters.messages_dropped;
     return;
   }
-  const Endpoint to = answer_to(ping.source, question.from);
+  const Endpoint to = reply_endpoint(ping.source, origin.from);
   if (to.address.empty()) {  // the source address is neither 4 nor 16 bytes long
     ++shard.counters.messages_dropped;
     return;
@@ -308,12 +310,12 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question
   // The ack carries a digest summary only if the ping did. Probes name a source address. A ping
   // without one may precede further requests, so its ack also carries a cookie.
   DigestSummaryBuffer digest_summary;
-  const Endpoint* const asker = ping.source.address.empty() ? &to : nullptr;
+  const Endpoint* const requester = ping.source.address.empty() ? &to : nullptr;
   const Bytes ours =
-      ping.digest_summary.empty() ? Bytes{} : own_digest_summary(shard, digest_summary, asker);
+      ping.digest_summary.empty() ? Bytes{} : own_digest_summary(shard, digest_summary, requester);
   const std::optional<DigestSummary> theirs =
       ours.empty() ? std::nullopt : read_digest_summary(ping.digest_summary);
-  std::size_t gossip = gossip_along(question);
+  std::size_t gossip = piggyback_limit(origin);
   // If the event checksums differ, reserve part of the allowance for a list of recent events. A
   // regular probe is long enough to allow one.
   const bool listed = theirs && gossip >= event_list_bytes_max;
@@ -323,21 +325,21 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question
                    .payload = own_coordinate_payload(shard),
                    .digest_summary = ours},
                gossip, theirs.has_value());
-  if (listed) note_events_of(shard, now, to, theirs->events);
+  if (listed) on_peer_event_checksum(shard, now, to, theirs->events);
 }
 
 void apply_indirect_ping(ShardState& shard, Instant now, const IndirectPing& ping,
-                         const Question& question) {
+                         const PingOrigin& origin) {
   const bool old_protocol = shard.options.versions.protocol_current < 2;
   const Endpoint target{IpAddress(ping.target),
                         ping.port == 0 || old_protocol ? shard.options.bind_port() : ping.port};
-  const Endpoint requester = answer_to(ping.source, question.from);
+  const Endpoint requester = reply_endpoint(ping.source, origin.from);
   const SequenceNumber ours = shard.next_sequence();
-  const std::uint32_t place =
+  const std::uint32_t index =
       to_number(ours) % static_cast<std::uint32_t>(shard.probing.relays.size());
-  ProbeRelay& relay = shard.probing.relays[place];
-  const Hosted* speaker = shard.hosted.speaker();
-  if (target.address.empty() || requester.address.empty() || speaker == nullptr) {
+  ProbeRelay& relay = shard.probing.relays[index];
+  const Hosted* representative = shard.hosted.representative();
+  if (target.address.empty() || requester.address.empty() || representative == nullptr) {
     ++shard.counters.messages_dropped;
     return;
   }
@@ -348,12 +350,13 @@ void apply_indirect_ping(ShardState& shard, Instant now, const IndirectPing& pin
            .ours = ours,
            .theirs = ping.sequence,
            .requester = requester,
-           .gossip_bytes_max = gossip_along(question)};
-  shard.wheel.arm(shard.relay_timer(place), now + shard.options.swim.probe_timeout);
+           .gossip_bytes_max = piggyback_limit(origin)};
+  shard.wheel.arm(shard.relay_timer(index), now + shard.options.swim.probe_timeout);
   ++shard.counters.indirect_pings_served;
-  send_message(shard, target,
-               Ping{.sequence = ours, .node = ping.node, .source = own_source(shard, *speaker)},
-               relay.gossip_bytes_max);
+  send_message(
+      shard, target,
+      Ping{.sequence = ours, .node = ping.node, .source = own_source(shard, *representative)},
+      relay.gossip_bytes_max);
 }
 
 void apply_ack(ShardState& shard, Instant now, const Ack& ack) {
@@ -361,7 +364,7 @@ void apply_ack(ShardState& shard, Instant now, const Ack& ack) {
   if (HeartbeatTable::is_answer(ack.sequence)) return apply_heartbeat_ack(shard, now, ack.sequence);
   if (Hosted* member = prober(shard, ack.sequence)) {
     ++shard.counters.acks_received;
-    if (target_still_there(shard, member->probe)) {
+    if (target_is_listed(shard, member->probe)) {
       const auto trip = static_cast<std::uint64_t>((now - member->probe.started).count());
       shard.report.trace(now, TraceKind::probe_acked,
                          {.name = shard.members.name(member->probe.target), .number = trip},
@@ -371,10 +374,10 @@ void apply_ack(ShardState& shard, Instant now, const Ack& ack) {
       }
       // Only a direct ack measures the round-trip time to the target.
       if (member->probe.stage == Probe::Stage::direct) {
-        take_measurement(shard, now,
-                         {.name = shard.members.name(member->probe.target),
-                          .payload = ack.payload,
-                          .round_trip = now - member->probe.started});
+        record_measurement(shard, now,
+                           {.name = shard.members.name(member->probe.target),
+                            .payload = ack.payload,
+                            .round_trip = now - member->probe.started});
       }
     }
     change_health(shard, now, *member, -1);
@@ -404,30 +407,30 @@ void apply_nack(ShardState& shard, const Nack& nack) {
   ++shard.counters.nacks_received;
 }
 
-void relay_due(ShardState& shard, std::uint32_t place) {
-  ProbeRelay& relay = shard.probing.relays[place];
+void relay_due(ShardState& shard, std::uint32_t index) {
+  ProbeRelay& relay = shard.probing.relays[index];
   if (!relay.used) return;
   relay.used = false;
   if (!relay.nack) return;
   send_message(shard, relay.requester, Nack{.sequence = relay.theirs}, relay.gossip_bytes_max);
 }
 
-void relay_for(ShardState& shard, ShardId asker, const shard_messages::RelayWanted& mail) {
+void relay_for(ShardState& shard, ShardId requester, const shard_messages::RelayRequest& message) {
   shard.decode_scratch.reset();
-  auto ping = decode_indirect_ping(mail.ping.subspan(1), shard.decode_scratch);
+  auto ping = decode_indirect_ping(message.ping.subspan(1), shard.decode_scratch);
   if (!ping) return;
   std::array<Slot, 16> chosen;
-  const std::size_t wanted = std::min<std::size_t>(mail.members, chosen.size());
-  const std::size_t count = sample_relays(shard, std::span(chosen).first(wanted), no_slot);
+  const std::size_t requested = std::min<std::size_t>(message.members, chosen.size());
+  const std::size_t count = sample_relays(shard, std::span(chosen).first(requested), no_slot);
   for (const Slot relay : std::span(chosen).first(count)) {
-    send_through(shard, relay, *ping);
-    post(shard, asker, shard_messages::RelaySent{.probe = mail.probe, .nack = ping->nack});
+    send_indirect_ping(shard, relay, *ping);
+    post(shard, requester, shard_messages::RelaySent{.probe = message.probe, .nack = ping->nack});
   }
 }
 
-void relay_sent(ShardState& shard, const shard_messages::RelaySent& mail) {
-  Hosted* member = prober(shard, mail.probe);
-  if (member != nullptr && mail.nack) ++member->probe.nacks_expected;
+void relay_sent(ShardState& shard, const shard_messages::RelaySent& message) {
+  Hosted* member = prober(shard, message.probe);
+  if (member != nullptr && message.nack) ++member->probe.nacks_expected;
 }
 
 }  // namespace starling

@@ -17,21 +17,21 @@ void probe_ticks(ShardState& shard, Instant now);
 void probe_stage_due(ShardState& shard, Instant now, Hosted& member);
 // The source and size of a received ping. The size limits the gossip that is piggybacked on the
 // packets sent in response (anti-amplification).
-struct Question {
+struct PingOrigin {
   Endpoint from;
   std::size_t bytes = 0;
 };
-void apply_ping(ShardState& shard, Instant now, const Ping& ping, const Question& question);
+void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrigin& origin);
 void apply_indirect_ping(ShardState& shard, Instant now, const IndirectPing& ping,
-                         const Question& question);
+                         const PingOrigin& origin);
 void apply_ack(ShardState& shard, Instant now, const Ack& ack);
 void apply_nack(ShardState& shard, const Nack& nack);
 // Timer handler: the target of a relayed ping has not acked. Sends a nack if one was requested.
 void relay_due(ShardState& shard, std::uint32_t relay);
 // relay_for sends another shard's indirect ping through members of this shard. relay_sent runs on
 // the probing shard, once for each relay used.
-void relay_for(ShardState& shard, ShardId asker, const shard_messages::RelayWanted& mail);
-void relay_sent(ShardState& shard, const shard_messages::RelaySent& mail);
+void relay_for(ShardState& shard, ShardId requester, const shard_messages::RelayRequest& message);
+void relay_sent(ShardState& shard, const shard_messages::RelaySent& message);
 // The maximum number of tx buffers that a probe stage needs.
 inline std::size_t probe_packets_max(const ShardState& shard) {
   return shard.options.swim.indirect_checks + 1;

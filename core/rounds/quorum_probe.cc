@@ -17,21 +17,21 @@ namespace starling {
 
 namespace {
 
-constexpr std::uint32_t steps_to_ask_in = 5;  // the remaining steps only wait for acks
+constexpr std::uint32_t request_steps = 5;  // the remaining steps only wait for acks
 constexpr std::uint32_t voters_of_last_check = 4;
 
 // Returns true while the reason for the quorum probe still holds.
-bool still_wanted(const ShardState& shard, const QuorumProbe& quorum_probe) {
+bool is_still_needed(const ShardState& shard, const QuorumProbe& quorum_probe) {
   if (!shard.members.occupied(quorum_probe.accused) ||
-      shard.members.hash(quorum_probe.accused) != quorum_probe.accused_hash) {
+      shard.members.hash(quorum_probe.accused) != quorum_probe.target_hash) {
     return false;
   }
-  if (quorum_probe.reason == QuorumReason::ourselves) return shard.flap_damping.checking;
+  if (quorum_probe.reason == QuorumReason::self_check) return shard.flap_damping.checking;
   // A new incarnation shows that the target is running. It does not clear a lossy target, which
   // refutes regularly.
-  const bool spoke = shard.members.incarnation(quorum_probe.accused) != quorum_probe.incarnation;
-  if (spoke && (quorum_probe.reason == QuorumReason::silence ||
-                quorum_probe.reason == QuorumReason::host_failure))
+  const bool refuted = shard.members.incarnation(quorum_probe.accused) != quorum_probe.incarnation;
+  if (refuted && (quorum_probe.reason == QuorumReason::missed_heartbeats ||
+                  quorum_probe.reason == QuorumReason::host_failure))
     return false;
   if (quorum_probe.reason == QuorumReason::host_failure)
     return is_exposed(shard.members.state(quorum_probe.accused));
@@ -44,7 +44,7 @@ bool still_wanted(const ShardState& shard, const QuorumProbe& quorum_probe) {
          shard.suspicions.started(quorum_probe.accused) == quorum_probe.suspected;
 }
 
-void dismiss(ShardState& shard, QuorumProbe& quorum_probe) {
+void close_quorum_probe(ShardState& shard, QuorumProbe& quorum_probe) {
   shard.wheel.cancel(shard.quorum_probe_timer(shard.quorum_probes.index_of(quorum_probe)));
   shard.quorum_probes.close(quorum_probe);
 }
@@ -60,7 +60,7 @@ void add_voter(QuorumProbe& quorum_probe, const Endpoint& at) {
 // members at one address can fail together. Suspected members are eligible: when a third of the
 // cluster fails, many healthy members are suspected too.
 std::size_t sample_voters(ShardState& shard, const Endpoint& accused, std::span<Endpoint> out) {
-  const auto unfit = [&](Slot slot) {
+  const auto ineligible = [&](Slot slot) {
     return shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
            shard.members.endpoint(slot) == accused;
   };
@@ -69,13 +69,14 @@ std::size_t sample_voters(ShardState& shard, const Endpoint& accused, std::span<
     const Endpoint& at = shard.members.endpoint(slot);
     if (found < out.size() && std::ranges::count(out.first(found), at) == 0) out[found++] = at;
   };
-  std::array<Slot, PeerList::sample_max> drawn;
-  for (const Slot slot : std::span(drawn).first(shard.peers.sample(shard.rng, drawn, unfit)))
+  std::array<Slot, PeerList::sample_max> sampled;
+  for (const Slot slot :
+       std::span(sampled).first(shard.peers.sample(shard.rng, sampled, ineligible)))
     take(slot);
   // Most members may be behind a few gateways, so also try one member per known address.
   for (const Slot slot : shard.addresses.all()) {
     if (found == out.size()) break;
-    if (shard.members.occupied(slot) && !unfit(slot)) take(slot);
+    if (shard.members.occupied(slot) && !ineligible(slot)) take(slot);
   }
   return found;
 }
@@ -86,7 +87,7 @@ void sample_quorum(ShardState& shard, QuorumProbe& quorum_probe) {
   if (shard.alone()) {
     share[0] = voters_max;
   } else {
-    share = shard.view->deal(&ShardView::live_others, shard.rng, voters_max, shard.id, 1);
+    share = shard.view->distribute(&ShardView::live_others, shard.rng, voters_max, shard.id, 1);
   }
   std::array<Endpoint, voters_max> own;
   const std::size_t wanted = share[static_cast<std::size_t>(shard.id)];
@@ -114,9 +115,9 @@ QuorumProbe* quorum_probe_of(ShardState& shard, SequenceNumber sequence) {
 }
 
 SequenceNumber number_of(const ShardState& shard, const QuorumProbe& quorum_probe,
-                         std::uint32_t who) {
+                         std::uint32_t responder) {
   return SequenceNumber{static_cast<std::uint32_t>(shard.id) << 24 |
-                        shard.quorum_probes.sequence(quorum_probe, who)};
+                        shard.quorum_probes.sequence(quorum_probe, responder)};
 }
 
 // Sends two messages in one datagram. Adds no gossip, which would spend retransmissions on members
@@ -141,10 +142,11 @@ void accuse(ShardState& shard, Slot accused, SequenceNumber sequence, const Sour
             Ping{.sequence = sequence, .node = name, .source = source},
             Suspect{.incarnation = shard.members.incarnation(accused),
                     .node = name,
-                    .from = shard.speaker_name()});
+                    .from = shard.representative_name()});
 }
 
-void ask_quietly(ShardState& shard, Slot accused, std::string_view name, SequenceNumber sequence) {
+void send_brief_ping(ShardState& shard, Slot accused, std::string_view name,
+                     SequenceNumber sequence) {
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
   encode(
@@ -155,11 +157,12 @@ void ask_quietly(ShardState& shard, Slot accused, std::string_view name, Sequenc
 }
 
 // Sends the remaining requests of this step. Returns false if the tx buffers ran out.
-bool ask(ShardState& shard, QuorumProbe& quorum_probe) {
-  const Hosted* const speaker = shard.hosted.speaker();
-  if (speaker == nullptr) return true;
-  const Source source = own_source(shard, *speaker);
-  const SequenceNumber of_the_accused = number_of(shard, quorum_probe, QuorumProbes::the_accused);
+bool send_quorum_step(ShardState& shard, QuorumProbe& quorum_probe) {
+  const Hosted* const representative = shard.hosted.representative();
+  if (representative == nullptr) return true;
+  const Source source = own_source(shard, *representative);
+  const SequenceNumber target_sequence =
+      number_of(shard, quorum_probe, QuorumProbes::target_responder);
   const Endpoint accused = shard.members.endpoint(quorum_probe.accused);
   // Any node at the address acks a ping without a name.
   const std::string_view name = quorum_probe.reason == QuorumReason::host_failure
@@ -168,23 +171,23 @@ bool ask(ShardState& shard, QuorumProbe& quorum_probe) {
   for (; quorum_probe.asked <= quorum_probe.voters; ++quorum_probe.asked) {
     if (shard.out.packets_left() == 0) return false;
     if (quorum_probe.asked == 0) {
-      if (quorum_probe.reason == QuorumReason::silence ||
+      if (quorum_probe.reason == QuorumReason::missed_heartbeats ||
           quorum_probe.reason == QuorumReason::host_failure) {
-        ask_quietly(shard, quorum_probe.accused, name, of_the_accused);
+        send_brief_ping(shard, quorum_probe.accused, name, target_sequence);
       }
       if (quorum_probe.reason == QuorumReason::suspicion)
-        accuse(shard, quorum_probe.accused, of_the_accused, source);
+        accuse(shard, quorum_probe.accused, target_sequence, source);
       continue;
     }
     const Voter& voter = quorum_probe.voter[quorum_probe.asked - 1];
     // A few voters retry in the last step, because the direct path to the target may be broken.
-    const bool last_look =
-        quorum_probe.step + 1 == std::min<std::uint32_t>(quorum_probe.steps, steps_to_ask_in) &&
+    const bool last_check =
+        quorum_probe.step + 1 == std::min<std::uint32_t>(quorum_probe.steps, request_steps) &&
         quorum_probe.asked <= voters_of_last_check;
-    if (voter.there() && !counts(quorum_probe.reason) && !last_look) continue;
+    if (voter.there() && !counts(quorum_probe.reason) && !last_check) continue;
     ++quorum_probe.questions;
     send_pair(shard, voter.at(),
-              IndirectPing{.sequence = of_the_accused,
+              IndirectPing{.sequence = target_sequence,
                            .target = accused.address.bytes(),
                            .port = accused.port,
                            .node = name,
@@ -200,22 +203,23 @@ bool ask(ShardState& shard, QuorumProbe& quorum_probe) {
 
 // Returns true if an ack relayed by this voter would have arrived by now. The indirect round trip
 // takes at most two round trips to the voter plus one to the target.
-bool heard_in_time(const ShardState& shard, Instant now, const QuorumProbe& quorum_probe,
-                   const Voter& voter) {
+bool responded_in_time(const ShardState& shard, Instant now, const QuorumProbe& quorum_probe,
+                       const Voter& voter) {
   if (quorum_probe.reason == QuorumReason::suspicion ||
-      quorum_probe.reason == QuorumReason::ourselves)
+      quorum_probe.reason == QuorumReason::self_check)
     return true;
   const HeartbeatTarget* const row = shard.heartbeats.find(quorum_probe.accused);
-  const Duration own_way = row != nullptr ? row->round_trip : Duration::zero();
-  return 2 * (voter.first_answer() - quorum_probe.began) + own_way <= now - quorum_probe.began;
+  const Duration direct_round_trip = row != nullptr ? row->round_trip : Duration::zero();
+  return 2 * (voter.first_answer() - quorum_probe.began) + direct_round_trip <=
+         now - quorum_probe.began;
 }
 
 void end(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
   // An isolated node declares its peers dead one by one. Count those as absent voters, so that the
   // remaining peers cannot form a quorum.
   const std::uint32_t absent =
-      quorum_probe.reason == QuorumReason::ourselves ? 0 : addresses_given_up(shard, now);
-  QuorumTally seen{
+      quorum_probe.reason == QuorumReason::self_check ? 0 : unconfirmed_death_addresses(shard, now);
+  QuorumTally tally{
       .voters = std::min(quorum_probe.voters + quorum_probe.missing + absent, voters_max),
       .there = 0,
       .reached = quorum_probe.reached,
@@ -223,34 +227,37 @@ void end(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
       .replies = quorum_probe.replies,
       .answers = quorum_probe.answers};
   for (const Voter& voter : std::span(quorum_probe.voter).first(quorum_probe.voters)) {
-    seen.there += voter.there() && heard_in_time(shard, now, quorum_probe, voter);
+    tally.there += voter.there() && responded_in_time(shard, now, quorum_probe, voter);
   }
   const Slot accused = quorum_probe.accused;
   const QuorumReason reason = quorum_probe.reason;
-  const QuorumResult finding = counts(reason) ? weigh(seen) : quorum_verdict(seen);
-  dismiss(shard, quorum_probe);
-  if (reason == QuorumReason::ourselves) return flap_damping_on_result(shard, now, seen);
-  if (reason == QuorumReason::host_failure) return place_judged(shard, now, accused, finding);
-  if (reason != QuorumReason::suspicion) return silence_judged(shard, now, accused, finding, seen);
-  shard.quorum_probes.record_result(finding);
-  quorum_result(shard, now, accused, finding, seen);
+  const QuorumResult result =
+      counts(reason) ? counted_quorum_verdict(tally) : quorum_verdict(tally);
+  close_quorum_probe(shard, quorum_probe);
+  if (reason == QuorumReason::self_check) return flap_damping_on_result(shard, now, tally);
+  if (reason == QuorumReason::host_failure)
+    return host_failure_on_result(shard, now, accused, result);
+  if (reason != QuorumReason::suspicion)
+    return heartbeat_on_result(shard, now, accused, result, tally);
+  shard.quorum_probes.record_result(result);
+  quorum_result(shard, now, accused, result, tally);
 }
 
 // Cancels a quorum probe that is no longer needed.
 void drop(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
   const QuorumReason reason = quorum_probe.reason;
   const Slot accused = quorum_probe.accused;
-  dismiss(shard, quorum_probe);
+  close_quorum_probe(shard, quorum_probe);
   if (reason == QuorumReason::host_failure)
-    return place_judged(shard, now, accused, QuorumResult::unclear);
-  if (reason == QuorumReason::silence || reason == QuorumReason::weakness) {
-    silence_unjudged(shard, now, accused);
+    return host_failure_on_result(shard, now, accused, QuorumResult::inconclusive);
+  if (reason == QuorumReason::missed_heartbeats || reason == QuorumReason::lossy_link) {
+    heartbeat_on_no_result(shard, now, accused);
   }
 }
 
 // Returns true if the shard stalled or is overloaded. Missing acks then prove nothing.
-bool overslept(const ShardState& shard, Instant now, const QuorumProbe& quorum_probe) {
-  if (quorum_probe.reason == QuorumReason::suspicion) return !keeps_up(shard, now);
+bool shard_stalled(const ShardState& shard, Instant now, const QuorumProbe& quorum_probe) {
+  if (quorum_probe.reason == QuorumReason::suspicion) return !is_keeping_up(shard, now);
   const Duration late = now - (quorum_probe.began + quorum_probe.step * quorum_probe.step_length);
   return shard.is_overloaded() || late > quorum_probe.step_length + std::chrono::milliseconds(1);
 }
@@ -267,7 +274,7 @@ bool start_quorum_probe(ShardState& shard, Instant now, const QuorumProbeRequest
   quorum_probe->step_length = quorum_request.step_length;
   quorum_probe->steps = quorum_request.steps;
   quorum_probe->accused = quorum_request.accused;
-  quorum_probe->accused_hash = shard.members.hash(quorum_request.accused);
+  quorum_probe->target_hash = shard.members.hash(quorum_request.accused);
   if (quorum_request.reason == QuorumReason::suspicion) {
     quorum_probe->suspected = shard.suspicions.started(quorum_request.accused);
   }
@@ -280,32 +287,32 @@ bool start_quorum_probe(ShardState& shard, Instant now, const QuorumProbeRequest
   return true;
 }
 
-void ask_the_accused(ShardState& shard, Slot accused) {
-  const Hosted* const speaker = shard.hosted.speaker();
-  if (speaker == nullptr || shard.out.packets_left() == 0) return;
-  accuse(shard, accused, shard.next_sequence(), own_source(shard, *speaker));
+void notify_suspect(ShardState& shard, Slot accused) {
+  const Hosted* const representative = shard.hosted.representative();
+  if (representative == nullptr || shard.out.packets_left() == 0) return;
+  accuse(shard, accused, shard.next_sequence(), own_source(shard, *representative));
 }
 
 void quorum_probe_due(ShardState& shard, Instant now, std::uint32_t index) {
   QuorumProbe& quorum_probe = shard.quorum_probes.at(index);
   if (!quorum_probe.running) return;
-  if (!still_wanted(shard, quorum_probe)) return drop(shard, now, quorum_probe);
-  if (overslept(shard, now, quorum_probe)) {
+  if (!is_still_needed(shard, quorum_probe)) return drop(shard, now, quorum_probe);
+  if (shard_stalled(shard, now, quorum_probe)) {
     const Slot accused = quorum_probe.accused;
     const QuorumReason reason = quorum_probe.reason;
-    dismiss(shard, quorum_probe);
-    if (reason == QuorumReason::suspicion) return hear_again(shard, now, accused);
-    if (reason == QuorumReason::ourselves) return flap_damping_on_no_result(shard, now);
+    close_quorum_probe(shard, quorum_probe);
+    if (reason == QuorumReason::suspicion) return postpone_suspicion(shard, now, accused);
+    if (reason == QuorumReason::self_check) return flap_damping_on_no_result(shard, now);
     if (reason == QuorumReason::host_failure)
-      return place_judged(shard, now, accused, QuorumResult::unclear);
-    return silence_unjudged(shard, now, accused);
+      return host_failure_on_result(shard, now, accused, QuorumResult::inconclusive);
+    return heartbeat_on_no_result(shard, now, accused);
   }
   if (quorum_probe.step == quorum_probe.steps) return end(shard, now, quorum_probe);
-  if (quorum_probe.step < steps_to_ask_in && !ask(shard, quorum_probe)) {
+  if (quorum_probe.step < request_steps && !send_quorum_step(shard, quorum_probe)) {
     return shard.wheel.arm(shard.quorum_probe_timer(index), now);
   }
   ++quorum_probe.step;
-  if (quorum_probe.step == steps_to_ask_in) quorum_probe.step = quorum_probe.steps;
+  if (quorum_probe.step == request_steps) quorum_probe.step = quorum_probe.steps;
   shard.wheel.arm(shard.quorum_probe_timer(index),
                   quorum_probe.began + quorum_probe.step * quorum_probe.step_length);
 }
@@ -317,32 +324,33 @@ void apply_quorum_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
     return;
   }
   ++shard.counters.acks_received;
-  const std::uint32_t who = QuorumProbes::response_id(sequence).who;
-  if (who < quorum_probe->voters) {
+  const std::uint32_t responder = QuorumProbes::response_id(sequence).responder;
+  if (responder < quorum_probe->voters) {
     ++quorum_probe->replies;
-    return quorum_probe->voter[who].answered(now, quorum_probe->step_length / 2);
+    return quorum_probe->voter[responder].answered(now, quorum_probe->step_length / 2);
   }
-  if (who != QuorumProbes::the_accused) return;
+  if (responder != QuorumProbes::target_responder) return;
   ++quorum_probe->answers;
   if (counts(quorum_probe->reason)) return;
   quorum_probe->reached = true;
-  if (!still_wanted(shard, *quorum_probe)) return drop(shard, now, *quorum_probe);
+  if (!is_still_needed(shard, *quorum_probe)) return drop(shard, now, *quorum_probe);
   end(shard, now, *quorum_probe);
 }
 
-void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& mail) {
-  shard_messages::Voters answer{.quorum_probe = mail.quorum_probe, .requested = mail.members};
-  const std::size_t wanted = std::min<std::size_t>(mail.members, answer.at.size());
+void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& message) {
+  shard_messages::Voters answer{.quorum_probe = message.quorum_probe, .requested = message.members};
+  const std::size_t wanted = std::min<std::size_t>(message.members, answer.at.size());
   answer.found = static_cast<std::uint32_t>(
-      sample_voters(shard, mail.accused, std::span(answer.at).first(wanted)));
+      sample_voters(shard, message.accused, std::span(answer.at).first(wanted)));
   post(shard, from, answer);
 }
 
-void voters_named(ShardState& shard, const shard_messages::Voters& mail) {
-  QuorumProbe* const quorum_probe = quorum_probe_of(shard, mail.quorum_probe);
+void apply_voters(ShardState& shard, const shard_messages::Voters& message) {
+  QuorumProbe* const quorum_probe = quorum_probe_of(shard, message.quorum_probe);
   if (quorum_probe == nullptr) return;
-  quorum_probe->missing -= std::min(quorum_probe->missing, mail.requested);
-  for (const Endpoint& at : std::span(mail.at).first(mail.found)) add_voter(*quorum_probe, at);
+  quorum_probe->missing -= std::min(quorum_probe->missing, message.requested);
+  for (const Endpoint& at : std::span(message.at).first(message.found))
+    add_voter(*quorum_probe, at);
 }
 
 }  // namespace starling

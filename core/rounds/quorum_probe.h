@@ -29,14 +29,14 @@ bool start_quorum_probe(ShardState& shard, Instant now, const QuorumProbeRequest
 // Returns the parameters of a quorum probe for a suspected member.
 QuorumProbeRequest quorum_probe_for_suspicion(const ShardState& shard, Slot accused);
 // Sends a ping and a suspect message to the member, so that it can refute. Involves no voters.
-void ask_the_accused(ShardState& shard, Slot accused);
+void notify_suspect(ShardState& shard, Slot accused);
 // Timer handler. Runs the next step of a quorum probe.
 void quorum_probe_due(ShardState& shard, Instant now, std::uint32_t index);
 // Handles an ack that belongs to a quorum probe.
 void apply_quorum_ack(ShardState& shard, Instant now, SequenceNumber sequence);
 
-// select_voters picks voters for another shard's quorum probe. voters_named handles the response.
-void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& mail);
-void voters_named(ShardState& shard, const shard_messages::Voters& mail);
+// select_voters picks voters for another shard's quorum probe. apply_voters handles the response.
+void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& message);
+void apply_voters(ShardState& shard, const shard_messages::Voters& message);
 
 }  // namespace starling

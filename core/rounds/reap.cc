@@ -17,17 +17,17 @@ constexpr Duration retry_delay = std::chrono::milliseconds(100);
 // timeouts plus the propagation delay. A member that is still alive after twice that time has
 // rejoined, and its join intent was lost or overtaken by an older intent. Serf would show such a
 // member as leaving forever.
-void revive_stayers(ShardState& shard, Instant now) {
+void revive_stuck_leavers(ShardState& shard, Instant now) {
   const SerfOptions& serf = shard.options.serf;
-  const Duration patience = 2 * (2 * serf.broadcast_timeout + serf.leave_propagate_delay);
+  const Duration timeout = 2 * (2 * serf.broadcast_timeout + serf.leave_propagate_delay);
   // Iterate backward, because removing an entry moves the last entry into its position.
-  auto place = static_cast<std::uint32_t>(shard.serf.leaving().size());
-  for (std::uint32_t looked_at = 0; place > 0 && looked_at < reap_budget; ++looked_at) {
-    const Slot slot = shard.serf.leaving()[--place];
+  auto index = static_cast<std::uint32_t>(shard.serf.leaving().size());
+  for (std::uint32_t examined = 0; index > 0 && examined < reap_budget; ++examined) {
+    const Slot slot = shard.serf.leaving()[--index];
     if (shard.is_self(slot) || !shard.members.listed(slot)) continue;
     if (shard.members.state(slot) != MemberState::alive) continue;
-    if (now - shard.serf.gone_since(slot) <= patience) continue;
-    shard.serf.stayed(slot);
+    if (now - shard.serf.gone_since(slot) <= timeout) continue;
+    shard.serf.cancel_leave(slot);
     shard.report.member(now, shard.members, shard.serf, slot, std::nullopt, shard.counters);
   }
 }
@@ -41,7 +41,7 @@ bool reap_node(ShardState& shard, Instant now, Slot slot) {
   if (now - shard.members.state_changed(slot) <= shard.options.swim.gossip_to_the_dead_time) {
     return false;
   }
-  if (!shard.report.calm()) return false;  // retried in the next sweep
+  if (!shard.report.has_spare_capacity()) return false;  // retried in the next sweep
   shard.report.trace(now, TraceKind::member_reaped, {.name = shard.members.name(slot)},
                      shard.counters);
   shard.members.listed(slot) = false;
@@ -55,7 +55,7 @@ void sweep_nodes(ShardState& shard, Instant now) {
 }
 
 // Returns true if less than an eighth of the rows is free.
-bool crowded(const MemberTable& members) {
+bool is_nearly_full(const MemberTable& members) {
   return members.capacity() - members.size() < members.capacity() / 8;
 }
 
@@ -69,7 +69,7 @@ void reap_nodes(ShardState& shard, Instant now) {
 void reap_more_nodes(ShardState& shard, Instant now) {
   // With many hosted members there are thousands of ticks per interval. Start at most one sweep in
   // each.
-  if (!shard.peers.sweeping() && crowded(shard.members) &&
+  if (!shard.peers.sweeping() && is_nearly_full(shard.members) &&
       now - shard.reaping.crowded_sweep >= shard.options.swim.probe_interval) {
     shard.reaping.crowded_sweep = now;
     shard.peers.start_sweep();
@@ -80,9 +80,9 @@ void reap_more_nodes(ShardState& shard, Instant now) {
 void reap_tick(ShardState& shard, Instant now) {
   const SerfOptions& serf = shard.options.serf;
   shard.recent_intents.expire(now, serf.recent_intent_timeout);
-  revive_stayers(shard, now);
+  revive_stuck_leavers(shard, now);
   bool finished = true;
-  if (shard.report.calm()) {
+  if (shard.report.has_spare_capacity()) {
     finished = shard.serf.reap(now,
                                {.reconnect = serf.reconnect_timeout,
                                 .tombstone = serf.tombstone_timeout,

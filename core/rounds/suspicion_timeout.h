@@ -17,9 +17,9 @@ void suspicion_due(ShardState& shard, Instant now, Slot slot);
 // - alive: restarts the suspicion, which the member must still refute;
 // - gone: declares the member dead;
 // - inconclusive: retries once, then marks the member dead locally without a broadcast.
-void quorum_result(ShardState& shard, Instant now, Slot slot, QuorumResult finding,
-                   const QuorumTally& seen);
+void quorum_result(ShardState& shard, Instant now, Slot slot, QuorumResult result,
+                   const QuorumTally& tally);
 // Runs suspicion_due again after the duration of one quorum probe.
-void hear_again(ShardState& shard, Instant now, Slot slot);
+void postpone_suspicion(ShardState& shard, Instant now, Slot slot);
 
 }  // namespace starling

@@ -22,6 +22,6 @@ void urgent_due(ShardState& shard, Instant now);
 // picks members uniformly, and a gateway forwards an update only once for all its members.
 void notify_lone_successors(ShardState& shard, Instant now);
 // Sends another shard's urgent packet to the successors that this shard owns.
-void notify_successors_for(ShardState& shard, const shard_messages::Urgent& mail);
+void notify_successors_for(ShardState& shard, const shard_messages::Urgent& message);
 
 }  // namespace starling

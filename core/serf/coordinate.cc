@@ -90,18 +90,18 @@ double LatencyFilter::push(double seconds) {
   return count_ == 2 ? high : std::clamp(samples_[2], low, high);
 }
 
-CoordinateProblem CoordinateClient::validate(const Coordinate& peer, Duration round_trip) {
-  if (!is_valid(peer)) return CoordinateProblem::invalid;
+CoordinateError CoordinateClient::validate(const Coordinate& peer, Duration round_trip) {
+  if (!is_valid(peer)) return CoordinateError::invalid;
   if (round_trip < Duration::zero() || round_trip > round_trip_max) {
-    return CoordinateProblem::round_trip;
+    return CoordinateError::round_trip;
   }
-  return CoordinateProblem::none;
+  return CoordinateError::none;
 }
 
-CoordinateProblem CoordinateClient::update(LatencyFilter& filter, const Coordinate& peer,
-                                           Duration round_trip) {
-  const CoordinateProblem error = validate(peer, round_trip);
-  if (error != CoordinateProblem::none) return error;
+CoordinateError CoordinateClient::update(LatencyFilter& filter, const Coordinate& peer,
+                                         Duration round_trip) {
+  const CoordinateError error = validate(peer, round_trip);
+  if (error != CoordinateError::none) return error;
   const double seconds = filter.push(seconds_of(round_trip));
   update_vivaldi(peer, seconds);
   update_adjustment(peer, seconds);
@@ -110,7 +110,7 @@ CoordinateProblem CoordinateClient::update(LatencyFilter& filter, const Coordina
     coordinate_ = Coordinate{};
     ++resets_;
   }
-  return CoordinateProblem::none;
+  return CoordinateError::none;
 }
 
 // Moves the local coordinate `force` seconds away from `other`, or toward it if negative.

@@ -43,7 +43,7 @@ class LatencyFilter {
   std::uint32_t count_ = 0;
 };
 
-enum class CoordinateProblem : std::uint8_t {
+enum class CoordinateError : std::uint8_t {
   none,
   invalid,     // the peer's coordinate is not finite
   round_trip,  // negative or above round_trip_max
@@ -59,9 +59,9 @@ class CoordinateClient {
   explicit CoordinateClient(std::uint64_t seed) : rng_(seed) {}
 
   // Returns the error that update() would return for this measurement.
-  static CoordinateProblem validate(const Coordinate& peer, Duration round_trip);
+  static CoordinateError validate(const Coordinate& peer, Duration round_trip);
   // Applies one measurement. `filter` belongs to the peer. Changes nothing on error.
-  CoordinateProblem update(LatencyFilter& filter, const Coordinate& peer, Duration round_trip);
+  CoordinateError update(LatencyFilter& filter, const Coordinate& peer, Duration round_trip);
 
   const Coordinate& coordinate() const { return coordinate_; }
   void set_coordinate(const Coordinate& coordinate) { coordinate_ = coordinate; }

@@ -9,7 +9,7 @@ bool node_filter_matches(const NodeFilter& filter, std::string_view self) {
   return readable && found;
 }
 
-FilterMatch judge_filters(const BytesList& filters, std::string_view self) {
+FilterMatch evaluate_filters(const BytesList& filters, std::string_view self) {
   FilterMatch match = FilterMatch::yes;
   const bool readable = filters.for_each([&](Bytes filter) {
     if (match == FilterMatch::no) return;

@@ -25,7 +25,7 @@ enum class FilterMatch : std::uint8_t {
 bool node_filter_matches(const NodeFilter& filter, std::string_view self);
 
 // Evaluates all filters of a query for the member `self`. A malformed filter matches no member.
-FilterMatch judge_filters(const BytesList& filters, std::string_view self);
+FilterMatch evaluate_filters(const BytesList& filters, std::string_view self);
 
 // Calls on_tag(const TagFilter&) for each tag filter. Returns false if one cannot be decoded.
 template <class OnTag>

@@ -64,7 +64,7 @@ Outcome SerfMembers::join_intent(Slot slot, LamportTime time) {
   return outcome;
 }
 
-void SerfMembers::stayed(Slot slot) {
+void SerfMembers::cancel_leave(Slot slot) {
   CHECK(status(slot) == MemberStatus::leaving);
   apply(slot, on_join_intent(MemberStatus::leaving), gone_since(slot));
   set_prune_pending(slot, false);

@@ -98,7 +98,7 @@ class SerfMembers {
   // Records when the member began leaving. Shares the column of gone_since().
   void set_leaving_since(Slot slot, Instant now) { gone_since_.set(index_of(slot), now); }
   // Returns a leaving member that never left to alive, without an event.
-  void stayed(Slot slot);
+  void cancel_leave(Slot slot);
 
   // Returns when the member failed, left or began leaving, rounded by InstantColumn. Meaningless
   // for other statuses.
@@ -188,8 +188,8 @@ inline void SerfMembers::set_status(Slot slot, MemberStatus status) {
 
 inline void SerfMembers::apply(Slot slot, const Transition& transition, Instant now) {
   set_status(slot, transition.status);
-  if (transition.gone == LeftTerm::set) gone_since_.set(index_of(slot), now);
-  if (transition.gone == LeftTerm::clear) gone_since_.clear(index_of(slot));
+  if (transition.gone == GoneSinceUpdate::set) gone_since_.set(index_of(slot), now);
+  if (transition.gone == GoneSinceUpdate::clear) gone_since_.clear(index_of(slot));
 }
 
 inline Outcome SerfMembers::joined(Slot slot, Instant now, std::optional<RecentIntent> recent) {

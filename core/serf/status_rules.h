@@ -19,13 +19,13 @@ enum class IntentKind : std::uint8_t { join, leave };
 enum class ListMove : std::uint8_t { none, to_failed, to_left, out };
 
 // The effect of a transition on the member's gone_since time.
-enum class LeftTerm : std::uint8_t { keep, set, clear };
+enum class GoneSinceUpdate : std::uint8_t { keep, set, clear };
 
 struct Transition {
   MemberStatus status = MemberStatus::none;  // the status afterwards
   std::optional<MemberEventKind> event;
   ListMove move = ListMove::none;
-  LeftTerm gone = LeftTerm::keep;
+  GoneSinceUpdate gone = GoneSinceUpdate::keep;
   bool applies = true;  // false if the input is invalid in this status and must be ignored
 
   friend constexpr bool operator==(const Transition&, const Transition&) = default;
@@ -40,16 +40,19 @@ constexpr bool is_new(LamportTime intent, LamportTime status_time) {
 // the name was a member. It does not affect known members.
 constexpr Transition on_joined(MemberStatus status, std::optional<IntentKind> recent) {
   if (status == MemberStatus::none && recent == IntentKind::leave) {
-    return {
-        .status = MemberStatus::leaving, .event = MemberEventKind::join, .gone = LeftTerm::clear};
+    return {.status = MemberStatus::leaving,
+            .event = MemberEventKind::join,
+            .gone = GoneSinceUpdate::clear};
   }
   if (status == MemberStatus::failed || status == MemberStatus::left) {
     return {.status = MemberStatus::alive,
             .event = MemberEventKind::join,
             .move = ListMove::out,
-            .gone = LeftTerm::clear};
+            .gone = GoneSinceUpdate::clear};
   }
-  return {.status = MemberStatus::alive, .event = MemberEventKind::join, .gone = LeftTerm::clear};
+  return {.status = MemberStatus::alive,
+          .event = MemberEventKind::join,
+          .gone = GoneSinceUpdate::clear};
 }
 
 // The transition when memberlist reports the member dead or left. Serf treats both alike.
@@ -58,13 +61,13 @@ constexpr Transition on_gone(MemberStatus status) {
     return {.status = MemberStatus::left,
             .event = MemberEventKind::leave,
             .move = ListMove::to_left,
-            .gone = LeftTerm::set};
+            .gone = GoneSinceUpdate::set};
   }
   if (status == MemberStatus::alive) {
     return {.status = MemberStatus::failed,
             .event = MemberEventKind::failed,
             .move = ListMove::to_failed,
-            .gone = LeftTerm::set};
+            .gone = GoneSinceUpdate::set};
   }
   return {.status = status, .event = std::nullopt, .applies = false};
 }

@@ -194,7 +194,7 @@ std::string to_text(StopRule rule) {
   return text;
 }
 
-std::string_view stop_rule_forms() {
+std::string_view stop_rule_syntax() {
   return "auto, count, saturate:TIMES, hops:HOPS, decay:CHANCE, compare:ROUNDS or digest:ROUNDS";
 }
 

@@ -95,6 +95,6 @@ Step next_step(StopRule rule, const GossipProgress& progress, std::uint32_t memb
 std::optional<StopRule> parse_stop_rule(std::string_view text);
 std::string to_text(StopRule rule);
 // Returns the syntax of all rules, for help texts and errors.
-std::string_view stop_rule_forms();
+std::string_view stop_rule_syntax();
 
 }  // namespace starling

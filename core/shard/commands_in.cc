@@ -29,10 +29,10 @@ namespace starling {
 namespace {
 
 void join(ShardState& shard, Instant now, std::uint64_t request_id, const commands::Join& command) {
-  if (!shard.any_alive_itself()) {
+  if (!shard.any_hosted_staying()) {
     return shard.report.done(now, request_id, CommandResult::not_alive);
   }
-  note_join(shard, command.ignore_old);
+  on_join_started(shard, command.ignore_old);
   dial_join(shard, now, command.at,
             {.join = true,
              .announce = command.announce,
@@ -42,7 +42,7 @@ void join(ShardState& shard, Instant now, std::uint64_t request_id, const comman
 }
 
 void announce(ShardState& shard, Instant now, std::uint64_t request_id) {
-  if (!shard.any_alive_itself()) {
+  if (!shard.any_hosted_staying()) {
     return shard.report.done(now, request_id, CommandResult::not_alive);
   }
   announce_joins(shard, now);
@@ -59,7 +59,7 @@ void force_leave(ShardState& shard, Instant now, std::uint64_t request_id,
       .time = shard.member_time(), .node = command.name, .prune = command.prune};
   shard.member_clock.increment();
   apply_leave_intent(shard, now, intent);
-  if (!shard.anybody_else()) return shard.report.done(now, request_id, CommandResult::ok);
+  if (!shard.has_live_peers()) return shard.report.done(now, request_id, CommandResult::ok);
   const Ticket ticket = shard.waiters.add(Waiters::Kind::force_leave, request_id);
   if (ticket == 0) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
@@ -77,7 +77,7 @@ void force_leave(ShardState& shard, Instant now, std::uint64_t request_id,
 Hosted* hosted_for(ShardState& shard, std::string_view name) {
   if (!name.empty()) return shard.hosted.find(name);
   return shard.hosted.end() > 0 && shard.hosted.at(0).used ? &shard.hosted.at(0)
-                                                           : shard.hosted.speaker();
+                                                           : shard.hosted.representative();
 }
 
 void set_meta(ShardState& shard, Instant now, std::uint64_t request_id,
@@ -88,13 +88,13 @@ void set_meta(ShardState& shard, Instant now, std::uint64_t request_id,
     return shard.report.done(now, request_id, CommandResult::too_large, meta_bytes_max,
                              "Encoded length of tags exceeds limit of 512 bytes");
   }
-  const bool wait = shard.anybody_else();
+  const bool wait = shard.has_live_peers();
   const Ticket ticket = wait ? shard.waiters.add(Waiters::Kind::set_meta, request_id) : 0;
   if (wait && ticket == 0) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
                              "too many commands are waiting for a broadcast");
   }
-  member->incarnation = raised(member->incarnation);
+  member->incarnation = next_incarnation(member->incarnation);
   VersionNumbers versions;
   Alive alive = own_alive(shard, *member, versions);
   alive.meta = command.meta;
@@ -104,42 +104,43 @@ void set_meta(ShardState& shard, Instant now, std::uint64_t request_id,
   if (ticket == 0) shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void take_in(ShardState& shard, Instant now, std::uint64_t request_id,
-             const commands::Host& command) {
+void host_member(ShardState& shard, Instant now, std::uint64_t request_id,
+                 const commands::Host& command) {
   const HostedView member{command.name, command.advertise, command.meta};
-  const std::string_view wrong = validate(member, shard.options.capacity);
-  if (!wrong.empty()) {
-    return shard.report.done(now, request_id, CommandResult::too_large, 0, wrong);
+  const std::string_view invalid = validate(member, shard.options.capacity);
+  if (!invalid.empty()) {
+    return shard.report.done(now, request_id, CommandResult::too_large, 0, invalid);
   }
-  const HostProblem problem = host(shard, now, member);
-  Hosted* const hosted = problem == HostProblem::none ? shard.hosted.find(command.name) : nullptr;
-  if (hosted == nullptr || shard.alone()) return answer_host(shard, now, request_id, problem);
+  const HostError error = host(shard, now, member);
+  Hosted* const hosted = error == HostError::none ? shard.hosted.find(command.name) : nullptr;
+  if (hosted == nullptr || shard.alone())
+    return complete_host_command(shard, now, request_id, error);
   hosted->generation = ++shard.commands.hosted_generation;
   const ShardId home = shard.home(*hosted);
-  shard_messages::Host note{.id = hosted->id,
-                            .generation = hosted->generation,
-                            .request_id = request_id,
-                            .advertise = command.advertise,
-                            .name = command.name,
-                            .meta = command.meta};
+  shard_messages::Host message{.id = hosted->id,
+                               .generation = hosted->generation,
+                               .request_id = request_id,
+                               .advertise = command.advertise,
+                               .name = command.name,
+                               .meta = command.meta};
   for_each_shard(other_shards(shard), [&](ShardId shard_id) {
-    note.home = shard_id == home;
-    if (post(shard, shard_id, note) && note.home)
+    message.home = shard_id == home;
+    if (post(shard, shard_id, message) && message.home)
       ++shard.commands.sent[static_cast<std::size_t>(shard_id)];
   });
-  if (home == shard.id) answer_host(shard, now, request_id, problem);
+  if (home == shard.id) complete_host_command(shard, now, request_id, error);
 }
 
-void let_go(ShardState& shard, Instant now, std::uint64_t request_id,
-            const commands::Unhost& command) {
+void unhost_member(ShardState& shard, Instant now, std::uint64_t request_id,
+                   const commands::Unhost& command) {
   Hosted* const member = shard.hosted.find(command.name);
   if (member == nullptr) return shard.report.done(now, request_id, CommandResult::not_hosted);
   member->remove_when_left = true;
   begin_leave(shard, now, *member, request_id);
 }
 
-void drop(ShardState& shard, Instant now, std::uint64_t request_id,
-          const commands::Abandon& command) {
+void abandon_member(ShardState& shard, Instant now, std::uint64_t request_id,
+                    const commands::Abandon& command) {
   Hosted* const member = shard.hosted.find(command.name);
   if (member == nullptr) return shard.report.done(now, request_id, CommandResult::not_hosted);
   abandon(shard, *member);
@@ -176,23 +177,23 @@ void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
                 const commands::UserEvent& command) {
   const LamportTime time = time_for(shard, now, command);
   const std::size_t limit = shard.options.serf.user_event_bytes_max;
-  const auto problem = check_size(
+  const auto error = check_size(
       {.name_bytes = command.name.size(), .payload_bytes = command.payload.size(), .time = time},
       limit);
-  if (problem) {
-    const LimitText text = to_text(*problem, limit);
-    std::array<char, 160> sentence;
+  if (error) {
+    const LimitText text = to_text(*error, limit);
+    std::array<char, 160> message_buffer;
     std::size_t at = 0;
     const auto append = [&](std::string_view part) {
-      at += part.copy(sentence.data() + at, sentence.size() - at);
+      at += part.copy(message_buffer.data() + at, message_buffer.size() - at);
     };
     append(text.before);
-    const auto number =
-        std::to_chars(sentence.data() + at, sentence.data() + sentence.size(), text.limit);
-    at = static_cast<std::size_t>(number.ptr - sentence.data());
+    const auto number = std::to_chars(message_buffer.data() + at,
+                                      message_buffer.data() + message_buffer.size(), text.limit);
+    at = static_cast<std::size_t>(number.ptr - message_buffer.data());
     append(text.after);
     return shard.report.done(now, request_id, CommandResult::too_large, text.limit,
-                             std::string_view(sentence.data(), at));
+                             std::string_view(message_buffer.data(), at));
   }
   GossipPartBuffer gossip;
   std::array<std::byte, event_parts_bytes_max> buffer;
@@ -219,7 +220,7 @@ void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
 }
 
 // Visitor that dispatches each command type.
-struct CommandIn {
+struct CommandVisitor {
   ShardState& shard;
   Instant now;
   std::uint64_t request_id;
@@ -234,25 +235,29 @@ struct CommandIn {
   void operator()(const commands::UserEvent& command) {
     user_event(shard, now, request_id, command);
   }
-  void operator()(const commands::Host& command) { take_in(shard, now, request_id, command); }
-  void operator()(const commands::Unhost& command) { let_go(shard, now, request_id, command); }
-  void operator()(const commands::Abandon& command) { drop(shard, now, request_id, command); }
+  void operator()(const commands::Host& command) { host_member(shard, now, request_id, command); }
+  void operator()(const commands::Unhost& command) {
+    unhost_member(shard, now, request_id, command);
+  }
+  void operator()(const commands::Abandon& command) {
+    abandon_member(shard, now, request_id, command);
+  }
   void operator()(const commands::Fail& command) {
     declare_failed(shard, now, request_id, command);
   }
-  void operator()(const commands::Stats&) { want_stats(shard, now, request_id); }
+  void operator()(const commands::Stats&) { request_node_stats(shard, now, request_id); }
   void operator()(const commands::Coordinate& command) {
-    answer_coordinate(shard, now, request_id, command);
+    handle_coordinate_request(shard, now, request_id, command);
   }
   void operator()(const commands::Explain& command) {
-    answer_explain(shard, now, request_id, command);
+    report_explanation(shard, now, request_id, command);
   }
   void operator()(const commands::ChangeKeys& command) {
     change_keys(shard, now, request_id, command);
   }
-  void operator()(const commands::Query& command) { ask_query(shard, now, request_id, command); }
+  void operator()(const commands::Query& command) { start_query(shard, now, request_id, command); }
   void operator()(const commands::Respond& command) {
-    answer_query(shard, now, request_id, command);
+    respond_to_query(shard, now, request_id, command);
   }
   void operator()(const commands::Acknowledge& command) {
     acknowledge_query(shard, now, request_id, command);
@@ -268,23 +273,24 @@ struct CommandIn {
 
 }  // namespace
 
-void answer_host(ShardState& shard, Instant now, std::uint64_t request_id, HostProblem problem) {
-  switch (problem) {
-    case HostProblem::none:
+void complete_host_command(ShardState& shard, Instant now, std::uint64_t request_id,
+                           HostError error) {
+  switch (error) {
+    case HostError::none:
       return shard.report.done(now, request_id, CommandResult::ok);
-    case HostProblem::already_hosted:
-    case HostProblem::name_taken:
-      return shard.report.done(now, request_id, CommandResult::name_taken, 0, to_text(problem));
-    case HostProblem::no_place:
-      return shard.report.done(now, request_id, CommandResult::hosting_full, 0, to_text(problem));
-    case HostProblem::table_full:
-      return shard.report.done(now, request_id, CommandResult::no_capacity, 0, to_text(problem));
+    case HostError::already_hosted:
+    case HostError::name_taken:
+      return shard.report.done(now, request_id, CommandResult::name_taken, 0, to_text(error));
+    case HostError::limit_reached:
+      return shard.report.done(now, request_id, CommandResult::hosting_full, 0, to_text(error));
+    case HostError::table_full:
+      return shard.report.done(now, request_id, CommandResult::no_capacity, 0, to_text(error));
   }
 }
 
 void apply_command(ShardState& shard, Instant now, const Command& command) {
   ++shard.counters.commands;
-  std::visit(CommandIn{shard, now, command.request_id}, command.what);
+  std::visit(CommandVisitor{shard, now, command.request_id}, command.what);
 }
 
 }  // namespace starling

@@ -11,6 +11,7 @@ namespace starling {
 void apply_command(ShardState& shard, Instant now, const Command& command);
 
 // Reports the completion of a commands::Host.
-void answer_host(ShardState& shard, Instant now, std::uint64_t request_id, HostProblem problem);
+void complete_host_command(ShardState& shard, Instant now, std::uint64_t request_id,
+                           HostError error);
 
 }  // namespace starling

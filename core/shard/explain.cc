@@ -16,7 +16,7 @@ void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
   explanation.incarnation = shard.members.incarnation(slot);
   explanation.state_changed = shard.members.state_changed(slot);
   explanation.endpoint = shard.members.endpoint(slot);
-  explanation.event_ids = speaks_extensions(shard.members.versions(slot));
+  explanation.supports_extensions = speaks_extensions(shard.members.versions(slot));
   explanation.status = shard.serf.status(slot);
   explanation.status_time = shard.serf.status_time(slot);
   explanation.gone_since = shard.serf.gone_since(slot);
@@ -27,10 +27,10 @@ void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
   }
   explanation.detect = detect_time(shard, slot);
   if (const HeartbeatTarget* const row = shard.heartbeats.find(slot); row != nullptr && row->time) {
-    explanation.watched = true;
+    explanation.observed = true;
     explanation.answered = row->heard;
     explanation.round_trip = row->round_trip;
-    explanation.longest_silence = row->longest;
+    explanation.longest_heartbeat_gap = row->longest;
     explanation.verdict = row->verdict;
     explanation.voters = row->voters;
     explanation.voters_responded = row->there;
@@ -46,8 +46,8 @@ void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
 
 }  // namespace
 
-void answer_explain(ShardState& shard, Instant now, std::uint64_t request_id,
-                    const commands::Explain& command) {
+void report_explanation(ShardState& shard, Instant now, std::uint64_t request_id,
+                        const commands::Explain& command) {
   if (request_id == 0) return;
   const NameHash hash = hash_name(command.name);
   Explanation explanation;

@@ -9,7 +9,7 @@
 
 namespace starling {
 
-void answer_explain(ShardState& shard, Instant now, std::uint64_t request_id,
-                    const commands::Explain& command);
+void report_explanation(ShardState& shard, Instant now, std::uint64_t request_id,
+                        const commands::Explain& command);
 
 }  // namespace starling

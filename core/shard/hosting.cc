@@ -11,17 +11,17 @@
 
 namespace starling {
 
-std::string_view to_text(HostProblem problem) {
-  switch (problem) {
-    case HostProblem::none:
+std::string_view to_text(HostError error) {
+  switch (error) {
+    case HostError::none:
       return "";
-    case HostProblem::already_hosted:
+    case HostError::already_hosted:
       return "member is already hosted";
-    case HostProblem::no_place:
+    case HostError::limit_reached:
       return "hosted member limit reached";
-    case HostProblem::table_full:
+    case HostError::table_full:
       return "the member table is full";
-    case HostProblem::name_taken:
+    case HostError::name_taken:
       return "name is in use by another live member";
   }
   return "";
@@ -30,25 +30,26 @@ std::string_view to_text(HostProblem problem) {
 namespace {
 
 // Checks that the table has space for `member` and that its name is free.
-HostProblem look_at(const ShardState& shard, const HostedView& member, std::optional<Slot> row) {
+HostError check_admission(const ShardState& shard, const HostedView& member,
+                          std::optional<Slot> row) {
   if (!row) {
-    return shard.members.size() == shard.members.capacity() ? HostProblem::table_full
-                                                            : HostProblem::none;
+    return shard.members.size() == shard.members.capacity() ? HostError::table_full
+                                                            : HostError::none;
   }
   const bool alive = shard.members.listed(*row) && is_exposed(shard.members.state(*row));
-  const bool elsewhere = !same_place(shard.members.endpoint(*row), member.advertise);
-  return alive && elsewhere ? HostProblem::name_taken : HostProblem::none;
+  const bool elsewhere = !same_endpoint(shard.members.endpoint(*row), member.advertise);
+  return alive && elsewhere ? HostError::name_taken : HostError::none;
 }
 
 // Queues the member's first alive message, with an incarnation above any known earlier one. A
 // member that failed behind another gateway is accepted as a freshly started agent would accept it:
 // this node ignores the old address. Peers reject the new address until they have forgotten the
 // failure.
-HostProblem introduce(ShardState& shard, Instant now, Hosted& hosted, const HostedView& member,
-                      std::optional<Slot> row) {
+HostError announce_first_alive(ShardState& shard, Instant now, Hosted& hosted,
+                               const HostedView& member, std::optional<Slot> row) {
   const bool known = row && shard.members.listed(*row);
   const Incarnation earlier = known ? shard.members.incarnation(*row) : Incarnation{0};
-  hosted.incarnation = raised(std::max(earlier, shard.options.earlier_incarnation));
+  hosted.incarnation = next_incarnation(std::max(earlier, shard.options.earlier_incarnation));
   if (known && !is_exposed(shard.members.state(*row))) {
     shard.members.endpoint(*row) = member.advertise;
   }
@@ -62,19 +63,19 @@ HostProblem introduce(ShardState& shard, Instant now, Hosted& hosted, const Host
   apply_alive(shard, now, alive, {.bootstrap = &hosted});
   if (hosted.slot == no_slot) {
     shard.hosted.remove(hosted);
-    return HostProblem::table_full;
+    return HostError::table_full;
   }
   // An earlier run of this member sent a leave intent. Without a join intent, peers that received
   // it would show the member as leaving, and this node would do so forever.
   if (shard.serf.status(hosted.slot) == MemberStatus::leaving) announce_join(shard, now, hosted);
-  return HostProblem::none;
+  return HostError::none;
 }
 
-HostProblem settle_in(ShardState& shard, Instant now, Hosted* hosted, const HostedView& member,
-                      std::optional<Slot> row) {
-  if (hosted == nullptr) return HostProblem::no_place;
-  if (!shard.at_home(*hosted)) return HostProblem::none;
-  return introduce(shard, now, *hosted, member, row);
+HostError finish_hosting(ShardState& shard, Instant now, Hosted* hosted, const HostedView& member,
+                         std::optional<Slot> row) {
+  if (hosted == nullptr) return HostError::limit_reached;
+  if (!shard.at_home(*hosted)) return HostError::none;
+  return announce_first_alive(shard, now, *hosted, member, row);
 }
 
 std::int32_t health_bound(const ShardState& shard) {
@@ -83,22 +84,23 @@ std::int32_t health_bound(const ShardState& shard) {
 
 }  // namespace
 
-HostProblem host(ShardState& shard, Instant now, const HostedView& member) {
-  if (shard.hosted.find(member.name) != nullptr) return HostProblem::already_hosted;
+HostError host(ShardState& shard, Instant now, const HostedView& member) {
+  if (shard.hosted.find(member.name) != nullptr) return HostError::already_hosted;
   const std::optional<Slot> row = shard.members.find(hash_name(member.name), member.name);
-  const HostProblem problem = look_at(shard, member, row);
-  if (problem != HostProblem::none) return problem;
-  return settle_in(shard, now, shard.hosted.add(member.name, member.advertise, health_bound(shard)),
-                   member, row);
+  const HostError error = check_admission(shard, member, row);
+  if (error != HostError::none) return error;
+  return finish_hosting(shard, now,
+                        shard.hosted.add(member.name, member.advertise, health_bound(shard)),
+                        member, row);
 }
 
-HostProblem host_at(ShardState& shard, Instant now, HostedId id, const HostedView& member) {
+HostError host_at(ShardState& shard, Instant now, HostedId id, const HostedView& member) {
   const std::optional<Slot> row = shard.members.find(hash_name(member.name), member.name);
-  const HostProblem problem = look_at(shard, member, row);
-  if (problem != HostProblem::none) return problem;
-  return settle_in(shard, now,
-                   shard.hosted.add_at(id, member.name, member.advertise, health_bound(shard)),
-                   member, row);
+  const HostError error = check_admission(shard, member, row);
+  if (error != HostError::none) return error;
+  return finish_hosting(shard, now,
+                        shard.hosted.add_at(id, member.name, member.advertise, health_bound(shard)),
+                        member, row);
 }
 
 void abandon(ShardState& shard, Hosted& member) {
@@ -118,12 +120,13 @@ void declare_dead(ShardState& shard, Instant now, Hosted& member) {
   abandon(shard, member);  // first, or this node would refute its own dead message
   if (slot == no_slot) return;
   const std::string_view name = shard.members.name(slot);
-  std::string_view speaker = shard.speaker_name();
+  std::string_view representative = shard.representative_name();
   // A dead message from the member itself means a leave. With no other hosted member, leave the
   // sender empty.
-  if (speaker == name) speaker = {};
+  if (representative == name) representative = {};
   apply_dead(shard, now,
-             {.incarnation = shard.members.incarnation(slot), .node = name, .from = speaker}, 0);
+             {.incarnation = shard.members.incarnation(slot), .node = name, .from = representative},
+             0);
 }
 
 }  // namespace starling

@@ -9,20 +9,20 @@
 
 namespace starling {
 
-enum class HostProblem : std::uint8_t {
+enum class HostError : std::uint8_t {
   none,
   already_hosted,
-  no_place,    // hosted_max is reached, or the name slab is full
-  table_full,  // the member table has no free row
-  name_taken,  // a live member at another address has this name
+  limit_reached,  // hosted_max is reached, or the name slab is full
+  table_full,     // the member table has no free row
+  name_taken,     // a live member at another address has this name
 };
-std::string_view to_text(HostProblem problem);
+std::string_view to_text(HostError error);
 
 // Starts hosting `member`, which must pass validate(), and queues its alive message. A shard that
 // does not own the member only records its name.
-HostProblem host(ShardState& shard, Instant now, const HostedView& member);
+HostError host(ShardState& shard, Instant now, const HostedView& member);
 // Like host(), but with the id that another shard has assigned.
-HostProblem host_at(ShardState& shard, Instant now, HostedId id, const HostedView& member);
+HostError host_at(ShardState& shard, Instant now, HostedId id, const HostedView& member);
 
 // Stops hosting `member` without notifying peers. Call on the owner shard, which notifies the other
 // shards.

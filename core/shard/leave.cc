@@ -16,9 +16,9 @@ namespace {
 // Leaves started per poll. Each takes a few microseconds.
 constexpr std::uint32_t leaves_per_poll = 256;
 // Interval at which a leaving engine checks for newly hosted members.
-constexpr Duration look_again = std::chrono::milliseconds(100);
+constexpr Duration leave_recheck_interval = std::chrono::milliseconds(100);
 // Retry interval for finishing a leave while the event ring or the shard queues are full.
-constexpr Duration end_again = std::chrono::milliseconds(10);
+constexpr Duration leave_finish_retry = std::chrono::milliseconds(10);
 
 // Sets the stage, publishes the count of remaining members, and notifies the other shards.
 void set_stage(ShardState& shard, Hosted& member, LeaveStage stage) {
@@ -47,7 +47,7 @@ void announce_leave(ShardState& shard, Instant now, const Hosted& member, Ticket
       .time = shard.member_time(), .node = shard.hosted.name(member), .prune = false};
   shard.member_clock.increment();
   apply_leave_intent(shard, now, intent);
-  if (!shard.anybody_else()) return;
+  if (!shard.has_live_peers()) return;
   std::array<std::byte, 1536> buffer;
   Writer out(buffer);
   encode(intent, out);
@@ -59,33 +59,33 @@ void leave_memberlist(ShardState& shard, Instant now, Hosted& member) {
   set_stage(shard, member, LeaveStage::dead);
   member.swim_left = true;
   const std::string_view name = shard.hosted.name(member);
-  const bool heard = shard.anybody_else();
+  const bool has_peers = shard.has_live_peers();
   // In a small cluster, gossip misses a peer about 1% of the time, and a peer that missed the
   // intent would report a failure. A second, newer intent therefore spreads together with the dead
   // message.
   announce_leave(shard, now, member, 0);
-  const Ticket ticket = heard ? shard.waiters.add(Waiters::Kind::leave_dead, 0, member.id) : 0;
+  const Ticket ticket = has_peers ? shard.waiters.add(Waiters::Kind::leave_dead, 0, member.id) : 0;
   apply_dead(shard, now,
              {.incarnation = shard.members.incarnation(member.slot), .node = name, .from = name},
              ticket);
-  if (!heard) return pause_before_left(shard, now, member);
+  if (!has_peers) return pause_before_left(shard, now, member);
   wait_for(shard, now, member, ticket);
 }
 
 // Asks the shards that still have hosted members to start leaving. The next recheck finds members
 // that are added in the meantime.
 void ask_to_leave(ShardState& shard, Instant now) {
-  if (shard.alone() || under_way(shard, Purpose::leave)) return;
+  if (shard.alone() || request_pending(shard, Purpose::leave)) return;
   std::uint32_t shards = 0;
   for_each_shard(other_shards(shard), [&](ShardId shard_id) {
     const auto& staying = shard.view->shard(shard_id).hosted_staying;
     if (staying.load(std::memory_order_relaxed) > 0) shards |= bit_of(shard_id);
   });
   if (shards == 0) return;
-  ask_shards(shard, now, Purpose::leave, shards,
-             [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
-               post(asker, shard_id, shard_messages::LeaveWanted{.request = number});
-             });
+  request_from_shards(shard, now, Purpose::leave, shards,
+                      [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
+                        post(asker, shard_id, shard_messages::LeaveRequest{.request = number});
+                      });
 }
 
 }  // namespace
@@ -102,8 +102,8 @@ void begin_leave(ShardState& shard, Instant now, Hosted& member, std::uint64_t r
     return shard.report.done(now, request_id, CommandResult::leave_in_progress);
   }
   set_stage(shard, member, LeaveStage::intent);
-  member.leave_token = request_id;
-  if (!shard.anybody_else()) {
+  member.leave_request_id = request_id;
+  if (!shard.has_live_peers()) {
     announce_leave(shard, now, member, 0);
     return leave_memberlist(shard, now, member);
   }
@@ -114,7 +114,7 @@ void begin_leave(ShardState& shard, Instant now, Hosted& member, std::uint64_t r
 
 void leave_all(ShardState& shard, Instant now, std::uint64_t request_id) {
   if (shard.all_left()) return shard.report.done(now, request_id, CommandResult::ok);
-  if (shard.leaving.all || !shard.any_alive_itself()) {
+  if (shard.leaving.all || !shard.any_hosted_staying()) {
     return shard.report.done(now, request_id, CommandResult::leave_in_progress);
   }
   shard.leaving.all = true;
@@ -136,14 +136,14 @@ void leave_more(ShardState& shard, Instant now) {
   const TimerId more = timer(FixedTimer::leave_more);
   if (shard.leaving.all) ask_to_leave(shard, now);
   if (shard.hosted.staying() > 0) return shard.wheel.arm(more, now);
-  if (shard.leaving.all) shard.wheel.arm(more, now + look_again);
+  if (shard.leaving.all) shard.wheel.arm(more, now + leave_recheck_interval);
 }
 
 void member_has_left(ShardState& shard, Instant now) {
   if (!shard.leaving.all || !shard.all_left()) return;
   shard.leaving.all = false;
   // Members hosted from now on do not leave.
-  give_up(shard, Purpose::leave);
+  cancel_request(shard, Purpose::leave);
   shard.wheel.cancel(timer(FixedTimer::leave_more));
   shard.report.done(now, std::exchange(shard.leaving.request_id, 0), CommandResult::ok);
 }
@@ -151,11 +151,11 @@ void member_has_left(ShardState& shard, Instant now) {
 void leave_due(ShardState& shard, Instant now, Hosted& member) {
   if (member.leave == LeaveStage::intent) return leave_memberlist(shard, now, member);
   if (member.leave == LeaveStage::dead) return pause_before_left(shard, now, member);
-  if (shard.report.behind() || !shard.queues.takes_commands()) {
-    return shard.wheel.arm(shard.leave_timer(member), now + end_again);
+  if (shard.report.behind() || !shard.queues.accepts_commands()) {
+    return shard.wheel.arm(shard.leave_timer(member), now + leave_finish_retry);
   }
   set_stage(shard, member, LeaveStage::left);
-  shard.report.done(now, std::exchange(member.leave_token, 0), CommandResult::ok);
+  shard.report.done(now, std::exchange(member.leave_request_id, 0), CommandResult::ok);
   member_has_left(shard, now);
   if (member.remove_when_left) abandon(shard, member);
 }
@@ -178,7 +178,7 @@ void end_wait(ShardState& shard, Instant now, const Waiters::Waiter& waiter, boo
 }
 
 void wait_due(ShardState& shard, Instant now, std::uint32_t index) {
-  const std::optional<Waiters::Waiter> waiter = shard.waiters.take_place(index);
+  const std::optional<Waiters::Waiter> waiter = shard.waiters.take_at(index);
   if (waiter) end_wait(shard, now, *waiter, false);
 }
 

@@ -19,23 +19,23 @@ namespace starling {
 namespace {
 
 // A typical datagram causes at most an ack and a forwarded ping.
-constexpr std::size_t replies_usual = 2;
+constexpr std::size_t replies_typical = 2;
 
 // Anti-amplification limits per datagram. Real peers send one ping and a few updates. An attacker
 // can compress 100 pings into less space than one ack, and direct the acks at a victim.
-constexpr std::size_t pings_max = replies_usual;
-constexpr std::size_t pings_packed_max = 2;  // ping size, as a multiple of the datagram size
+constexpr std::size_t pings_max = replies_typical;
+constexpr std::size_t ping_expansion_max = 2;  // ping size, as a multiple of the datagram size
 constexpr std::size_t exchanges_max = 8;  // sync and extension messages, which may cause replies,
-constexpr std::size_t bytes_an_exchange = 256;  // plus one for each this many datagram bytes
+constexpr std::size_t bytes_per_exchange = 256;  // plus one for each this many datagram bytes
 // Bytes of id lists: a multiple of the datagram size, plus a fixed allowance. Real ids barely
 // compress.
-constexpr std::size_t ids_packed_max = 2, ids_short = 64;
+constexpr std::size_t id_expansion_max = 2, id_bytes_allowance = 64;
 
 // Queries: a fixed count, plus one per `bytes_per_query` datagram bytes. Each query is limited to a
 // multiple of the datagram size.
-constexpr std::size_t queries_max = 8, bytes_a_query = 16, queries_packed_max = 8;
+constexpr std::size_t queries_max = 8, bytes_per_query = 16, query_expansion_max = 8;
 // Relay messages. Real peers send them one per datagram.
-constexpr std::size_t relays_at_once = 2;
+constexpr std::size_t relays_per_datagram_max = 2;
 
 void report_fault(ShardState& shard, Instant now, TraceKind kind, const Endpoint& from,
                   const WireError& error) {
@@ -57,13 +57,13 @@ void apply_decoded(ShardState& shard, Instant now, const Endpoint& from,
 void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& routed,
                          const Endpoint& from) {
   const Bytes body = routed.message.subspan(1);
-  Alive usual;
+  Alive canonical_alive;
   const AliveOrigin origin{.sender = &from,
-                           .canonical = read_canonical_alive(body, usual),
+                           .canonical = read_canonical_alive(body, canonical_alive),
                            .message = routed.message,
                            .sum = routed.sum,
                            .subject = routed.subject};
-  if (origin.canonical) return apply_alive(shard, now, usual, origin);
+  if (origin.canonical) return apply_alive(shard, now, canonical_alive, origin);
   apply_decoded(shard, now, from, decode_alive(body, shard.decode_scratch),
                 [&](const Alive& alive) {
                   // A message may repeat the name field. Routing used the first value and decoding
@@ -132,7 +132,7 @@ void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
 namespace {
 
 // Number of messages whose member rows are prefetched together before the first is applied.
-constexpr std::size_t messages_ahead = batch_messages_max;
+constexpr std::size_t prefetch_batch_size = batch_messages_max;
 
 bool is_serf(Bytes message, SerfType type) {
   return message.size() > 2 &&
@@ -147,7 +147,7 @@ bool is_query(Bytes message) {
 // queries were issued.
 void order_queries(ShardState& shard, std::span<RoutedMessage> routed_messages) {
   if (std::ranges::count_if(routed_messages, is_query, &RoutedMessage::message) < 2) return;
-  std::array<std::pair<LamportTime, Bytes>, messages_ahead> queries;
+  std::array<std::pair<LamportTime, Bytes>, prefetch_batch_size> queries;
   std::size_t count = 0;
   for (const RoutedMessage& routed : routed_messages) {
     if (!is_query(routed.message)) continue;
@@ -162,7 +162,7 @@ void order_queries(ShardState& shard, std::span<RoutedMessage> routed_messages) 
   }
 }
 
-void fetch_rows(const ShardState& shard, std::span<const RoutedMessage> routed_messages) {
+void prefetch_rows(const ShardState& shard, std::span<const RoutedMessage> routed_messages) {
   if (routed_messages.size() < 2) return;
   // with one shard, drop_known_alives has just read KnownAlives
   const bool shared = !shard.alone();
@@ -175,7 +175,7 @@ void fetch_rows(const ShardState& shard, std::span<const RoutedMessage> routed_m
     if (row != no_slot) shard.broadcasts.prefetch(subject_of(row));
     if (shard.sync) shard.sync->digest.prefetch(routed.subject);
     if (shared && routed.sum != KnownAlives::Sum::none) {
-      shard.view->known->prefetch_to_note(routed.subject);
+      shard.view->known->prefetch_to_record(routed.subject);
     }
   }
 }
@@ -188,17 +188,17 @@ bool is(Bytes message, MessageType type) {
 // already known. Returns the number kept. If `updates_likely`, prefetches the members' table
 // entries.
 std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> messages,
-                              std::span<RoutedMessage, messages_ahead> routed_messages,
-                              bool news_likely) {
+                              std::span<RoutedMessage, prefetch_batch_size> routed_messages,
+                              bool updates_likely) {
   // With an allow list the sender matters, so every message must be checked.
-  const bool asks = shard.view->known && shard.admission.empty();
-  const KnownAlives* const known = asks ? &*shard.view->known : nullptr;
+  const bool check_known = shard.view->known && shard.admission.empty();
+  const KnownAlives* const known = check_known ? &*shard.view->known : nullptr;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const std::string_view name = peek_node(messages[i]);
     routed_messages[i] = {name.empty() ? NameHash{} : hash_name(name), messages[i]};
     if (known == nullptr || name.empty() || !is(messages[i], MessageType::alive)) continue;
     known->prefetch(routed_messages[i].subject);
-    if (news_likely) shard.members.prefetch(routed_messages[i].subject);
+    if (updates_likely) shard.members.prefetch(routed_messages[i].subject);
     routed_messages[i].sum = known->sum_of(messages[i]);
   }
   if (known == nullptr) return messages.size();
@@ -212,8 +212,8 @@ std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> me
 // A peer that accuses a hosted member pings it in the same datagram. The ack carries the refutation
 // only if the member's owner shard sends it, so both messages are routed there. That ack may be the
 // only way back, because a node that was cut off has no peers to gossip to.
-void keep_together(ShardState& shard, std::span<const RoutedMessage> messages,
-                   std::span<Route> routes) {
+void route_ping_with_accusation(ShardState& shard, std::span<const RoutedMessage> messages,
+                                std::span<Route> routes) {
   if (messages.size() != 2) return;
   for (const std::size_t i : {0, 1}) {
     const Bytes accusation = messages[i].message;
@@ -225,20 +225,20 @@ void keep_together(ShardState& shard, std::span<const RoutedMessage> messages,
 
 // Applies each message that this shard owns, and forwards the others to their owners in batches.
 // Order is preserved per shard, but not across shards.
-void deal_out(ShardState& shard, Instant now, std::span<const RoutedMessage> messages,
-              const Endpoint& from) {
-  std::array<Route, messages_ahead> routes;
+void route_to_owners(ShardState& shard, Instant now, std::span<const RoutedMessage> messages,
+                     const Endpoint& from) {
+  std::array<Route, prefetch_batch_size> routes;
   std::uint32_t owners = 0;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     routes[i] = route_of(shard, messages[i].message);
   }
-  keep_together(shard, messages, routes);
+  route_ping_with_accusation(shard, messages, routes);
   for (const Route& route : std::span(routes).first(messages.size())) {
     owners |= 1u << static_cast<unsigned>(route.owner);
   }
   for (; owners != 0; owners &= owners - 1) {
     const ShardId owner{static_cast<std::uint8_t>(std::countr_zero(owners))};
-    std::array<RoutedMessage, messages_ahead> routed_messages;
+    std::array<RoutedMessage, prefetch_batch_size> routed_messages;
     std::size_t count = 0;
     for (std::size_t i = 0; i < messages.size(); ++i) {
       if (routes[i].owner != owner) continue;
@@ -253,10 +253,10 @@ void deal_out(ShardState& shard, Instant now, std::span<const RoutedMessage> mes
   }
 }
 
-void hand_on(ShardState& shard, Instant now, std::span<RoutedMessage> messages,
-             const Endpoint& from) {
+void dispatch_messages(ShardState& shard, Instant now, std::span<RoutedMessage> messages,
+                       const Endpoint& from) {
   if (shard.alone()) return apply_routed_messages(shard, now, from, messages);
-  deal_out(shard, now, messages, from);
+  route_to_owners(shard, now, messages, from);
 }
 
 // Requests in direct messages are zero-padded to the size of their response, so they legitimately
@@ -275,16 +275,16 @@ std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
     bool surplus = false;
     if (type == static_cast<std::uint8_t>(MessageType::ping) ||
         type == static_cast<std::uint8_t>(MessageType::indirect_ping)) {
-      surplus = ++pings > pings_max || message.size() > pings_packed_max * bytes;
+      surplus = ++pings > pings_max || message.size() > ping_expansion_max * bytes;
     } else if (type == sync_message_type || type == extension_message_type) {
       if (type == extension_message_type && !is_direct_message(message)) id_bytes += message.size();
-      surplus = ++exchanges > exchanges_max + bytes / bytes_an_exchange ||
-                id_bytes > ids_packed_max * bytes + ids_short;
+      surplus = ++exchanges > exchanges_max + bytes / bytes_per_exchange ||
+                id_bytes > id_expansion_max * bytes + id_bytes_allowance;
     } else if (is_serf(message, SerfType::query)) {
-      surplus = ++queries > queries_max + bytes / bytes_a_query ||
-                message.size() > queries_packed_max * bytes;
+      surplus = ++queries > queries_max + bytes / bytes_per_query ||
+                message.size() > query_expansion_max * bytes;
     } else if (is_serf(message, SerfType::relay)) {
-      surplus = ++relays > relays_at_once;
+      surplus = ++relays > relays_per_datagram_max;
     }
     if (!surplus) messages[kept++] = message;
   }
@@ -293,14 +293,14 @@ std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
 
 // Prefetches a datagram. A device or another core wrote it, and parsing does not read it
 // sequentially.
-void fetch_datagram(Bytes datagram) {
+void prefetch_datagram(Bytes datagram) {
   constexpr std::size_t bytes_max = 2'048;
   for (std::size_t at = 0; at < std::min(datagram.size(), bytes_max); at += cache_line_bytes) {
     __builtin_prefetch(datagram.data() + at);
   }
 }
 
-void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool news_likely) {
+void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool updates_likely) {
   ++shard.counters.packets_in;
   shard.counters.bytes_in += packet.bytes.size();
   shard.envelope_decoder.reset();
@@ -315,21 +315,22 @@ void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool n
         {.name = label_of(packet.bytes), .endpoint = packet.from, .error = result.fault},
         shard.counters);
   }
-  const std::size_t modest =
+  const std::size_t allowed =
       limit_amplification(shard.parts.first(result.parts), packet.bytes.size());
-  shard.counters.messages_dropped += result.parts - modest;
-  std::span<const Bytes> parts = shard.parts.first(modest);
+  shard.counters.messages_dropped += result.parts - allowed;
+  std::span<const Bytes> parts = shard.parts.first(allowed);
   if (parts.size() == 1) {
     RoutedMessage routed{.message = parts.front()};
-    return hand_on(shard, now, std::span(&routed, 1), packet.from);
+    return dispatch_messages(shard, now, std::span(&routed, 1), packet.from);
   }
   while (!parts.empty()) {
-    const std::size_t count = std::min(parts.size(), messages_ahead);
-    std::array<RoutedMessage, messages_ahead> routed_messages;
-    hand_on(shard, now,
-            std::span(routed_messages)
-                .first(drop_known_alives(shard, parts.first(count), routed_messages, news_likely)),
-            packet.from);
+    const std::size_t count = std::min(parts.size(), prefetch_batch_size);
+    std::array<RoutedMessage, prefetch_batch_size> routed_messages;
+    dispatch_messages(
+        shard, now,
+        std::span(routed_messages)
+            .first(drop_known_alives(shard, parts.first(count), routed_messages, updates_likely)),
+        packet.from);
     parts = parts.subspan(count);
   }
 }
@@ -338,7 +339,7 @@ void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool n
 
 void apply_routed_messages(ShardState& shard, Instant now, const Endpoint& from,
                            std::span<RoutedMessage> routed_messages) {
-  fetch_rows(shard, routed_messages);
+  prefetch_rows(shard, routed_messages);
   order_queries(shard, routed_messages);
   for (const RoutedMessage& routed : routed_messages) apply_message(shard, now, routed, from);
 }
@@ -348,8 +349,8 @@ std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPack
   std::size_t taken = 0;
   std::uint64_t applied = shard.counters.alive_messages_applied;
   for (const RxPacket& packet : packets) {
-    if (shard.out.packets_left() < shard.out.packets_reserved() + replies_usual) break;
-    if (++taken < packets.size()) fetch_datagram(packets[taken].bytes);
+    if (shard.out.packets_left() < shard.out.packets_reserved() + replies_typical) break;
+    if (++taken < packets.size()) prefetch_datagram(packets[taken].bytes);
     // Updates arrive in bursts: if the last packet had one, this packet probably does too.
     const std::uint64_t before = std::exchange(applied, shard.counters.alive_messages_applied);
     apply_packet(shard, now, packet, shard.alone() && applied > before);

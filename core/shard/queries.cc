@@ -20,16 +20,16 @@ constexpr Duration timeout_max = std::chrono::hours(24 * 365);
 constexpr std::uint8_t relay_protocol_min = 5;
 constexpr std::size_t relays_max = 255;
 // As in PeerList::sample: enough attempts even if only one member in a thousand qualifies.
-constexpr std::uint64_t relay_draws_max = 16'384;
+constexpr std::uint64_t relay_samples_max = 16'384;
 
 Duration timeout_of(std::int64_t nanoseconds) {
   return std::clamp(Duration(nanoseconds), Duration(-1), timeout_max);
 }
 
 // Formats a message such as "query exceeds limit of 1024 bytes" without allocating.
-class LimitSentence {
+class LimitMessage {
  public:
-  LimitSentence(std::string_view subject, std::size_t limit) {
+  LimitMessage(std::string_view subject, std::size_t limit) {
     append(subject);
     append(" exceeds limit of ");
     const auto number = std::to_chars(text_.data() + size_, text_.data() + text_.size(), limit);
@@ -49,14 +49,14 @@ class LimitSentence {
 // Returns the hosted member that responds for the engine, or nullptr if none remains.
 Hosted* first_member(ShardState& shard) {
   if (shard.hosted.end() > 0 && shard.hosted.at(0).used) return &shard.hosted.at(0);
-  return shard.hosted.speaker();
+  return shard.hosted.representative();
 }
 
-bool has_answered(const Hosted& member, std::uint64_t query) {
+bool has_responded(const Hosted& member, std::uint64_t query) {
   return std::ranges::find(member.answered, query) != member.answered.end();
 }
 
-void note_answered(Hosted& member, std::uint64_t query) {
+void record_responded(Hosted& member, std::uint64_t query) {
   std::ranges::rotate(member.answered, member.answered.end() - 1);
   member.answered.front() = query;
 }
@@ -64,12 +64,13 @@ void note_answered(Hosted& member, std::uint64_t query) {
 // ---- relays -------------------------------------------------------------------------------------
 
 // Picks up to `requested` distinct random members that can relay. Returns the number found.
-std::size_t draw_relays(ShardState& shard, std::span<Slot> chosen, std::size_t wanted) {
+std::size_t sample_reply_relays(ShardState& shard, std::span<Slot> chosen, std::size_t requested) {
   const std::uint32_t peers = shard.peers.size();
-  const std::uint64_t draws = std::min<std::uint64_t>(std::uint64_t{3} * peers, relay_draws_max);
-  wanted = std::min(wanted, chosen.size());
+  const std::uint64_t attempts =
+      std::min<std::uint64_t>(std::uint64_t{3} * peers, relay_samples_max);
+  requested = std::min(requested, chosen.size());
   std::size_t found = 0;
-  for (std::uint64_t draw = 0; draw < draws && found < wanted; ++draw) {
+  for (std::uint64_t attempt = 0; attempt < attempts && found < requested; ++attempt) {
     const Slot slot = shard.peers.at(shard.rng.below(peers));
     const std::span<const Slot> before = chosen.first(found);
     if (shard.serf.status(slot) != MemberStatus::alive || shard.is_self(slot) ||
@@ -82,52 +83,54 @@ std::size_t draw_relays(ShardState& shard, std::span<Slot> chosen, std::size_t w
   return found;
 }
 
-void send_to_relays(ShardState& shard, Bytes message, std::size_t wanted) {
+void send_to_relays(ShardState& shard, Bytes message, std::size_t requested) {
   if (shard.out.full()) return;
   std::array<Slot, relays_max> chosen;
-  const std::size_t count = draw_relays(shard, chosen, wanted);
+  const std::size_t count = sample_reply_relays(shard, chosen, requested);
   for (const Slot slot : std::span(chosen).first(count)) {
     send_user_message(shard, shard.members.endpoint(slot), message);
   }
 }
 
-void relay_over_all_shards(ShardState& shard, Bytes message, std::size_t wanted) {
-  const auto share = shard.view->deal(&ShardView::live_others, shard.rng, wanted);
+void relay_over_all_shards(ShardState& shard, Bytes message, std::size_t requested) {
+  const auto share = shard.view->distribute(&ShardView::live_others, shard.rng, requested);
   for (std::uint32_t i = 0; i < shard.shards; ++i) {
     const ShardId shard_id{static_cast<std::uint8_t>(i)};
     if (share[i] == 0) continue;
     if (shard_id == shard.id) {
       send_to_relays(shard, message, share[i]);
     } else {
-      post(shard, shard_id, shard_messages::AnswerRelays{.members = share[i], .message = message});
+      post(shard, shard_id,
+           shard_messages::ResponseRelays{.members = share[i], .message = message});
     }
   }
 }
 
 // The destination of a query's acks and responses.
-struct Asker {
+struct QueryOriginator {
   Endpoint endpoint;
   std::string_view name;
   std::uint8_t relay_factor = 0;
 };
 
 // Returns false, and relays nothing, if the reply with its relay header exceeds the size limit.
-bool relay_answer(ShardState& shard, const Asker& asker, Bytes answer) {
-  if (asker.relay_factor == 0) return true;
-  if (shard.serf_total() < std::uint32_t{asker.relay_factor} + 1) return true;  // too few members
+bool relay_reply(ShardState& shard, const QueryOriginator& originator, Bytes answer) {
+  if (originator.relay_factor == 0) return true;
+  if (shard.serf_total() < std::uint32_t{originator.relay_factor} + 1)
+    return true;  // too few members
   Writer out(shard.packet_scratch);
-  encode_relay_header({.address = asker.endpoint.address.bytes(),
-                       .port = asker.endpoint.port,
+  encode_relay_header({.address = originator.endpoint.address.bytes(),
+                       .port = originator.endpoint.port,
                        .zone = {},
-                       .node = asker.name,
+                       .node = originator.name,
                        .inner = {}},
                       out, SignedStyle::unsigned_form);
   out.put(answer);
   if (!out.ok() || out.size() > shard.options.serf.query_response_bytes_max) return false;
   if (shard.alone()) {
-    send_to_relays(shard, out.written(), asker.relay_factor);
+    send_to_relays(shard, out.written(), originator.relay_factor);
   } else {
-    relay_over_all_shards(shard, out.written(), asker.relay_factor);
+    relay_over_all_shards(shard, out.written(), originator.relay_factor);
   }
   return true;
 }
@@ -136,11 +139,11 @@ bool relay_answer(ShardState& shard, const Asker& asker, Bytes answer) {
 
 // Applies a reply to one of this node's own queries without a packet. Returns false if the query is
 // from another node.
-bool answer_at_home(ShardState& shard, Instant now, const Asker& asker,
-                    const QueryResponse& answer) {
+bool deliver_reply_locally(ShardState& shard, Instant now, const QueryOriginator& originator,
+                           const QueryResponse& answer) {
   ++shard.counters.query_answers_sent;
   const Hosted* const self = first_member(shard);
-  if (self == nullptr || !same_place(self->advertise, asker.endpoint)) return false;
+  if (self == nullptr || !same_endpoint(self->advertise, originator.endpoint)) return false;
   const OpenQuery* const own = shard.open_queries.find(answer.time);
   if (own == nullptr || own->id != answer.id) return false;
   apply_query_response(shard, now, answer);
@@ -152,19 +155,19 @@ class AckMessage {
  public:
   AckMessage(LamportTime time, std::uint32_t id, std::string_view member)
       : response{.time = time, .id = id, .from = member, .flags = QueryResponse::flag_ack} {
-    Writer out(room_);
+    Writer out(buffer_);
     out.u8(static_cast<std::uint8_t>(MessageType::user));
     encode(response, out);
     CHECK(out.ok());
     bytes_ = out.size();
   }
-  Bytes message() const { return Bytes(room_).first(bytes_); }
+  Bytes message() const { return Bytes(buffer_).first(bytes_); }
   Bytes serf_message() const { return message().subspan(1); }
 
   const QueryResponse response;
 
  private:
-  std::array<std::byte, 1536> room_;  // fits a name of maximum length
+  std::array<std::byte, 1536> buffer_;  // fits a name of maximum length
   std::size_t bytes_ = 0;
 };
 
@@ -176,40 +179,41 @@ struct Addressees {
   bool by_tags = false;  // some member, if its tags match
 };
 
-Addressees acknowledge_all(ShardState& shard, Instant now, const Query& query, const Asker& asker) {
+Addressees acknowledge_all(ShardState& shard, Instant now, const Query& query,
+                           const QueryOriginator& originator) {
   Addressees to;
   const Hosted* const first = first_member(shard);
-  const bool acks = (query.flags & Query::flag_ack) != 0 && !asker.endpoint.address.empty();
+  const bool acks = (query.flags & Query::flag_ack) != 0 && !originator.endpoint.address.empty();
   // A poll has a limited number of tx buffers, and any excess is dropped. Acks are therefore
   // batched, dozens per packet, and the relayed copies are sent last.
-  PacketBatcher direct(shard, asker.endpoint);
+  PacketBatcher direct(shard, originator.endpoint);
   shard.hosted.for_each([&](Hosted& member) {
     const std::string_view name = shard.hosted.name(member);
-    const FilterMatch match = judge_filters(query.filters, name);
+    const FilterMatch match = evaluate_filters(query.filters, name);
     to.by_tags |= match == FilterMatch::by_tags;
     to.first |= match != FilterMatch::no && &member == first;
     if (!acks || match != FilterMatch::yes) return;
     const AckMessage ack(query.time, query.id, name);
-    if (!answer_at_home(shard, now, asker, ack.response)) direct.add(ack.message());
+    if (!deliver_reply_locally(shard, now, originator, ack.response)) direct.add(ack.message());
   });
   direct.send();
-  if (!acks || asker.relay_factor == 0) return to;
+  if (!acks || originator.relay_factor == 0) return to;
   shard.hosted.for_each([&](Hosted& member) {
     const std::string_view name = shard.hosted.name(member);
-    if (judge_filters(query.filters, name) != FilterMatch::yes) return;
-    relay_answer(shard, asker, AckMessage(query.time, query.id, name).serf_message());
+    if (evaluate_filters(query.filters, name) != FilterMatch::yes) return;
+    relay_reply(shard, originator, AckMessage(query.time, query.id, name).serf_message());
   });
   return to;
 }
 
-void report_query(ShardState& shard, Instant now, const Query& query, const AnswerableQuery& noted,
+void report_query(ShardState& shard, Instant now, const Query& query, const AnswerableQuery& stored,
                   bool by_tags) {
-  events::Query event{.number = noted.number,
+  events::Query event{.number = stored.number,
                       .time = query.time,
                       .id = query.id,
                       .flags = query.flags,
-                      .deadline = noted.deadline,
-                      .asker = noted.origin,
+                      .deadline = stored.deadline,
+                      .asker = stored.origin,
                       .from = query.source_node,
                       .name = query.name,
                       .payload = query.payload};
@@ -227,30 +231,30 @@ bool apply_query(ShardState& shard, Instant now, const Query& query) {
   ++shard.counters.queries_seen;
   shard.report.trace(now, TraceKind::query_seen, {.name = query.name, .from = query.source_node},
                      shard.counters);
-  const Asker asker{.endpoint = {IpAddress(query.address), query.port},
-                    .name = query.source_node,
-                    .relay_factor = query.relay_factor};
-  const Addressees to = acknowledge_all(shard, now, query, asker);
+  const QueryOriginator originator{.endpoint = {IpAddress(query.address), query.port},
+                                   .name = query.source_node,
+                                   .relay_factor = query.relay_factor};
+  const Addressees to = acknowledge_all(shard, now, query, originator);
   // The application evaluates tag filters, so it needs the query even if only another hosted member
   // may match.
   if (to.first || to.by_tags) {
-    const AnswerableQuery& noted =
+    const AnswerableQuery& stored =
         shard.answerable.add({.time = query.time,
                               .id = query.id,
-                              .origin = asker.endpoint,
+                              .origin = originator.endpoint,
                               .deadline = now + timeout_of(query.timeout_ns),
                               .relay_factor = query.relay_factor,
                               .filtered = query.filters.size() > 0},
                              query.source_node);
-    report_query(shard, now, query, noted, to.by_tags);
+    report_query(shard, now, query, stored, to.by_tags);
   } else {
     shard.report.trace(now, TraceKind::query_for_others, {.name = query.name}, shard.counters);
   }
   return (query.flags & Query::flag_no_broadcast) == 0;
 }
 
-void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
-                  const commands::Respond& command) {
+void respond_to_query(ShardState& shard, Instant now, std::uint64_t request_id,
+                      const commands::Respond& command) {
   const auto refuse = [&](CommandResult result, std::string_view text = {}) {
     shard.report.done(now, request_id, result, shard.options.serf.query_response_bytes_max,
                       text.empty() ? to_text(result) : text);
@@ -266,7 +270,7 @@ void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
                   "only the first hosted member can respond to a filtered query");
   }
   const std::size_t limit = shard.options.serf.query_response_bytes_max;
-  const LimitSentence too_long("response", limit);
+  const LimitMessage too_long("response", limit);
   if (command.payload.size() > limit) return refuse(CommandResult::too_large, too_long.text());
   const QueryResponse response{.time = query->time,
                                .id = query->id,
@@ -279,26 +283,26 @@ void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
   if (!out.ok() || out.size() > limit) {
     return refuse(CommandResult::too_large, too_long.text());
   }
-  if (first ? query->answered : has_answered(*self, query->number)) {
-    return refuse(CommandResult::already_answered);
+  if (first ? query->answered : has_responded(*self, query->number)) {
+    return refuse(CommandResult::already_responded);
   }
   if (now > query->deadline) return refuse(CommandResult::too_late);
   if (first) {
     query->answered = true;
   } else {
-    note_answered(*self, query->number);
+    record_responded(*self, query->number);
   }
-  const Asker asker{.endpoint = query->origin,
-                    .name = shard.answerable.source(*query),
-                    .relay_factor = query->relay_factor};
-  if (asker.endpoint.address.empty()) {
+  const QueryOriginator originator{.endpoint = query->origin,
+                                   .name = shard.answerable.source(*query),
+                                   .relay_factor = query->relay_factor};
+  if (originator.endpoint.address.empty()) {
     return refuse(CommandResult::refused, "query has no reply address");
   }
-  if (!answer_at_home(shard, now, asker, response)) {
-    send_user_message(shard, asker.endpoint, out.written());
+  if (!deliver_reply_locally(shard, now, originator, response)) {
+    send_user_message(shard, originator.endpoint, out.written());
   }
-  if (!relay_answer(shard, asker, out.written())) {
-    return refuse(CommandResult::too_large, LimitSentence("relayed response", limit).text());
+  if (!relay_reply(shard, originator, out.written())) {
+    return refuse(CommandResult::too_large, LimitMessage("relayed response", limit).text());
   }
   shard.report.done(now, request_id, CommandResult::ok);
 }
@@ -310,15 +314,15 @@ void acknowledge_query(ShardState& shard, Instant now, std::uint64_t request_id,
   if (shard.hosted.find(command.name) == nullptr) {
     return shard.report.done(now, request_id, CommandResult::not_hosted);
   }
-  const Asker asker{.endpoint = query->origin,
-                    .name = shard.answerable.source(*query),
-                    .relay_factor = query->relay_factor};
-  if (!asker.endpoint.address.empty()) {
+  const QueryOriginator originator{.endpoint = query->origin,
+                                   .name = shard.answerable.source(*query),
+                                   .relay_factor = query->relay_factor};
+  if (!originator.endpoint.address.empty()) {
     const AckMessage ack(query->time, query->id, command.name);
-    if (!answer_at_home(shard, now, asker, ack.response)) {
-      send_user_message(shard, asker.endpoint, ack.serf_message());
+    if (!deliver_reply_locally(shard, now, originator, ack.response)) {
+      send_user_message(shard, originator.endpoint, ack.serf_message());
     }
-    relay_answer(shard, asker, ack.serf_message());
+    relay_reply(shard, originator, ack.serf_message());
   }
   shard.report.done(now, request_id, CommandResult::ok);
 }
@@ -331,8 +335,8 @@ Duration default_query_timeout(const ShardState& shard) {
          retransmit_limit(shard.options.serf.query_timeout_mult, others + shard.hosted.size());
 }
 
-void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
-               const commands::Query& command) {
+void start_query(ShardState& shard, Instant now, std::uint64_t request_id,
+                 const commands::Query& command) {
   const Hosted* const self = first_member(shard);
   if (self == nullptr) return shard.report.done(now, request_id, CommandResult::not_alive);
   const std::size_t limit = shard.options.serf.query_bytes_max;
@@ -353,7 +357,7 @@ void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
   encode(query, out, SignedStyle::unsigned_form);
   if (!out.ok() || out.size() > limit) {
     return shard.report.done(now, request_id, CommandResult::too_large, limit,
-                             LimitSentence("query", limit).text());
+                             LimitMessage("query", limit).text());
   }
   const OpenQuery* const open = shard.open_queries.open({.want_acks = command.want_acks,
                                                          .id = query.id,
@@ -374,10 +378,10 @@ void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
 
 namespace {
 
-void report_stray(ShardState& shard, Instant now, const QueryResponse& response,
-                  std::string_view why) {
+void report_unmatched_reply(ShardState& shard, Instant now, const QueryResponse& response,
+                            std::string_view why) {
   ++shard.counters.query_answers_unmatched;
-  shard.report.trace(now, TraceKind::answer_stray,
+  shard.report.trace(now, TraceKind::reply_unmatched,
                      {.from = response.from, .number = to_number(response.time), .text = why},
                      shard.counters);
 }
@@ -385,11 +389,12 @@ void report_stray(ShardState& shard, Instant now, const QueryResponse& response,
 }  // namespace
 
 void apply_query_response(ShardState& shard, Instant now, const QueryResponse& response) {
-  shard.report.trace(now, TraceKind::answer_seen, {.from = response.from}, shard.counters);
+  shard.report.trace(now, TraceKind::reply_received, {.from = response.from}, shard.counters);
   OpenQuery* const query = shard.open_queries.find(response.time);
-  if (query == nullptr) return report_stray(shard, now, response, "reply for non-running query");
+  if (query == nullptr)
+    return report_unmatched_reply(shard, now, response, "reply for non-running query");
   if (query->id != response.id)
-    return report_stray(shard, now, response, "query reply ID mismatch");
+    return report_unmatched_reply(shard, now, response, "query reply ID mismatch");
   if (now > query->deadline) return;
   const bool is_ack = (response.flags & QueryResponse::flag_ack) != 0;
   if (is_ack && !query->want_acks) return;
@@ -417,7 +422,7 @@ namespace {
 
 // Delay before an early QueryDone. Serf's client discards responses that it has not yet printed if
 // the end follows them immediately.
-constexpr Duration last_words = std::chrono::milliseconds(200);
+constexpr Duration query_end_delay = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -434,7 +439,8 @@ void end_query(ShardState& shard, Instant now, std::uint64_t request_id,
                const commands::EndQuery& command) {
   const OpenQuery* const query = shard.open_queries.find_by_request_id(command.asked_by);
   if (query != nullptr && !query->ended) {
-    shard.wheel.arm(shard.query_timer(query->index), std::min(query->deadline, now + last_words));
+    shard.wheel.arm(shard.query_timer(query->index),
+                    std::min(query->deadline, now + query_end_delay));
   }
   shard.report.done(now, request_id, CommandResult::ok);
 }
@@ -452,12 +458,12 @@ void apply_relay(ShardState& shard, Instant now, const Relay& relay) {
         shard.counters);
   }
   ++shard.counters.query_answers_relayed;
-  shard.report.trace(now, TraceKind::answer_relayed, {.endpoint = to}, shard.counters);
+  shard.report.trace(now, TraceKind::reply_relayed, {.endpoint = to}, shard.counters);
   send_user_message(shard, to, relay.inner);
 }
 
-void relay_answer_for(ShardState& shard, const shard_messages::AnswerRelays& mail) {
-  send_to_relays(shard, mail.message, mail.members);
+void send_reply_relays(ShardState& shard, const shard_messages::ResponseRelays& message) {
+  send_to_relays(shard, message.message, message.members);
 }
 
 }  // namespace starling

@@ -20,10 +20,10 @@
 namespace starling {
 
 // Handlers for the query commands. Each reports its completion with `request_id`.
-void ask_query(ShardState& shard, Instant now, std::uint64_t request_id,
-               const commands::Query& command);
-void answer_query(ShardState& shard, Instant now, std::uint64_t request_id,
-                  const commands::Respond& command);
+void start_query(ShardState& shard, Instant now, std::uint64_t request_id,
+                 const commands::Query& command);
+void respond_to_query(ShardState& shard, Instant now, std::uint64_t request_id,
+                      const commands::Respond& command);
 void acknowledge_query(ShardState& shard, Instant now, std::uint64_t request_id,
                        const commands::Acknowledge& command);
 void end_query(ShardState& shard, Instant now, std::uint64_t request_id,
@@ -40,7 +40,7 @@ void apply_query_response(ShardState& shard, Instant now, const QueryResponse& r
 // Forwards a peer's ack or response to the query's originator.
 void apply_relay(ShardState& shard, Instant now, const Relay& relay);
 // Shard message handler: sends a relay message to random members that this shard owns.
-void relay_answer_for(ShardState& shard, const shard_messages::AnswerRelays& mail);
+void send_reply_relays(ShardState& shard, const shard_messages::ResponseRelays& message);
 
 // Timer handler of an open query: its deadline or early end has been reached.
 void query_due(ShardState& shard, Instant now, std::uint32_t index);

@@ -13,7 +13,7 @@ namespace {
 
 // Rows added to the new digest per poll. Each takes a few hundred nanoseconds.
 constexpr std::uint32_t rekey_rows_per_poll = 4'096;
-constexpr Duration between_portions = std::chrono::milliseconds(1);
+constexpr Duration rekey_batch_interval = std::chrono::milliseconds(1);
 
 // Size of a keyring in a shard message, where each key is prefixed by its length.
 constexpr std::size_t keyring_bytes_max = Keyring::keys_max * (1 + AesKey::bytes_max);
@@ -42,7 +42,7 @@ Keyring read_keyring(Bytes bytes) {
 }
 
 // Returns Serf's message for `error`.
-std::string_view refusal(KeyringError error) {
+std::string_view keyring_error_text(KeyringError error) {
   switch (error) {
     case KeyringError::full:
       return to_text(error);
@@ -54,13 +54,13 @@ std::string_view refusal(KeyringError error) {
   return {};
 }
 
-void work_with(ShardState& shard, const Keyring& keyring) {
+void install_keyring(ShardState& shard, const Keyring& keyring) {
   shard.keyring = keyring;
   shard.cipher.rekey(shard.keyring);
 }
 
 // Publishes to the other shards whether this shard's digest is complete.
-void note_epoch(ShardState& shard) {
+void publish_digest_epoch(ShardState& shard) {
   if (shard.alone()) return;
   const std::uint32_t under = static_cast<std::uint32_t>(shard.key_change.number) * 2;
   shard.view->shard(shard.id).digest_epoch.store(shard.sync->complete() ? under : under + 1,
@@ -71,11 +71,11 @@ void begin_new_digest(ShardState& shard, Instant now) {
   if (!shard.sync) return;
   SyncState& sync = *shard.sync;
   sync.digested_end = 0;
-  note_epoch(shard);
+  publish_digest_epoch(shard);
   sync.quiet_until = now + shard.options.swim.push_pull_interval;
   sync.digest.rekey(DigestKey(shard.keyring.primary().bytes()));
-  sync.digest.drop_cells();
-  sync.celled_end = 0;
+  sync.digest.drop_coded_symbols();
+  sync.encoded_end = 0;
   end_exchange(shard, now);
   rekey_digest_more(shard, now);
 }
@@ -100,7 +100,7 @@ void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
   if (shard.keyring.empty()) return refuse("No keyring to modify (encryption not enabled)");
   const std::optional<AesKey> key = AesKey::from(command.key);
   if (!key) return refuse("key size must be 16, 24 or 32 bytes");
-  if (under_way(shard, Purpose::keys)) {
+  if (request_pending(shard, Purpose::keys)) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
                              "another key change is in progress");
   }
@@ -109,33 +109,34 @@ void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
   const auto changed = command.change == Change::install ? keyring.add(*key)
                        : command.change == Change::use   ? keyring.use(*key)
                                                          : keyring.remove(*key);
-  if (!changed) return refuse(refusal(changed.error()));
+  if (!changed) return refuse(keyring_error_text(changed.error()));
   const bool another_primary = !(keyring.primary() == shard.keyring.primary());
   ++shard.key_change.number;
-  work_with(shard, keyring);
+  install_keyring(shard, keyring);
   if (another_primary) begin_new_digest(shard, now);
-  if (shard.sync) note_epoch(shard);
+  if (shard.sync) publish_digest_epoch(shard);
   if (shard.alone()) return shard.report.done(now, request_id, CommandResult::ok);
   shard.key_change.request_id = request_id;
-  ask_shards(shard, now, Purpose::keys, other_shards(shard), send_keys);
+  request_from_shards(shard, now, Purpose::keys, other_shards(shard), send_keys);
 }
 
-void take_keys(ShardState& shard, Instant now, ShardId from, const shard_messages::Keys& mail) {
+void install_shard_keys(ShardState& shard, Instant now, ShardId from,
+                        const shard_messages::Keys& message) {
   // A keyring may arrive twice, but an older one never follows a newer one.
-  if (shard.key_change.number != mail.number) {
-    shard.key_change.number = mail.number;
-    const Keyring keyring = read_keyring(mail.keyring);
+  if (shard.key_change.number != message.number) {
+    shard.key_change.number = message.number;
+    const Keyring keyring = read_keyring(message.keyring);
     const bool another_primary = !(keyring.primary() == shard.keyring.primary());
-    work_with(shard, keyring);
+    install_keyring(shard, keyring);
     if (another_primary) begin_new_digest(shard, now);
-    if (shard.sync) note_epoch(shard);
+    if (shard.sync) publish_digest_epoch(shard);
   }
-  post(shard, from, shard_messages::KeysTaken{.request = mail.request});
+  post(shard, from, shard_messages::KeysApplied{.request = message.request});
 }
 
-void keys_taken(ShardState& shard, Instant now, ShardId from,
-                const shard_messages::KeysTaken& mail) {
-  if (!take_answer(shard, Purpose::keys, from, mail.request)) return;
+void on_shard_keys_installed(ShardState& shard, Instant now, ShardId from,
+                             const shard_messages::KeysApplied& message) {
+  if (!record_shard_response(shard, Purpose::keys, from, message.request)) return;
   shard.report.done(now, std::exchange(shard.key_change.request_id, 0), CommandResult::ok);
 }
 
@@ -144,14 +145,14 @@ void rekey_digest_more(ShardState& shard, Instant now) {
   const auto slots = static_cast<std::uint32_t>(shard.members.slots_end());
   const std::uint32_t end = std::min(slots, sync.digested_end + rekey_rows_per_poll);
   for (std::uint32_t i = std::exchange(sync.digested_end, end); i < end; ++i) {
-    const DigestTerm mark = term_of_row(shard, Slot{i});
-    if (mark != DigestTerm{}) sync.digest.add(mark, DigestTable::InCells::no);
+    const DigestTerm term = term_of_row(shard, Slot{i});
+    if (term != DigestTerm{}) sync.digest.add(term, DigestTable::InCodedSymbols::no);
   }
   if (end == slots) {
     sync.digested_end = UINT32_MAX;
-    return note_epoch(shard);
+    return publish_digest_epoch(shard);
   }
-  shard.wheel.arm(timer(FixedTimer::digest_rekey), now + between_portions);
+  shard.wheel.arm(timer(FixedTimer::digest_rekey), now + rekey_batch_interval);
 }
 
 }  // namespace starling

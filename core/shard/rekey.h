@@ -20,10 +20,11 @@ namespace starling {
 void change_keys(ShardState& shard, Instant now, std::uint64_t request_id,
                  const commands::ChangeKeys& command);
 // On the other shards: installs the keyring from shard 0 and acknowledges it.
-void take_keys(ShardState& shard, Instant now, ShardId from, const shard_messages::Keys& mail);
+void install_shard_keys(ShardState& shard, Instant now, ShardId from,
+                        const shard_messages::Keys& message);
 // On shard 0: records that shard `from` uses the new keyring.
-void keys_taken(ShardState& shard, Instant now, ShardId from,
-                const shard_messages::KeysTaken& mail);
+void on_shard_keys_installed(ShardState& shard, Instant now, ShardId from,
+                             const shard_messages::KeysApplied& message);
 
 // Adds the next batch of rows to the digest for the new key. Rearms its timer while rows remain.
 void rekey_digest_more(ShardState& shard, Instant now);

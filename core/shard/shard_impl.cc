@@ -42,11 +42,11 @@ namespace {
 constexpr std::size_t commands_per_poll = 64;
 // Timers fired per poll. Each takes a few microseconds; an expiring suspicion takes longest.
 constexpr std::uint32_t timers_per_poll = 64;
-constexpr Duration timers_yield_for = std::chrono::milliseconds(1);
+constexpr Duration timer_yield_max = std::chrono::milliseconds(1);
 
 // Interval for rechecking whether the application has drained events, or whether the other shards
 // have read their input after a pause.
-constexpr Duration between_looks = std::chrono::milliseconds(10);
+constexpr Duration backlog_recheck_interval = std::chrono::milliseconds(10);
 
 // Returns the maximum number of tx buffers that one timer can fill.
 std::size_t packets_of_timer(const ShardState& shard) {
@@ -68,8 +68,8 @@ std::size_t ShardImpl::footprint(const EngineOptions& options) {
 }
 
 ShardImpl::ShardImpl(Arena& arena, const EngineOptions& options, Instant start_at,
-                     EventWriter events, RingReader commands, ShardPlacement place)
-    : shard_(arena, options, start_at, std::move(events), std::move(place)),
+                     EventWriter events, RingReader commands, ShardPlacement placement)
+    : shard_(arena, options, start_at, std::move(events), std::move(placement)),
       commands_(std::move(commands)) {
   start(start_at);
 }
@@ -98,19 +98,19 @@ void ShardImpl::start(Instant now) {
   arm(FixedTimer::reap, serf.reap_interval);
   arm(FixedTimer::reconnect, serf.reconnect_interval);
   arm(FixedTimer::queue_check, serf.queue_check_interval);
-  arm(FixedTimer::followers, std::min<Duration>(swim.probe_interval, std::chrono::seconds(1)));
+  arm(FixedTimer::successors, std::min<Duration>(swim.probe_interval, std::chrono::seconds(1)));
   shard_.publish();
 }
 
 PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
                            const Budget& budget) {
-  note_turn(shard_, now);
+  record_poll_start(shard_, now);
   shard_.pause_guard.begin(now);
   // Check before reading shard messages, so that this poll sees everything the other shards
   // forwarded.
   const Instant pause = shard_.pause_guard.since();
-  const bool others_heard =
-      pause == Instant::min() || shard_.alone() || shard_.view->heard_since(pause, shard_.id);
+  const bool others_caught_up =
+      pause == Instant::min() || shard_.alone() || shard_.view->drained_since(pause, shard_.id);
   shard_.out.lend(tx);
   shard_.out.drop_taken_ops();
   shard_.report.flush(now, shard_.members, shard_.serf,
@@ -118,27 +118,27 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   set_queue_times(shard_, now);
 
   const Commands commands = take_commands(now, budget);
-  shard_.overload.full_polls = rx.size() >= burst_usual ? shard_.overload.full_polls + 1 : 0;
+  shard_.overload.full_polls = rx.size() >= rx_burst_size ? shard_.overload.full_polls + 1 : 0;
   const bool more_shard_messages = apply_shard_messages(shard_, now, budget);
   const std::size_t taken = apply_packets(shard_, now, rx, budget);
   const bool all_read = rx.empty() && !more_shard_messages;
-  if (all_read && others_heard) shard_.pause_guard.caught_up();
+  if (all_read && others_caught_up) shard_.pause_guard.caught_up();
   shard_.out.begin_timers();
   // The input that the budget deferred may contain the ack that a timer is waiting for.
   const bool cut_short = budget.clock != nullptr && (taken < rx.size() || more_shard_messages) &&
-                         shard_.wheel.next_due() > now - timers_yield_for;
+                         shard_.wheel.next_due() > now - timer_yield_max;
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
   event_gossip_tick(shard_, now);
   urgent_tick(shard_, now);
   notify_lone_successors(shard_, now);
-  tell_events(shard_, now);
+  deliver_user_events(shard_, now);
   finish_broadcasts(shard_, now);
-  tell_stats(shard_, now);
+  report_pending_stats(shard_, now);
   arm_gossip(now);
   shard_.publish();
   if (rx.empty() && !shard_.alone()) {
-    // Pairs with the acquire load in NodeView::heard_since().
+    // Pairs with the acquire load in NodeView::drained_since().
     shard_.view->shard(shard_.id).last_drained.store(now.time_since_epoch().count(),
                                                      std::memory_order_release);
   }
@@ -150,13 +150,15 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   result.shards_to_wake = shard_.queues.take_written();
   result.events_ready = shard_.report.take_sent() || commands.taken > 0;
   const bool more = more_shard_messages || !all_fired || taken < rx.size() || commands.more;
-  result.next_due = more ? now : timers_wait ? now + between_looks : shard_.wheel.next_due();
+  result.next_due = more          ? now
+                    : timers_wait ? now + backlog_recheck_interval
+                                  : shard_.wheel.next_due();
   // Nothing wakes the shard when the application drains its events, so poll again soon.
   if (commands.waiting || shard_.report.waits()) {
-    result.next_due = std::min(result.next_due, now + between_looks);
+    result.next_due = std::min(result.next_due, now + backlog_recheck_interval);
   }
   shard_.pause_guard.end(result.next_due);
-  shard_.overload.turn_due = result.next_due;
+  shard_.overload.poll_due = result.next_due;
   return result;
 }
 
@@ -165,7 +167,7 @@ ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) 
   Commands commands;
   const auto take = [&](Bytes record) { route_command(shard_, now, record); };
   while (!commands.more) {
-    if (!takes_commands(shard_)) {
+    if (!accepts_commands(shard_)) {
       commands.waiting = !commands_.empty();
       break;
     }
@@ -177,7 +179,7 @@ ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) 
 
 bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
   shard_.out.drop_taken_ops();
-  if (!shard_.out.takes_stream_events()) return false;
+  if (!shard_.out.accepts_stream_events()) return false;
   if (!apply_liveness_event(shard_, now, event)) apply_stream_event(shard_, now, event);
   return true;
 }
@@ -194,10 +196,10 @@ void ShardImpl::arm_gossip(Instant now) {
   // and an update would advance only one hop per interval.
   const TimerId surplus = timer(FixedTimer::gossip_surplus);
   if (shard_.announcements_queued && !shard_.is_overloaded() && !shard_.wheel.armed(surplus)) {
-    shard_.wheel.arm(surplus, std::max(now, gossip_news_ + interval));
+    shard_.wheel.arm(surplus, std::max(now, last_announce_round_ + interval));
   }
   if (shard_.wheel.armed(tick)) return;
-  if (shard_.alone() && !anything_to_gossip(shard_)) return;
+  if (shard_.alone() && !has_queued_gossip(shard_)) return;
   shard_.wheel.arm(tick, gossip_tick_ + ((now - gossip_tick_) / interval + 1) * interval);
 }
 
@@ -230,10 +232,10 @@ bool ShardImpl::fire(Instant now, TimerId id) {
     query_due(shard_, now, number - ranges.queries);
   } else if (number < ranges.leaves) {
     probe_stage_due(shard_, now, shard_.hosted.at(number - ranges.probes));
-  } else if (number < ranges.watches) {
+  } else if (number < ranges.heartbeats) {
     leave_due(shard_, now, shard_.hosted.at(number - ranges.leaves));
   } else if (number < ranges.suspicions) {
-    heartbeat_due(shard_, now, number - ranges.watches);
+    heartbeat_due(shard_, now, number - ranges.heartbeats);
   } else {
     suspicion_due(shard_, now, Slot{number - ranges.suspicions});
   }
@@ -262,14 +264,14 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
       return queue_check_tick(shard_, now);
     case FixedTimer::gossip_surplus:
       if (!shard_.announcements_queued ||
-          now < gossip_news_ + shard_.options.swim.gossip_interval) {
+          now < last_announce_round_ + shard_.options.swim.gossip_interval) {
         return gossip_surplus_tick(shard_, now);
       }
       shard_.announcements_queued = false;
-      gossip_news_ = now;
+      last_announce_round_ = now;
       return gossip_tick(shard_, now);
     case FixedTimer::requests:
-      return ask_again(shard_, now);
+      return resend_requests(shard_, now);
     case FixedTimer::leave_more:
       return leave_more(shard_, now);
     case FixedTimer::event_repair:
@@ -279,18 +281,18 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
     case FixedTimer::event_gossip:
       return event_gossip_due(shard_, now);
     case FixedTimer::event_wants:
-      return ask_for_events(shard_, now);
+      return request_events(shard_, now);
     case FixedTimer::member_wants:
-      return ask_about_members(shard_, now);
+      return request_member_updates(shard_, now);
     case FixedTimer::provisional_events:
       return shard_.events.confirm_provisional();
     case FixedTimer::event_trace:
       return event_trace_due(shard_, now);
     case FixedTimer::digest_rekey:
       return rekey_digest_more(shard_, now);
-    case FixedTimer::cells:
-      return cells_due(shard_, now);
-    case FixedTimer::followers:
+    case FixedTimer::coded_symbols:
+      return coded_symbols_due(shard_, now);
+    case FixedTimer::successors:
       if (refresh_successors(shard_, now)) choose_liveness_targets(shard_, now);
       return;
     case FixedTimer::host_failures:

@@ -15,14 +15,14 @@ namespace starling {
 class ShardImpl {
  public:
   ShardImpl(Arena& arena, const EngineOptions& options, Instant start, EventWriter events,
-            RingReader commands, ShardPlacement place = {});
+            RingReader commands, ShardPlacement placement = {});
   static std::size_t footprint(const EngineOptions& options);
 
   PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
                   const Budget& budget = {});
   bool on_stream(Instant now, const StreamEvent& event);
-  // See Shard::wants_streams.
-  bool wants_streams() const { return shard_.alone() || shard_.queues.roomy(); }
+  // See Shard::accepts_stream_events.
+  bool accepts_stream_events() const { return shard_.alone() || shard_.queues.roomy(); }
   // See Shard::has_shard_messages.
   bool has_shard_messages() const { return shard_.queues.waiting(); }
   std::span<const StreamOp> take_stream_ops() { return shard_.out.take_stream_ops(); }
@@ -47,8 +47,8 @@ class ShardImpl {
 
   ShardState shard_;
   RingReader commands_;
-  Instant gossip_tick_{};  // last tick, or the start; later ticks follow at whole intervals
-  Instant gossip_news_{};  // last extra round for announcements by id
+  Instant gossip_tick_{};          // last tick, or the start; later ticks follow at whole intervals
+  Instant last_announce_round_{};  // last extra round for announcements by id
 };
 
 }  // namespace starling

@@ -41,8 +41,8 @@ namespace {
 
 // Messages taken from each sender between checks for free tx buffers, and the number of such
 // batches per poll. One burst of packets produces no more than that.
-constexpr std::size_t shard_messages_per_poll = 32;
-constexpr int helpings_per_poll = 8;
+constexpr std::size_t shard_messages_per_batch = 32;
+constexpr int shard_batches_per_poll = 8;
 
 void apply_merged(ShardState& shard, Instant now, Bytes message) {
   const Bytes body = message.subspan(1);
@@ -65,161 +65,198 @@ void apply_merged(ShardState& shard, Instant now, Bytes message) {
 
 // Returns the hosted member with this id, or nullptr if the id was freed or reused.
 Hosted* hosted_at(ShardState& shard, HostedId id, std::uint32_t generation) {
-  const std::uint32_t place = to_number(id);
-  if (place >= shard.hosted.end()) return nullptr;
-  Hosted& member = shard.hosted.at(place);
+  const std::uint32_t index = to_number(id);
+  if (index >= shard.hosted.end()) return nullptr;
+  Hosted& member = shard.hosted.at(index);
   return member.used && member.generation == generation ? &member : nullptr;
 }
 
 // Visitor that dispatches each shard message type.
-struct ShardMessageIn {
+struct ShardMessageVisitor {
   ShardState& shard;
   Instant now;
   ShardId from;
 
   // ---- input from the network
 
-  void operator()(const shard_messages::MessageBatch& mail) {
+  void operator()(const shard_messages::MessageBatch& incoming) {
     std::array<RoutedMessage, batch_messages_max> routed_messages;
-    const std::size_t count = read_batch(mail.routed_messages, routed_messages);
-    apply_routed_messages(shard, now, mail.from, std::span(routed_messages).first(count));
+    const std::size_t count = read_batch(incoming.routed_messages, routed_messages);
+    apply_routed_messages(shard, now, incoming.from, std::span(routed_messages).first(count));
   }
-  void operator()(const shard_messages::Merged& mail) { apply_merged(shard, now, mail.message); }
-  void operator()(const shard_messages::LeftListed& mail) {
-    list_as_left(shard, mail.merge, mail.name, hash_name(mail.name));
+  void operator()(const shard_messages::Merged& incoming) {
+    apply_merged(shard, now, incoming.message);
   }
-  void operator()(const shard_messages::StatusListed& mail) {
-    apply_listed_status(shard, now, mail.merge, {mail.name, hash_name(mail.name), mail.time});
+  void operator()(const shard_messages::LeftListed& incoming) {
+    list_as_left(shard, incoming.merge, incoming.name, hash_name(incoming.name));
+  }
+  void operator()(const shard_messages::StatusListed& incoming) {
+    apply_listed_status(shard, now, incoming.merge,
+                        {incoming.name, hash_name(incoming.name), incoming.time});
   }
 
   // ---- sending to members that this shard owns
 
-  void operator()(const shard_messages::Gossip& mail) { send_for_others(shard, now, from, mail); }
-  void operator()(const shard_messages::HostSuspected& mail) {
-    look_for_others_at(shard, now, mail);
+  void operator()(const shard_messages::Gossip& incoming) {
+    forward_shard_gossip(shard, now, from, incoming);
   }
-  void operator()(const shard_messages::Urgent& mail) { notify_successors_for(shard, mail); }
-  void operator()(const shard_messages::Extension& mail) { forward_extension(shard, from, mail); }
-  void operator()(const shard_messages::EventsOf& mail) {
-    note_events_of(shard, now, mail.peer, mail.sum);
+  void operator()(const shard_messages::HostSuspected& incoming) {
+    check_host_failure(shard, now, incoming);
   }
-  void operator()(const shard_messages::TracePeersWanted& mail) {
-    name_trace_peers(shard, from, mail);
+  void operator()(const shard_messages::Urgent& incoming) {
+    notify_successors_for(shard, incoming);
   }
-  void operator()(const shard_messages::TracePeer& mail) { ask_trace_peer(shard, now, mail); }
-  void operator()(const shard_messages::RelayWanted& mail) { relay_for(shard, from, mail); }
-  void operator()(const shard_messages::RelaySent& mail) { relay_sent(shard, mail); }
-  void operator()(const shard_messages::VotersRequest& mail) { select_voters(shard, from, mail); }
-  void operator()(const shard_messages::Voters& mail) { voters_named(shard, mail); }
-  void operator()(const shard_messages::AnswerRelays& mail) { relay_answer_for(shard, mail); }
-  void operator()(const shard_messages::PeerWanted& mail) { name_peer(shard, from, mail); }
-  void operator()(const shard_messages::Peer& mail) {
-    const bool repair = mail.use == PeerUse::event_repair;
+  void operator()(const shard_messages::Extension& incoming) {
+    forward_extension(shard, from, incoming);
+  }
+  void operator()(const shard_messages::PeerEventChecksum& incoming) {
+    on_peer_event_checksum(shard, now, incoming.peer, incoming.sum);
+  }
+  void operator()(const shard_messages::TracePeersRequest& incoming) {
+    report_trace_peers(shard, from, incoming);
+  }
+  void operator()(const shard_messages::TracePeer& incoming) {
+    on_trace_peer(shard, now, incoming);
+  }
+  void operator()(const shard_messages::RelayRequest& incoming) {
+    relay_for(shard, from, incoming);
+  }
+  void operator()(const shard_messages::RelaySent& incoming) { relay_sent(shard, incoming); }
+  void operator()(const shard_messages::VotersRequest& incoming) {
+    select_voters(shard, from, incoming);
+  }
+  void operator()(const shard_messages::Voters& incoming) { apply_voters(shard, incoming); }
+  void operator()(const shard_messages::ResponseRelays& incoming) {
+    send_reply_relays(shard, incoming);
+  }
+  void operator()(const shard_messages::PeerRequest& incoming) {
+    report_random_peer(shard, from, incoming);
+  }
+  void operator()(const shard_messages::Peer& incoming) {
+    const bool repair = incoming.use == PeerUse::event_repair;
     const Purpose purpose = repair ? Purpose::repair_peer : Purpose::push_pull_peer;
-    if (!take_answer(shard, purpose, from, mail.request) || !mail.found) return;
-    if (repair) return repair_events_from(shard, now, mail.name, mail.at);
-    if (shard.sync) return compare_with(shard, now, mail.name, mail.at);
-    dial_push_pull(shard, now, mail.at, {});
+    if (!record_shard_response(shard, purpose, from, incoming.request) || !incoming.found) return;
+    if (repair) return repair_events_from(shard, now, incoming.name, incoming.at);
+    if (shard.sync) return compare_with(shard, now, incoming.name, incoming.at);
+    dial_push_pull(shard, now, incoming.at, {});
   }
 
   // ---- streams
 
-  void operator()(const shard_messages::Dial& mail) {
-    dial_join(shard, now, mail.at, {.join = true});
+  void operator()(const shard_messages::Dial& incoming) {
+    dial_join(shard, now, incoming.at, {.join = true});
   }
-  void operator()(const shard_messages::StreamPing& mail) {
-    dial_ping(shard, now, mail.to, {mail.probe, mail.until, mail.ping});
+  void operator()(const shard_messages::StreamPing& incoming) {
+    dial_ping(shard, now, incoming.to, {incoming.probe, incoming.until, incoming.ping});
   }
-  void operator()(const shard_messages::StreamPingAcked& mail) {
-    stream_ping_acked(shard, mail.probe);
+  void operator()(const shard_messages::StreamPingAcked& incoming) {
+    stream_ping_acked(shard, incoming.probe);
   }
-  void operator()(const shard_messages::LivenessRequest& mail) {
-    request_liveness(shard, now, from, mail.wishes);
+  void operator()(const shard_messages::LivenessRequest& incoming) {
+    request_liveness(shard, now, from, incoming.targets);
   }
-  void operator()(const shard_messages::LivenessClosed& mail) { liveness_closed(shard, now, mail); }
-  void operator()(const shard_messages::LocalStateRequest& mail) {
-    give_local_state(shard, from, mail);
+  void operator()(const shard_messages::LivenessClosed& incoming) {
+    liveness_closed(shard, now, incoming);
   }
-  void operator()(const shard_messages::LocalState& mail) {
-    if (take_local_state(shard, from, mail)) state_gathered(shard, now);
+  void operator()(const shard_messages::LocalStateRequest& incoming) {
+    send_local_state_part(shard, from, incoming);
+  }
+  void operator()(const shard_messages::LocalState& incoming) {
+    if (receive_local_state_part(shard, from, incoming)) state_gathered(shard, now);
   }
 
   // ---- coordinates and digests
 
-  void operator()(const shard_messages::Measured& mail) { apply_measurement(shard, now, mail); }
-  void operator()(const shard_messages::OwnCoordinate& mail) { take_own_coordinate(shard, mail); }
-  void operator()(const shard_messages::CoordinateUseless& mail) {
-    forget_coordinate(shard, mail.name);
+  void operator()(const shard_messages::Measured& incoming) {
+    apply_measurement(shard, now, incoming);
   }
-  void operator()(const shard_messages::SyncPart& mail) { do_part(shard, now, mail); }
-  void operator()(const shard_messages::SyncUnseen& mail) {
-    if (shard.sync) send_unseen(shard, now, mail);
+  void operator()(const shard_messages::OwnCoordinate& incoming) {
+    store_own_coordinate(shard, incoming);
   }
-  void operator()(const shard_messages::SyncFailed& mail) {
-    if (shard.sync) ask_about_failed(shard, now, mail.question, mail.peer);
+  void operator()(const shard_messages::ForgetCoordinate& incoming) {
+    forget_coordinate(shard, incoming.name);
   }
-  void operator()(const shard_messages::SyncWait& mail) {
-    post(shard, from, shard_messages::SyncThrough{.number = mail.number});
+  void operator()(const shard_messages::SyncPart& incoming) {
+    handle_sync_part(shard, now, incoming);
   }
-  void operator()(const shard_messages::SyncThrough& mail) {
-    take_through(shard, now, from, mail.number);
+  void operator()(const shard_messages::SyncUnseen& incoming) {
+    if (shard.sync) send_unseen(shard, now, incoming);
   }
-  void operator()(const shard_messages::CellsWanted&) {
-    if (shard.sync && !shard.wheel.armed(timer(FixedTimer::cells))) gather_cells(shard, now);
+  void operator()(const shard_messages::SyncFailed& incoming) {
+    if (shard.sync) request_left_members_of_shard(shard, now, incoming.question, incoming.peer);
+  }
+  void operator()(const shard_messages::SyncBarrier& incoming) {
+    post(shard, from, shard_messages::SyncBarrierAck{.number = incoming.number});
+  }
+  void operator()(const shard_messages::SyncBarrierAck& incoming) {
+    on_sync_barrier_ack(shard, now, from, incoming.number);
+  }
+  void operator()(const shard_messages::CodedSymbolsRequest&) {
+    if (shard.sync && !shard.wheel.armed(timer(FixedTimer::coded_symbols)))
+      build_coded_symbols(shard, now);
   }
 
   // ---- application commands
 
-  void operator()(const shard_messages::Command& mail) {
+  void operator()(const shard_messages::Command& incoming) {
     ++shard.commands.taken;
-    apply_command(shard, now, decode_command(mail.record));
+    apply_command(shard, now, decode_command(incoming.record));
   }
   // The owner shard decides whether to host the member; the others only record its name.
-  void operator()(const shard_messages::Host& mail) {
-    if (mail.home) ++shard.commands.taken;
-    const HostProblem problem =
-        host_at(shard, now, mail.id, {mail.name, mail.advertise, mail.meta});
-    if (problem == HostProblem::none) {
-      shard.hosted.at(to_number(mail.id)).generation = mail.generation;
+  void operator()(const shard_messages::Host& incoming) {
+    if (incoming.home) ++shard.commands.taken;
+    const HostError error =
+        host_at(shard, now, incoming.id, {incoming.name, incoming.advertise, incoming.meta});
+    if (error == HostError::none) {
+      shard.hosted.at(to_number(incoming.id)).generation = incoming.generation;
     } else {
-      post_all(shard, shard_messages::Unhosted{.id = mail.id, .generation = mail.generation});
+      post_all(shard,
+               shard_messages::Unhosted{.id = incoming.id, .generation = incoming.generation});
     }
-    if (mail.home) answer_host(shard, now, mail.request_id, problem);
+    if (incoming.home) complete_host_command(shard, now, incoming.request_id, error);
   }
-  void operator()(const shard_messages::Unhosted& mail) {
-    Hosted* const member = hosted_at(shard, mail.id, mail.generation);
+  void operator()(const shard_messages::Unhosted& incoming) {
+    Hosted* const member = hosted_at(shard, incoming.id, incoming.generation);
     if (member == nullptr) return;
     end_probe(shard, *member);
     shard.hosted.remove(*member);
   }
-  void operator()(const shard_messages::LeaveWanted& mail) {
+  void operator()(const shard_messages::LeaveRequest& incoming) {
     // Once started, the leave continues on its own timer.
     if (!shard.wheel.armed(timer(FixedTimer::leave_more))) leave_more(shard, now);
-    post(shard, from, shard_messages::LeaveBegun{.request = mail.request});
+    post(shard, from, shard_messages::LeaveBegun{.request = incoming.request});
   }
-  void operator()(const shard_messages::LeaveBegun& mail) {
-    take_answer(shard, Purpose::leave, from, mail.request);
+  void operator()(const shard_messages::LeaveBegun& incoming) {
+    record_shard_response(shard, Purpose::leave, from, incoming.request);
   }
-  void operator()(const shard_messages::Leaving& mail) {
-    Hosted* const member = hosted_at(shard, mail.id, mail.generation);
+  void operator()(const shard_messages::Leaving& incoming) {
+    Hosted* const member = hosted_at(shard, incoming.id, incoming.generation);
     if (member == nullptr) return;
-    shard.hosted.set_leave(*member, mail.stage);
+    shard.hosted.set_leave(*member, incoming.stage);
     if (member->leave == LeaveStage::left) member_has_left(shard, now);
   }
   void operator()(const shard_messages::Announce&) { announce_own_joins(shard, now); }
-  void operator()(const shard_messages::Health& mail) {
-    Hosted& member = shard.hosted.at(to_number(mail.id));
-    if (member.used) change_health(shard, now, member, mail.change);
+  void operator()(const shard_messages::Health& incoming) {
+    Hosted& member = shard.hosted.at(to_number(incoming.id));
+    if (member.used) change_health(shard, now, member, incoming.change);
   }
-  void operator()(const shard_messages::StatsWanted& mail) { send_stats(shard, from, mail); }
-  void operator()(const shard_messages::StatsPart& mail) { add_stats(shard, now, from, mail); }
-  void operator()(const shard_messages::Keys& mail) { take_keys(shard, now, from, mail); }
-  void operator()(const shard_messages::KeysTaken& mail) { keys_taken(shard, now, from, mail); }
+  void operator()(const shard_messages::StatsRequest& incoming) {
+    send_stats(shard, from, incoming);
+  }
+  void operator()(const shard_messages::StatsPart& incoming) {
+    add_stats(shard, now, from, incoming);
+  }
+  void operator()(const shard_messages::Keys& incoming) {
+    install_shard_keys(shard, now, from, incoming);
+  }
+  void operator()(const shard_messages::KeysApplied& incoming) {
+    on_shard_keys_installed(shard, now, from, incoming);
+  }
 };
 
 // Returns the owner of the hosted member `name`, or of the first hosted member if `name` is empty.
 ShardId home_of(ShardState& shard, std::string_view name) {
-  const Hosted* member = name.empty() ? shard.hosted.speaker() : shard.hosted.find(name);
+  const Hosted* member = name.empty() ? shard.hosted.representative() : shard.hosted.find(name);
   if (name.empty() && shard.hosted.end() > 0 && shard.hosted.at(0).used)
     member = &shard.hosted.at(0);
   return member == nullptr ? shard.id : shard.home(*member);
@@ -238,10 +275,10 @@ struct CommandOwner {
   ShardId operator()(const commands::DirectMessage& command) {
     if (!command.to.empty()) return owner(command.to);
     if (command.at.port != 0) return shard.id;
-    const auto dealt = shard.view->deal(&ShardView::live_starling_peers, shard.rng, 1);
-    const auto shard_id = std::ranges::find(dealt, std::uint8_t{1});
-    return shard_id == dealt.end() ? shard.id
-                                   : ShardId{static_cast<std::uint8_t>(shard_id - dealt.begin())};
+    const auto shares = shard.view->distribute(&ShardView::live_starling_peers, shard.rng, 1);
+    const auto shard_id = std::ranges::find(shares, std::uint8_t{1});
+    return shard_id == shares.end() ? shard.id
+                                    : ShardId{static_cast<std::uint8_t>(shard_id - shares.begin())};
   }
   ShardId operator()(const auto&) { return shard.id; }  // commands::Host contacts the owner itself
 
@@ -252,12 +289,12 @@ struct CommandOwner {
 
 bool apply_shard_messages(ShardState& shard, Instant now, const Budget& budget) {
   if (shard.alone()) return false;
-  for (int helping = 0; helping < helpings_per_poll; ++helping) {
+  for (int batch = 0; batch < shard_batches_per_poll; ++batch) {
     // Handlers may send packets, so messages stay queued while tx buffers are short.
     if (shard.out.packets_left() <= shard.out.packets_reserved()) return true;
-    const bool more =
-        shard.queues.drain(shard_messages_per_poll, [&](ShardId from, const ShardMessage& mail) {
-          std::visit(ShardMessageIn{shard, now, from}, mail);
+    const bool more = shard.queues.drain(
+        shard_messages_per_batch, [&](ShardId from, const ShardMessage& incoming) {
+          std::visit(ShardMessageVisitor{shard, now, from}, incoming);
         });
     if (!more) return false;
     if (budget.spent()) break;
@@ -265,10 +302,10 @@ bool apply_shard_messages(ShardState& shard, Instant now, const Budget& budget) 
   return true;
 }
 
-bool takes_commands(const ShardState& shard) {
+bool accepts_commands(const ShardState& shard) {
   if (shard.report.behind()) return false;
   if (shard.alone()) return true;
-  if (!takes_stats(shard) || !shard.queues.takes_commands()) return false;
+  if (!can_queue_stats_request(shard) || !shard.queues.accepts_commands()) return false;
   for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
     const auto& done =
         shard.view->shard(ShardId{static_cast<std::uint8_t>(shard_id)}).commands_done;

@@ -11,7 +11,7 @@ bool apply_shard_messages(ShardState& shard, Instant now, const Budget& budget =
 
 // Returns whether shard 0 may take a command now. That requires space for the completion event on
 // any shard, and space in the other shards' queues.
-bool takes_commands(const ShardState& shard);
+bool accepts_commands(const ShardState& shard);
 // On shard 0: executes a serialized command, or forwards it to the shard that owns its subject.
 void route_command(ShardState& shard, Instant now, Bytes record);
 

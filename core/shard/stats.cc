@@ -13,7 +13,8 @@ std::uint32_t age_ms(const Dissemination& queue) {
   return static_cast<std::uint32_t>(queue.oldest_age() / std::chrono::milliseconds(1));
 }
 
-void answer_stats(ShardState& shard, Instant now, std::uint64_t request_id, const Stats& stats) {
+void report_stats_event(ShardState& shard, Instant now, std::uint64_t request_id,
+                        const Stats& stats) {
   shard.report.answer(now, events::Stats{.request_id = request_id, .stats = stats});
 }
 
@@ -22,40 +23,40 @@ void begin_gathering(ShardState& shard, Instant now) {
   gathering.asked = std::exchange(gathering.next, {});
   gathering.complete = false;
   gathering.sum = stats_of(shard);
-  ask_shards(shard, now, Purpose::stats, other_shards(shard),
-             [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
-               post(asker, shard_id, shard_messages::StatsWanted{.request = number});
-             });
+  request_from_shards(shard, now, Purpose::stats, other_shards(shard),
+                      [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
+                        post(asker, shard_id, shard_messages::StatsRequest{.request = number});
+                      });
 }
 
 }  // namespace
 
-void want_stats(ShardState& shard, Instant now, std::uint64_t request_id) {
+void request_node_stats(ShardState& shard, Instant now, std::uint64_t request_id) {
   if (request_id == 0) return;
-  if (shard.alone()) return answer_stats(shard, now, request_id, stats_of(shard));
+  if (shard.alone()) return report_stats_event(shard, now, request_id, stats_of(shard));
   StatsGathering& gathering = shard.stats;
-  CHECK(takes_stats(shard));
+  CHECK(can_queue_stats_request(shard));
   gathering.next.all[gathering.next.count++] = request_id;
   if (gathering.asked.count == 0) begin_gathering(shard, now);
 }
 
-void send_stats(ShardState& shard, ShardId to, const shard_messages::StatsWanted& mail) {
-  post(shard, to, shard_messages::StatsPart{.request = mail.request, .stats = stats_of(shard)});
+void send_stats(ShardState& shard, ShardId to, const shard_messages::StatsRequest& message) {
+  post(shard, to, shard_messages::StatsPart{.request = message.request, .stats = stats_of(shard)});
 }
 
 void add_stats(ShardState& shard, Instant now, ShardId from,
-               const shard_messages::StatsPart& mail) {
-  if (!awaits(shard, Purpose::stats, from, mail.request)) return;
-  shard.stats.sum.add(mail.stats);
-  if (!take_answer(shard, Purpose::stats, from, mail.request)) return;
+               const shard_messages::StatsPart& message) {
+  if (!awaits(shard, Purpose::stats, from, message.request)) return;
+  shard.stats.sum.add(message.stats);
+  if (!record_shard_response(shard, Purpose::stats, from, message.request)) return;
   shard.stats.complete = true;
-  tell_stats(shard, now);
+  report_pending_stats(shard, now);
 }
 
-void tell_stats(ShardState& shard, Instant now) {
+void report_pending_stats(ShardState& shard, Instant now) {
   StatsGathering& gathering = shard.stats;
   while (gathering.complete && gathering.asked.count > 0 && !shard.report.behind()) {
-    answer_stats(shard, now, gathering.asked.all[--gathering.asked.count], gathering.sum);
+    report_stats_event(shard, now, gathering.asked.all[--gathering.asked.count], gathering.sum);
   }
   if (gathering.asked.count == 0 && gathering.next.count > 0) begin_gathering(shard, now);
 }
@@ -75,8 +76,8 @@ Stats stats_of(const ShardState& shard) {
     stats.health_score = static_cast<std::uint32_t>(shard.health(first));
     stats.incarnation = to_number(first.incarnation);
   }
-  for (std::uint32_t place = 0; place < shard.hosted.end(); ++place) {
-    const Hosted& member = shard.hosted.at(place);
+  for (std::uint32_t index = 0; index < shard.hosted.end(); ++index) {
+    const Hosted& member = shard.hosted.at(index);
     if (!member.used) continue;
     stats.incarnation_max = std::max(stats.incarnation_max, to_number(member.incarnation));
     if (member.slot == no_slot) continue;

@@ -39,7 +39,7 @@ void InboundStream::reset(bool accepted) {
   plain_bytes_ = 0;
   stage_ = accepted ? Stage::label : Stage::layer;
   nothing_yet_ = true;
-  answer_ = false;
+  error_response_ = false;
 }
 
 Decoded<StreamProgress> InboundStream::feed(Bytes chunk, InboundSink& sink) {
@@ -173,9 +173,9 @@ void InboundStream::read_plain(Bytes plain, InboundSink& sink) {
   }
 }
 
-void InboundStream::fail(const WireError& error, bool answer) {
+void InboundStream::fail(const WireError& error, bool respond) {
   error_ = error;
-  answer_ = answer;
+  error_response_ = respond;
   stage_ = Stage::failed;
 }
 

@@ -49,7 +49,7 @@ class InboundStream {
   // After an error from feed(), returns whether protocol/memberlist section 5.4 requires an err
   // response. True for encryption and compression errors; false for errors in the label or the
   // message body, and for an early close.
-  bool answer_with_error() const { return answer_; }
+  bool needs_error_response() const { return error_response_; }
   // After a label error, returns the received label, or "" if there was none.
   std::string_view refused_label() const { return label_of(Bytes(label_).first(label_bytes_ + 1)); }
 
@@ -78,7 +78,7 @@ class InboundStream {
   void read_frame(Bytes& chunk, InboundSink& sink);
   void read_plain(Bytes plain, InboundSink& sink);
   void begin_plain(std::byte type);
-  void fail(const WireError& error, bool answer);
+  void fail(const WireError& error, bool respond);
 
   InboundLimits limits_;
   const EnvelopePolicy* policy_;
@@ -96,7 +96,7 @@ class InboundStream {
   WireError error_;
   Stage stage_ = Stage::layer;
   bool nothing_yet_ = true;
-  bool answer_ = false;
+  bool error_response_ = false;
 };
 
 }  // namespace starling

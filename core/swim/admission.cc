@@ -26,7 +26,7 @@ bool AllowList::add(std::string_view cidr) {
   return true;
 }
 
-bool AllowList::lists(const IpAddress& address) const {
+bool AllowList::matches_any(const IpAddress& address) const {
   const IpAddress plain = unmapped(address);
   for (std::size_t i = 0; i < count_; ++i) {
     if (contains(networks_[i], plain)) return true;

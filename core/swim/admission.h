@@ -22,7 +22,7 @@ class AllowList {
   // list is full.
   bool add(std::string_view cidr);
 
-  bool allows(const IpAddress& address) const { return empty() || lists(address); }
+  bool allows(const IpAddress& address) const { return empty() || matches_any(address); }
   bool empty() const { return count_ == 0; }
   std::size_t size() const { return count_; }
 
@@ -31,7 +31,7 @@ class AllowList {
     IpAddress base;  // 4 or 16 bytes, host bits zero
     std::uint8_t bits = 0;
   };
-  bool lists(const IpAddress& address) const;
+  bool matches_any(const IpAddress& address) const;
   static std::optional<Network> parse(std::string_view cidr);
   static bool contains(const Network& network, const IpAddress& address);
 

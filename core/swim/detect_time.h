@@ -26,7 +26,7 @@ struct DetectTime {
 
   explicit operator bool() const { return within > Duration::zero(); }
   // Returns true if missed heartbeats can mark the member as failed.
-  bool binds() const { return within > Duration::zero() && !dry_run; }
+  bool is_enforced() const { return within > Duration::zero() && !dry_run; }
   friend bool operator==(const DetectTime&, const DetectTime&) = default;
 };
 

@@ -71,14 +71,14 @@ class HeartbeatTable {
         number_bits_(sequence_bits - static_cast<std::uint32_t>(std::bit_width(rows_max - 1))),
         rows_(arena.make_zeroed<HeartbeatTarget>(rows_max)),
         row_of_(arena.make_zeroed<std::uint32_t>(members_max)),
-        speakers_(arena.make_zeroed<std::uint32_t>(speaker_places(rows_max))),
-        speaking_(arena.make_zeroed<std::uint64_t>(speaking_words(rows_max))) {}
+        representatives_(arena.make_zeroed<std::uint32_t>(representative_entries(rows_max))),
+        representative_bits_(arena.make_zeroed<std::uint64_t>(representative_words(rows_max))) {}
   static std::size_t footprint(std::uint32_t rows_max, std::uint32_t members_max) {
     Footprint sum;
     sum.make_zeroed<HeartbeatTarget>(rows_max);
     sum.make_zeroed<std::uint32_t>(members_max);
-    sum.make_zeroed<std::uint32_t>(speaker_places(rows_max));
-    sum.make_zeroed<std::uint64_t>(speaking_words(rows_max));
+    sum.make_zeroed<std::uint32_t>(representative_entries(rows_max));
+    sum.make_zeroed<std::uint64_t>(representative_words(rows_max));
     return sum.total();
   }
 
@@ -104,67 +104,68 @@ class HeartbeatTable {
   // Removes each row not passed to follow() since begin(), after calling on_gone on it.
   template <std::invocable<HeartbeatTarget&> OnGone>
   void end(OnGone&& on_gone) {
-    for (std::uint32_t place = 0; place < end_; ++place) {
-      HeartbeatTarget& row = rows_[place];
+    for (std::uint32_t index = 0; index < end_; ++index) {
+      HeartbeatTarget& row = rows_[index];
       if (!row.used || row.seen) continue;
       on_gone(row);
       row_of_[index_of(row.slot)] = 0;
       row = {};
       --size_;
-      lowest_ = std::min(lowest_, place);
+      lowest_ = std::min(lowest_, index);
     }
     while (end_ > 0 && !rows_[end_ - 1].used) --end_;
   }
 
   // Chooses one live member to represent each address. `is_live` takes a HeartbeatTarget.
   // `endpoint_of` takes a Slot and is called only for live members.
-  template <class Lives, class EndpointOf>
-  void choose_speakers(const Lives& lives, const EndpointOf& endpoint_of) {
-    std::ranges::fill(speakers_, 0u);
-    std::ranges::fill(speaking_, 0u);
+  template <class IsLive, class EndpointOf>
+  void choose_representatives(const IsLive& is_live, const EndpointOf& endpoint_of) {
+    std::ranges::fill(representatives_, 0u);
+    std::ranges::fill(representative_bits_, 0u);
     living_ = lone_ = addresses_ = 0;
     for (HeartbeatTarget& row : rows_.first(end_)) {
       row.counted = row.speaks = false;
-      if (row.used && lives(row)) count_at_address(row, lives, endpoint_of);
+      if (row.used && is_live(row)) count_at_address(row, is_live, endpoint_of);
     }
   }
-  // Counts a member that has become live since choose_speakers. The counts are never decremented,
-  // so they may be too high until the next choose_speakers.
-  template <class Lives, class EndpointOf>
-  void count_at_address(HeartbeatTarget& row, const Lives& lives, const EndpointOf& endpoint_of) {
+  // Counts a member that has become live since choose_representatives. The counts are never
+  // decremented, so they may be too high until the next choose_representatives.
+  template <class IsLive, class EndpointOf>
+  void count_at_address(HeartbeatTarget& row, const IsLive& is_live,
+                        const EndpointOf& endpoint_of) {
     // Keep at least one entry free, so that linear probing terminates.
-    if (row.counted || addresses_ + 1 == speakers_.size()) return;
-    const std::uint32_t place = place_of(row);
-    const std::size_t mask = speakers_.size() - 1;
+    if (row.counted || addresses_ + 1 == representatives_.size()) return;
+    const std::uint32_t index = place_of(row);
+    const std::size_t mask = representatives_.size() - 1;
     const Endpoint& at = endpoint_of(row.slot);
-    std::size_t look = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
+    std::size_t probe = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
     // An entry is also free if its representative has died or this member has taken over its row.
     const auto is_free = [&] {
-      return speakers_[look] == 0 || speakers_[look] == place + 1 ||
-             !lives(rows_[speakers_[look] - 1]);
+      return representatives_[probe] == 0 || representatives_[probe] == index + 1 ||
+             !is_live(rows_[representatives_[probe] - 1]);
     };
-    while (!is_free() && !(endpoint_of(rows_[speakers_[look] - 1].slot) == at))
-      look = (look + 1) & mask;
+    while (!is_free() && !(endpoint_of(rows_[representatives_[probe] - 1].slot) == at))
+      probe = (probe + 1) & mask;
     row.counted = true;
     row.speaks = is_free();
     ++living_;
     if (row.speaks) {
-      speakers_[look] = place + 1;
-      speaking_[place / 64] |= std::uint64_t{1} << place % 64;
+      representatives_[probe] = index + 1;
+      representative_bits_[index / 64] |= std::uint64_t{1} << index % 64;
       row.beside = 0;
       ++addresses_;
       ++lone_;
-    } else if (HeartbeatTarget& successor = rows_[speakers_[look] - 1]; successor.lone()) {
+    } else if (HeartbeatTarget& successor = rows_[representatives_[probe] - 1]; successor.lone()) {
       lone_ -= ++successor.beside == HeartbeatTarget::crowd;
     }
   }
   // Returns the first representative at or after `index`, or end(). A bitmap avoids scanning the
   // rows: with gateways, only a few of a million rows are representatives.
-  std::uint32_t next_speaker(std::uint32_t place) const {
-    for (; place < end_; place = (place | 63) + 1) {
-      const std::uint64_t ahead = speaking_[place / 64] >> place % 64;
+  std::uint32_t next_representative(std::uint32_t index) const {
+    for (; index < end_; index = (index | 63) + 1) {
+      const std::uint64_t ahead = representative_bits_[index / 64] >> index % 64;
       if (ahead != 0)
-        return std::min(end_, place + static_cast<std::uint32_t>(std::countr_zero(ahead)));
+        return std::min(end_, index + static_cast<std::uint32_t>(std::countr_zero(ahead)));
     }
     return end_;
   }
@@ -174,14 +175,14 @@ class HeartbeatTable {
   std::uint32_t lone() const { return lone_; }
 
   HeartbeatTarget* find(Slot slot) {
-    const std::uint32_t place = row_of_[index_of(slot)];
-    return place == 0 ? nullptr : &rows_[place - 1];
+    const std::uint32_t index = row_of_[index_of(slot)];
+    return index == 0 ? nullptr : &rows_[index - 1];
   }
   const HeartbeatTarget* find(Slot slot) const {
     return const_cast<HeartbeatTable*>(this)->find(slot);
   }
-  HeartbeatTarget& at(std::uint32_t place) { return rows_[place]; }
-  const HeartbeatTarget& at(std::uint32_t place) const { return rows_[place]; }
+  HeartbeatTarget& at(std::uint32_t index) { return rows_[index]; }
+  const HeartbeatTarget& at(std::uint32_t index) const { return rows_[index]; }
   std::uint32_t place_of(const HeartbeatTarget& row) const {
     return static_cast<std::uint32_t>(&row - rows_.data());
   }
@@ -199,7 +200,7 @@ class HeartbeatTable {
     return sequence_bit | place_of(row) << number_bits_ | row.numbers.front();
   }
   // Picks a random number for the next ping, distinct from those that can still be acked.
-  void draw_number(Rng& rng, HeartbeatTarget& row) {
+  void pick_sequence_number(Rng& rng, HeartbeatTarget& row) {
     std::ranges::copy_backward(std::span(row.numbers).first(row.numbers.size() - 1),
                                row.numbers.end());
     const auto last = std::span(row.numbers).subspan(1);
@@ -211,26 +212,28 @@ class HeartbeatTable {
   // since the acked one.
   HeartbeatTarget* row_for_ack(SequenceNumber answer, std::uint32_t& age) {
     const std::uint32_t bits = to_number(answer) & (sequence_bit - 1);
-    const std::uint32_t place = bits >> number_bits_;
-    if (place >= end_ || !rows_[place].used) return nullptr;
-    HeartbeatTarget& row = rows_[place];
+    const std::uint32_t index = bits >> number_bits_;
+    if (index >= end_ || !rows_[index].used) return nullptr;
+    HeartbeatTarget& row = rows_[index];
     const auto number = std::ranges::find(row.numbers, bits & ((1u << number_bits_) - 1));
     age = static_cast<std::uint32_t>(number - row.numbers.begin());
     return number == row.numbers.end() ? nullptr : &row;
   }
 
  private:
-  static constexpr std::size_t speaker_places(std::uint32_t rows_max) {
+  static constexpr std::size_t representative_entries(std::uint32_t rows_max) {
     return std::bit_ceil(2 * std::size_t{rows_max});
   }
-  static constexpr std::size_t speaking_words(std::uint32_t rows_max) { return rows_max / 64 + 1; }
+  static constexpr std::size_t representative_words(std::uint32_t rows_max) {
+    return rows_max / 64 + 1;
+  }
 
   std::uint64_t seed_;
   std::uint32_t number_bits_;  // the sequence bits not used by the row index
   std::span<HeartbeatTarget> rows_;
-  std::span<std::uint32_t> row_of_;    // index + 1, by slot; 0 means none
-  std::span<std::uint32_t> speakers_;  // index + 1, open addressing by address; 0 means none
-  std::span<std::uint64_t> speaking_;  // one bit per row, set for representatives
+  std::span<std::uint32_t> row_of_;           // index + 1, by slot; 0 means none
+  std::span<std::uint32_t> representatives_;  // index + 1, open addressing by address; 0 means none
+  std::span<std::uint64_t> representative_bits_;  // one bit per row, set for representatives
   std::uint32_t size_ = 0;
   std::uint32_t end_ = 0;
   std::uint32_t living_ = 0, addresses_ = 0, lone_ = 0;

@@ -33,11 +33,11 @@ class KnownAlives {
 
   // A keyed hash of a message. Compute it once, then pass it to contains and record.
   enum class Sum : std::uint64_t { none = 0 };
-  Sum sum_of(Bytes message) const { return Sum{key_.of(as_text(message)) | (owner_bits + 1)}; }
+  Sum sum_of(Bytes message) const { return Sum{key_.of(as_text(message)) | (member_bits + 1)}; }
 
   void prefetch(NameHash subject) const { __builtin_prefetch(&line_of(key_.of(subject))); }
   // Call before record. Other shards may have read the line, so the write would otherwise stall.
-  void prefetch_to_note(NameHash subject) const { prefetch_to_write(&line_of(key_.of(subject))); }
+  void prefetch_to_record(NameHash subject) const { prefetch_to_write(&line_of(key_.of(subject))); }
   // Returns true if this is the message last recorded for the member.
   bool contains(NameHash subject, Sum message) const;
 
@@ -48,28 +48,30 @@ class KnownAlives {
   void forget(NameHash subject);
 
  private:
-  static constexpr std::size_t prints_per_line = 8;
+  static constexpr std::size_t fingerprints_per_line = 8;
   static constexpr std::uint32_t members_per_line = 5;  // on average
   // The low 16 bits identify the member, and the rest identify the message. 0 means free.
-  using Print = std::uint64_t;
+  using Fingerprint = std::uint64_t;
   struct alignas(cache_line_bytes) Line {
-    std::array<Print, prints_per_line> prints;
+    std::array<Fingerprint, fingerprints_per_line> fingerprints;
   };
-  static constexpr std::uint64_t owner_bits = 0xffff;
+  static constexpr std::uint64_t member_bits = 0xffff;
 
   static std::size_t lines_for(std::uint32_t members_max);
   // Relaxed ordering suffices. A fingerprint publishes no other data, and a stale read is
   // equivalent to the message having arrived slightly earlier.
-  static Print load(Print& print) { return std::atomic_ref(print).load(std::memory_order_relaxed); }
-  static void store(Print& print, Print value) {
-    std::atomic_ref(print).store(value, std::memory_order_relaxed);
+  static Fingerprint load(Fingerprint& fingerprint) {
+    return std::atomic_ref(fingerprint).load(std::memory_order_relaxed);
   }
-  Line& line_of(std::uint64_t place) const {
-    return lines_[static_cast<std::size_t>(((place >> 32) * lines_.size()) >> 32)];
+  static void store(Fingerprint& fingerprint, Fingerprint value) {
+    std::atomic_ref(fingerprint).store(value, std::memory_order_relaxed);
+  }
+  Line& line_of(std::uint64_t keyed_hash) const {
+    return lines_[static_cast<std::size_t>(((keyed_hash >> 32) * lines_.size()) >> 32)];
   }
   // Never returns 0, because sum_of sets the lowest bit of the message part.
-  static Print print_of(std::uint64_t place, Sum message) {
-    return (static_cast<std::uint64_t>(message) & ~owner_bits) | (place & owner_bits);
+  static Fingerprint fingerprint_of(std::uint64_t keyed_hash, Sum message) {
+    return (static_cast<std::uint64_t>(message) & ~member_bits) | (keyed_hash & member_bits);
   }
 
   HashKey key_;

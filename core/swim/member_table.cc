@@ -6,7 +6,7 @@ namespace starling {
 
 namespace {
 // The limit on a bucket scan: eight times the average bucket size in a table of a million.
-constexpr std::size_t bucket_rows_looked = 2'048;
+constexpr std::size_t bucket_compares_max = 2'048;
 constexpr std::size_t rows_ahead = 16;
 
 constexpr std::size_t name_slab(std::size_t slab_bytes) {
@@ -94,9 +94,9 @@ std::optional<Slot> MemberTable::find(NameHash hash) const {
   if (found || !index_.overflowed(hash)) return found;
   // Fall back to the bucket. An untrusted sender can flood one bucket, so the comparisons are
   // limited, and a member beyond the limit counts as unknown.
-  std::size_t looked = 0;
+  std::size_t compared = 0;
   for_each_in_buckets(bucket_of(hash), 1, [&](Slot slot) {
-    if (!found && ++looked <= bucket_rows_looked && this->hash(slot) == hash) found = slot;
+    if (!found && ++compared <= bucket_compares_max && this->hash(slot) == hash) found = slot;
   });
   return found;
 }

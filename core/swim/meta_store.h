@@ -24,7 +24,7 @@ class MetaStore {
   // header.
   static constexpr std::size_t count_bytes = sizeof(std::uint32_t);
   static constexpr std::size_t bytes_max = Slab::bytes_max - count_bytes;  // per string
-  static constexpr std::size_t places_per_bucket = 8;
+  static constexpr std::size_t entries_per_bucket = 8;
 
   // The table has one entry per four members, so it can index distinct metadata for up to a quarter
   // of the members. `slab_bytes` is the total storage for strings.
@@ -45,21 +45,21 @@ class MetaStore {
   std::size_t slab_used_bytes() const { return slab_.used_bytes(); }
 
  private:
-  struct Place {
+  struct Entry {
     std::uint32_t hash;
     SlabRef ref;  // SlabRef::none if the entry is free
   };
-  struct alignas(cache_line_bytes) BucketOfPlaces {
-    std::array<Place, places_per_bucket> places;
+  struct alignas(cache_line_bytes) EntryBucket {
+    std::array<Entry, entries_per_bucket> entries;
   };
-  static_assert(sizeof(BucketOfPlaces) == cache_line_bytes);
+  static_assert(sizeof(EntryBucket) == cache_line_bytes);
 
-  std::span<Place> bucket(std::uint64_t hash);
-  std::uint32_t users_of(SlabRef ref) const;
-  void set_users(SlabRef ref, std::uint32_t users);
+  std::span<Entry> bucket(std::uint64_t hash);
+  std::uint32_t ref_count(SlabRef ref) const;
+  void set_ref_count(SlabRef ref, std::uint32_t references);
 
   Slab slab_;
-  std::span<BucketOfPlaces> buckets_;
+  std::span<EntryBucket> buckets_;
   std::uint32_t shared_count_ = 0;
 };
 

@@ -5,7 +5,7 @@
 namespace starling {
 namespace {
 
-constexpr std::uint16_t overflow_stuck = 0xffff;  // a saturated count is never decremented
+constexpr std::uint16_t overflow_saturated = 0xffff;  // a saturated count is never decremented
 
 std::uint32_t groups_for(std::uint32_t entries_max) {
   return entries_max / NameIndex::entries_per_group + 1;
@@ -23,24 +23,24 @@ std::size_t NameIndex::footprint(std::uint32_t entries_max) {
 }
 
 void NameIndex::insert(NameHash hash, std::string_view name, Entry entry) {
-  for (ProbeSequence walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
-    Group& group = group_[walk.group()];
+  for (ProbeSequence probe(*this, hash); probe.steps() <= groups_; probe.advance(name)) {
+    Group& group = group_[probe.group()];
     const std::uint32_t empty = matches(group, 0);
     if (empty != 0) {
       const auto position = static_cast<std::size_t>(std::countr_zero(empty));
-      group.tags[position] = walk.tag();
+      group.tags[position] = probe.tag();
       group.entries[position] = entry;
       return;
     }
-    if (group.overflowed != overflow_stuck) ++group.overflowed;
+    if (group.overflowed != overflow_saturated) ++group.overflowed;
   }
   CHECK(false && "name index is full");
 }
 
 void NameIndex::erase(NameHash hash, std::string_view name, Slot slot) {
-  for (ProbeSequence walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
-    Group& group = group_[walk.group()];
-    for (std::uint32_t hits = matches(group, walk.tag()); hits != 0; hits &= hits - 1) {
+  for (ProbeSequence probe(*this, hash); probe.steps() <= groups_; probe.advance(name)) {
+    Group& group = group_[probe.group()];
+    for (std::uint32_t hits = matches(group, probe.tag()); hits != 0; hits &= hits - 1) {
       const auto position = static_cast<std::size_t>(std::countr_zero(hits));
       if (group.entries[position].slot != slot) continue;
       group.tags[position] = 0;
@@ -48,7 +48,7 @@ void NameIndex::erase(NameHash hash, std::string_view name, Slot slot) {
     }
     // The entry probed past this group when it was inserted.
     CHECK(group.overflowed != 0);
-    if (group.overflowed != overflow_stuck) --group.overflowed;
+    if (group.overflowed != overflow_saturated) --group.overflowed;
   }
   CHECK(false && "entry to erase is not in the name index");
 }

@@ -59,9 +59,9 @@ class NameIndex {
   // Returns the slot of the first entry that has a matching tag and satisfies `same`, or no_slot.
   template <std::predicate<const Entry&> Same>
   Slot find(NameHash hash, std::string_view name, Same&& same) const {
-    for (ProbeSequence walk(*this, hash); walk.steps() <= groups_; walk.go_on(name)) {
-      const Group& group = group_[walk.group()];
-      for (std::uint32_t hits = matches(group, walk.tag()); hits != 0; hits &= hits - 1) {
+    for (ProbeSequence probe(*this, hash); probe.steps() <= groups_; probe.advance(name)) {
+      const Group& group = group_[probe.group()];
+      for (std::uint32_t hits = matches(group, probe.tag()); hits != 0; hits &= hits - 1) {
         const Entry& entry = entry_at(group, hits);
         if (same(entry)) return entry.slot;
       }
@@ -71,9 +71,9 @@ class NameIndex {
   }
   // Returns the number of groups that an unsuccessful lookup of this name reads.
   std::uint32_t groups_read(NameHash hash, std::string_view name) const {
-    ProbeSequence walk(*this, hash);
-    while (group_[walk.group()].overflowed != 0 && walk.steps() <= groups_) walk.go_on(name);
-    return walk.steps() + 1;
+    ProbeSequence probe(*this, hash);
+    while (group_[probe.group()].overflowed != 0 && probe.steps() <= groups_) probe.advance(name);
+    return probe.steps() + 1;
   }
 
   // Requires that the name is absent and that the index is below its capacity.
@@ -91,9 +91,9 @@ class NameIndex {
   // group.
   template <std::invocable<const Entry&> Fetch>
   void prefetch_matches(NameHash hash, Fetch&& fetch) const {
-    const ProbeSequence walk(*this, hash);
-    const Group& group = group_[walk.group()];
-    for (std::uint32_t hits = matches(group, walk.tag()); hits != 0; hits &= hits - 1) {
+    const ProbeSequence probe(*this, hash);
+    const Group& group = group_[probe.group()];
+    for (std::uint32_t hits = matches(group, probe.tag()); hits != 0; hits &= hits - 1) {
       fetch(entry_at(group, hits));
     }
   }
@@ -132,10 +132,10 @@ class NameIndex {
   class ProbeSequence {
    public:
     ProbeSequence(const NameIndex& index, NameHash hash) : index_(index) {
-      go_to(index.key_.of(hash));
+      jump_to(index.key_.of(hash));
     }
-    void go_on(std::string_view name) {
-      if (steps_++ == 0) return go_to(index_.key_.of(name));
+    void advance(std::string_view name) {
+      if (steps_++ == 0) return jump_to(index_.key_.of(name));
       if (++group_ == index_.groups_) group_ = 0;
     }
     std::uint32_t group() const { return group_; }
@@ -144,7 +144,7 @@ class NameIndex {
 
    private:
     // The high 32 bits select the group, and the low byte is the tag.
-    void go_to(std::uint64_t keyed_hash) {
+    void jump_to(std::uint64_t keyed_hash) {
       const auto low = static_cast<std::uint8_t>(keyed_hash);
       group_ = static_cast<std::uint32_t>(((keyed_hash >> 32) * index_.groups_) >> 32);
       tag_ = low == 0 ? std::uint8_t{1} : low;

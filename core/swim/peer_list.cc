@@ -13,13 +13,14 @@ std::size_t PeerList::footprint(std::uint32_t members_max) {
 
 void PeerList::insert(Rng& rng, Slot slot) {
   CHECK(size_ < slots_.size());
-  const std::uint32_t place = next_for_ == size_ ? next_place_ : drawn(rng, size_);
+  const std::uint32_t position =
+      next_position_size_ == size_ ? next_position_ : random_index(rng, size_);
   slots_[size_] = slot;
-  std::swap(slots_[place], slots_[size_]);
+  std::swap(slots_[position], slots_[size_]);
   ++size_;
-  next_place_ = drawn(rng, size_);
-  next_for_ = size_;
-  prefetch_to_write(&slots_[next_place_]);
+  next_position_ = random_index(rng, size_);
+  next_position_size_ = size_;
+  prefetch_to_write(&slots_[next_position_]);
 }
 
 }  // namespace starling

@@ -31,7 +31,7 @@ class PeerList {
  public:
   // The maximum size of one sample.
   static constexpr std::size_t sample_max = 64;
-  static constexpr std::size_t few = 3 * sample_max;
+  static constexpr std::size_t short_list_max = 3 * sample_max;
 
   PeerList(Arena& arena, std::uint32_t members_max);
   static std::size_t footprint(std::uint32_t members_max);
@@ -55,13 +55,13 @@ class PeerList {
   template <std::predicate<Slot> Skip, std::invocable<> OnWrap>
   std::optional<Slot> next(Rng& rng, Skip&& skip, OnWrap&& on_wrap) {
     for (std::uint32_t checked = 0; checked < size_ && checked < checks_max; ++checked) {
-      if (turns_had_ >= size_) {
-        turns_had_ = 0;
+      if (visited_ >= size_) {
+        visited_ = 0;
         on_wrap();
         continue;
       }
-      std::swap(slots_[turns_had_], slots_[turns_had_ + rng.below(size_ - turns_had_)]);
-      const Slot slot = slots_[turns_had_++];
+      std::swap(slots_[visited_], slots_[visited_ + rng.below(size_ - visited_)]);
+      const Slot slot = slots_[visited_++];
       if (!skip(slot)) return slot;
     }
     return std::nullopt;
@@ -69,7 +69,7 @@ class PeerList {
   // Limits one call to tens of microseconds when nearly all members are dead.
   static constexpr std::uint32_t checks_max = 4096;
   // The number of members visited in this round.
-  std::uint32_t turns_had() const { return turns_had_; }
+  std::uint32_t visited() const { return visited_; }
 
   // Starts a sweep of the whole list, abandoning any unfinished sweep.
   void start_sweep() { unswept_ = size_; }
@@ -92,40 +92,41 @@ class PeerList {
   // number.
   //
   // If the list is shorter than 3 * out.size(), a copy is shuffled. Otherwise members are picked at
-  // random, at most min(3 * size(), draws_max) times. A list longer than short_list_max may thus
-  // yield fewer members than are eligible. If one member in 1,000 is eligible, fewer than one
-  // sample in a million is empty.
+  // random, at most min(3 * size(), sample_attempts_max) times. A list longer than short_list_max
+  // may thus yield fewer members than are eligible. If one member in 1,000 is eligible, fewer than
+  // one sample in a million is empty.
   template <std::predicate<Slot> Excluded>
   std::size_t sample(Rng& rng, std::span<Slot> out, Excluded&& excluded) const {
     CHECK(out.size() <= sample_max);
     if (size_ < 3 * out.size()) return sample_short(rng, out, excluded);
 
     std::size_t found = 0;
-    const std::uint64_t draws = std::min<std::uint64_t>(std::uint64_t{3} * size_, draws_max);
-    for (std::uint64_t draw = 0; draw < draws && found < out.size(); ++draw) {
+    const std::uint64_t attempts =
+        std::min<std::uint64_t>(std::uint64_t{3} * size_, sample_attempts_max);
+    for (std::uint64_t attempt = 0; attempt < attempts && found < out.size(); ++attempt) {
       const Slot slot = slots_[rng.below(size_)];
       if (excluded(slot) || contains(out.first(found), slot)) continue;
       out[found++] = slot;
     }
     // In a short list, fall back to a shuffle so that no eligible member is missed by chance.
-    if (found < out.size() && size_ <= few) return sample_short(rng, out, excluded);
+    if (found < out.size() && size_ <= short_list_max) return sample_short(rng, out, excluded);
     return found;
   }
 
-  static constexpr std::uint32_t draws_max = 16'384;
+  static constexpr std::uint32_t sample_attempts_max = 16'384;
 
  private:
   // Fills the hole while keeping the visited and unvisited members partitioned.
   void remove(std::uint32_t hole) {
-    if (hole < turns_had_) {
-      slots_[hole] = slots_[--turns_had_];
-      hole = turns_had_;
+    if (hole < visited_) {
+      slots_[hole] = slots_[--visited_];
+      hole = visited_;
     }
     slots_[hole] = slots_[--size_];
   }
   template <class Excluded>
   std::size_t sample_short(Rng& rng, std::span<Slot> out, Excluded& excluded) const {
-    std::array<Slot, few> copy;
+    std::array<Slot, short_list_max> copy;
     for (std::uint32_t i = 0; i < size_; ++i) copy[i] = slots_[i];
     rng.shuffle(std::span(copy).first(size_));
     std::size_t found = 0;
@@ -134,24 +135,24 @@ class PeerList {
     }
     return found;
   }
-  static bool contains(std::span<const Slot> slots, Slot wanted) {
+  static bool contains(std::span<const Slot> slots, Slot needle) {
     for (const Slot slot : slots) {
-      if (slot == wanted) return true;
+      if (slot == needle) return true;
     }
     return false;
   }
 
   // Returns a random index below `count`, or 0 if `count` is 0.
-  static std::uint32_t drawn(Rng& rng, std::uint32_t places) {
-    return places == 0 ? 0 : rng.below(places);
+  static std::uint32_t random_index(Rng& rng, std::uint32_t count) {
+    return count == 0 ? 0 : rng.below(count);
   }
 
   std::span<Slot> slots_;
   std::uint32_t size_ = 0;
-  // The position for the next insert, valid if size_ is still next_for_. It is picked in advance so
-  // that it can be prefetched.
-  std::uint32_t next_place_ = 0, next_for_ = 0;
-  std::uint32_t turns_had_ = 0;
+  // The position for the next insert, valid if size_ is still next_position_size_. It is picked in
+  // advance so that it can be prefetched.
+  std::uint32_t next_position_ = 0, next_position_size_ = 0;
+  std::uint32_t visited_ = 0;
   std::uint32_t unswept_ = 0;  // the sweep has yet to examine the positions below this
 };
 

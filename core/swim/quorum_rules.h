@@ -28,17 +28,17 @@ struct QuorumTally {
 enum class QuorumResult : std::uint8_t {
   alive,
   gone,
-  unclear,  // too few voters responded; this node may be isolated
-  lossy,    // the target acks, but far less often than the voters
+  inconclusive,  // too few voters responded; this node may be isolated
+  lossy,         // the target acks, but far less often than the voters
 };
 
-constexpr std::string_view to_text(QuorumResult finding) {
-  switch (finding) {
+constexpr std::string_view to_text(QuorumResult result) {
+  switch (result) {
     case QuorumResult::alive:
       return "alive";
     case QuorumResult::gone:
       return "gone";
-    case QuorumResult::unclear:
+    case QuorumResult::inconclusive:
       return "inconclusive";
     case QuorumResult::lossy:
       return "lossy";
@@ -56,14 +56,14 @@ constexpr std::uint32_t quorum(std::uint32_t voters) {
 constexpr QuorumResult quorum_verdict(const QuorumTally& seen) {
   if (seen.reached) return QuorumResult::alive;
   // A two-member cluster has no voters, so the missing acks alone decide.
-  return seen.there >= quorum(seen.voters) ? QuorumResult::gone : QuorumResult::unclear;
+  return seen.there >= quorum(seen.voters) ? QuorumResult::gone : QuorumResult::inconclusive;
 }
 
 // The decision when acks were counted. replies / questions estimates the success rate of one round
 // trip, and an indirect ping needs two. The target is lossy if it achieves less than a third of the
 // predicted rate.
-constexpr QuorumResult weigh(const QuorumTally& seen) {
-  if (seen.voters == 0 || seen.there < quorum(seen.voters)) return QuorumResult::unclear;
+constexpr QuorumResult counted_quorum_verdict(const QuorumTally& seen) {
+  if (seen.voters == 0 || seen.there < quorum(seen.voters)) return QuorumResult::inconclusive;
   if (seen.answers == 0) return QuorumResult::gone;
   const bool seldom = 3 * seen.answers * seen.questions < seen.replies * seen.replies;
   return seldom ? QuorumResult::lossy : QuorumResult::alive;

@@ -90,8 +90,8 @@ constexpr AliveVerdict judge_alive(const AliveFacts& facts) {
   if (facts.is_self) {
     if (facts.claimed < stored) return AliveVerdict::ignore;
     if (facts.bootstrap) return AliveVerdict::accept;
-    const bool our_own_words = facts.claimed == stored && facts.same_content;
-    return our_own_words ? AliveVerdict::ignore : AliveVerdict::refute;
+    const bool is_own_message = facts.claimed == stored && facts.same_content;
+    return is_own_message ? AliveVerdict::ignore : AliveVerdict::refute;
   }
   if (facts.claimed <= stored && !new_address) return AliveVerdict::ignore;
   return AliveVerdict::accept;

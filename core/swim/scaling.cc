@@ -14,9 +14,9 @@ Duration suspicion_timeout(std::uint32_t multiplier, std::uint32_t members, Dura
 
 std::uint32_t suspicion_confirmations(std::uint32_t multiplier, std::uint32_t members) {
   if (multiplier <= 2) return 0;
-  const std::uint32_t wanted = multiplier - 2;
+  const std::uint32_t expected = multiplier - 2;
   // The cluster needs that many members besides the suspect and the local member.
-  return members >= 2 && members - 2 >= wanted ? wanted : 0;
+  return members >= 2 && members - 2 >= expected ? expected : 0;
 }
 
 Duration suspicion_remaining(const SuspicionProgress& progress) {

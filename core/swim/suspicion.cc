@@ -44,10 +44,11 @@ Instant Suspicions::start(Slot slot, Instant now, SuspicionTiming timing, NameHa
 std::optional<Instant> Suspicions::confirm(Slot slot, Instant now, NameHash from) {
   Record& suspicion = record(slot);
   if (suspicion.confirmations >= suspicion.confirmations_needed) return std::nullopt;
-  const auto heard_end = suspicion.accusers.begin() + 1 + suspicion.confirmations;
-  if (std::find(suspicion.accusers.begin(), heard_end, from) != heard_end) return std::nullopt;
+  const auto accusers_end = suspicion.accusers.begin() + 1 + suspicion.confirmations;
+  if (std::find(suspicion.accusers.begin(), accusers_end, from) != accusers_end)
+    return std::nullopt;
 
-  *heard_end = from;
+  *accusers_end = from;
   ++suspicion.confirmations;
   const Duration remaining =
       suspicion_remaining({.confirmations = suspicion.confirmations,

@@ -25,7 +25,7 @@ struct ExpiryProgress {
   bool waited = false;    // has waited for a dead message from the accusers
   bool notified = false;  // the suspect was notified directly, for lack of a free quorum probe
   bool reached = false;   // the last quorum probe reached the suspect and restarted the suspicion
-  std::uint8_t unclear = 0;  // number of inconclusive quorum probes
+  std::uint8_t inconclusive = 0;  // number of inconclusive quorum probes
 };
 
 struct SuspicionTiming {

@@ -81,8 +81,8 @@ class VersionCheck {
     }
     const auto number = [&](std::size_t at) { return std::to_integer<std::uint8_t>(wire[at]); };
     if (state == 0 && wire.size() >= 5) {
-      protocol_.understands(number(0), number(1));
-      delegate_.understands(number(3), number(4));
+      protocol_.add_supported(number(0), number(1));
+      delegate_.add_supported(number(3), number(4));
     }
     const bool complete = wire.size() >= versions_bytes;
     protocol_.add_current(complete ? number(2) : std::uint8_t{0});
@@ -90,8 +90,8 @@ class VersionCheck {
   }
   // Adds a member that is locally known to be alive.
   void add_alive(const Versions& versions) {
-    protocol_.understands(versions.protocol_min, versions.protocol_max);
-    delegate_.understands(versions.delegate_min, versions.delegate_max);
+    protocol_.add_supported(versions.protocol_min, versions.protocol_max);
+    delegate_.add_supported(versions.delegate_min, versions.delegate_max);
     protocol_.add_current(versions.protocol_current);
     delegate_.add_current(versions.delegate_current);
   }
@@ -100,11 +100,11 @@ class VersionCheck {
   bool compatible() const { return protocol_.compatible() && delegate_.compatible(); }
 
  private:
-  struct Space {
+  struct VersionRanges {
     std::uint8_t minimum_max = 0, maximum_min = 255;  // the range that all alive entries support
     std::uint8_t current_min = 255, current_max = 0;  // the range of current versions
 
-    void understands(std::uint8_t minimum, std::uint8_t maximum) {
+    void add_supported(std::uint8_t minimum, std::uint8_t maximum) {
       minimum_max = std::max(minimum_max, minimum);
       maximum_min = std::min(maximum_min, maximum);
     }
@@ -113,13 +113,13 @@ class VersionCheck {
       current_max = std::max(current_max, current);
     }
     bool compatible() const {
-      const bool nothing_spoken = current_min > current_max;
-      return nothing_spoken || (current_min >= minimum_max && current_max <= maximum_min);
+      const bool no_entries = current_min > current_max;
+      return no_entries || (current_min >= minimum_max && current_max <= maximum_min);
     }
   };
 
-  Space protocol_;
-  Space delegate_;
+  VersionRanges protocol_;
+  VersionRanges delegate_;
 };
 
 // Returns true if each member supports the other's current versions.

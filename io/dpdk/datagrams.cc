@@ -11,7 +11,7 @@ namespace starling::io {
 namespace {
 
 // Interval between retries of the packets that wait for neighbor resolution.
-constexpr Duration between_looks = std::chrono::milliseconds(1);
+constexpr Duration waiting_retry_interval = std::chrono::milliseconds(1);
 // Maximum bursts per receive(), so that a flood of unrelated frames cannot stall the shard.
 constexpr int bursts_max = 8;
 
@@ -84,21 +84,21 @@ std::string DpdkDatagrams::text() const {
 }
 
 bool DpdkDatagrams::gather() {
-  bool came = arrived_taken_ < arrived_packets_;
-  if (!came) {
+  bool active = arrived_taken_ < arrived_packets_;
+  if (!active) {
     std::array<rte_mbuf*, Device::burst_max> packets;
     const std::size_t got = shared_->receive(shard_, packets);
     more_ = got == packets.size();
     take(std::span(packets).first(got));
-    came = got > 0;
+    active = got > 0;
   }
-  if (shard_ == 0 && shared_->pump() > 0) came = true;
-  hear_discoveries();
+  if (shard_ == 0 && shared_->pump() > 0) active = true;
+  drain_discoveries();
   if (waiting_packets_ > 0) {
     const Instant now = MonotonicClock::now();
-    if (now >= waiting_look_) send_waiting(now);
+    if (now >= waiting_retry_at_) send_waiting(now);
   }
-  return came;
+  return active;
 }
 
 void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
@@ -121,7 +121,7 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
         packet.from.address = frame.from.address;
         packet.from.port = frame.from.port;
         packet.bytes = frame.payload;
-        packet.user_data = cookie_of(mbuf);
+        packet.user_data = user_data_of(mbuf);
         continue;
       }
     } else if (frame.kind == FrameKind::fragment) {
@@ -146,9 +146,9 @@ void DpdkDatagrams::send_raw(std::size_t bytes, rte_mbuf* mbuf) {
 void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
   std::array<std::byte, discovery_bytes_max> answer;
   const std::size_t bytes = neighbours_->on_discovery(now, frame_of(mbuf), answer);
-  shared_->tell(shard_, mbuf);
+  shared_->share_discovery(shard_, mbuf);
   // The frame may have resolved a neighbor that packets are waiting for.
-  waiting_look_ = now;
+  waiting_retry_at_ = now;
   rte_mbuf* const reply = bytes > 0 ? rte_pktmbuf_alloc(device().pool()) : nullptr;
   if (reply == nullptr) return;
   std::memcpy(rte_pktmbuf_mtod(reply, std::byte*), answer.data(), bytes);
@@ -156,12 +156,12 @@ void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
 }
 
 // Learns from the discovery frames that other shards received. Those shards have already replied.
-void DpdkDatagrams::hear_discoveries() {
-  while (rte_mbuf* const mbuf = shared_->heard(shard_)) {
+void DpdkDatagrams::drain_discoveries() {
+  while (rte_mbuf* const mbuf = shared_->next_discovery(shard_)) {
     const Instant now = MonotonicClock::now();
     std::array<std::byte, discovery_bytes_max> answer;
     neighbours_->on_discovery(now, frame_of(mbuf), answer);
-    waiting_look_ = now;
+    waiting_retry_at_ = now;
     rte_pktmbuf_free(mbuf);
   }
 }
@@ -181,11 +181,11 @@ std::size_t DpdkDatagrams::receive(std::span<RxPacket> burst) {
     count(counters_->receive_pauses);
     return 0;
   }
-  const std::size_t wanted = std::min(burst.size(), receive_slots_ - held_);
+  const std::size_t requested = std::min(burst.size(), receive_slots_ - held_);
   std::size_t received = 0;
-  for (int bursts = 0; received < wanted && bursts < bursts_max; ++bursts) {
+  for (int bursts = 0; received < requested && bursts < bursts_max; ++bursts) {
     if (arrived_taken_ == arrived_packets_ && !gather()) break;
-    const std::size_t now = std::min(wanted - received, arrived_packets_ - arrived_taken_);
+    const std::size_t now = std::min(requested - received, arrived_packets_ - arrived_taken_);
     std::copy_n(arrived_.begin() + static_cast<std::ptrdiff_t>(arrived_taken_), now,
                 burst.begin() + static_cast<std::ptrdiff_t>(received));
     arrived_taken_ += now;
@@ -204,8 +204,8 @@ void DpdkDatagrams::release(std::span<const RxPacket> burst) {
 }
 
 std::size_t DpdkDatagrams::borrow(std::span<TxPacket> tx_buffers) {
-  const std::size_t wanted = std::min(tx_buffers.size(), send_slots_ - lent_);
-  const std::size_t lent = lend_mbufs(device().pool(), tx_buffers.first(wanted));
+  const std::size_t requested = std::min(tx_buffers.size(), send_slots_ - lent_);
+  const std::size_t lent = lend_mbufs(device().pool(), tx_buffers.first(requested));
   lent_ += lent;
   return lent;
 }
@@ -242,14 +242,14 @@ void DpdkDatagrams::send_or_wait(Instant now, rte_mbuf* mbuf, std::size_t bytes,
   }
   const Neighbours::Found found = neighbours_->find(now, to.address);
   if (found.answer == Neighbours::Answer::known) return stage(mbuf, bytes, to, found.hop);
-  if (found.answer == Neighbours::Answer::nowhere || waiting_packets_ == waiting_.size()) {
+  if (found.answer == Neighbours::Answer::unreachable || waiting_packets_ == waiting_.size()) {
     return drop(mbuf);
   }
   waiting_[waiting_packets_++] = {mbuf, to, bytes};
 }
 
 void DpdkDatagrams::send_waiting(Instant now) {
-  waiting_look_ = now + between_looks;
+  waiting_retry_at_ = now + waiting_retry_interval;
   const std::size_t packets = std::exchange(waiting_packets_, 0);
   for (std::size_t i = 0; i < packets; ++i) {
     // A packet that still waits is stored at an index already visited, which keeps the order.

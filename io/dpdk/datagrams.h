@@ -63,7 +63,7 @@ class DpdkDatagrams final : public DatagramTransport {
                 std::shared_ptr<SharedDevice> shared, TransportCounters& counters);
   void take(std::span<rte_mbuf*> packets);
   void on_discovery(Instant now, rte_mbuf* mbuf);
-  void hear_discoveries();
+  void drain_discoveries();
   const Device& device() const { return shared_->device(); }
   void send_requests();
   void send_waiting(Instant now);
@@ -91,7 +91,7 @@ class DpdkDatagrams final : public DatagramTransport {
   std::size_t outgoing_packets_ = 0;
   std::vector<Waiting> waiting_;
   std::size_t waiting_packets_ = 0;
-  Instant waiting_look_{};
+  Instant waiting_retry_at_{};
 };
 
 }  // namespace starling::io

@@ -28,9 +28,9 @@ rte_mempool* pool_of(std::uint16_t device, const Device::Options& options, std::
                      std::size_t buffer_bytes) {
   // Enough for full device rings, the packets that each shard holds, and one cache per shard plus
   // one. DPDK's optimal pool size is 2^n - 1.
-  const std::size_t wanted = queues * ring_packets + options.shards * options.packets_held_max +
+  const std::size_t needed = queues * ring_packets + options.shards * options.packets_held_max +
                              (options.shards + 1) * cache_packets + Device::burst_max;
-  const auto packets = static_cast<unsigned>(std::bit_ceil(wanted) - 1);
+  const auto packets = static_cast<unsigned>(std::bit_ceil(needed) - 1);
   const std::string name = "starling_" + std::to_string(device) + "_" +
                            std::to_string(buffer_bytes) + "_" + std::to_string(packets);
   if (rte_mempool* const known = rte_mempool_lookup(name.c_str())) return known;
@@ -54,9 +54,9 @@ std::optional<DeviceNumber> Device::first_free(bool tap) {
 
 std::expected<Device, std::string> Device::open(DeviceNumber number, const Options& options) {
   Device device(number);
-  const std::string problem = device.configure(options);
-  if (problem.empty()) return device;
-  return std::unexpected("DPDK device " + device.name() + ": " + problem);
+  const std::string error = device.configure(options);
+  if (error.empty()) return device;
+  return std::unexpected("DPDK device " + device.name() + ": " + error);
 }
 
 std::string Device::configure(const Options& options) {
@@ -81,13 +81,15 @@ std::string Device::configure(const Options& options) {
     return "packets of " + std::to_string(options.tx_buffer_bytes) + " bytes do not fit in an mbuf";
   }
   rte_eth_conf conf{};
-  constexpr std::uint64_t tx_wanted = RTE_ETH_TX_OFFLOAD_IPV4_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM;
-  constexpr std::uint64_t rx_wanted = RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM;
-  offload_ = (info_.tx_offload_capa & tx_wanted) == tx_wanted;
+  constexpr std::uint64_t tx_offloads =
+      RTE_ETH_TX_OFFLOAD_IPV4_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM;
+  constexpr std::uint64_t rx_offloads =
+      RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM;
+  offload_ = (info_.tx_offload_capa & tx_offloads) == tx_offloads;
   // Packets from the local kernel over a virtual link (veth) have incomplete checksums.
-  verifies_ = info_.if_index == 0 && (info_.rx_offload_capa & rx_wanted) == rx_wanted;
-  if (offload_) conf.txmode.offloads = tx_wanted;
-  if (verifies_) conf.rxmode.offloads = rx_wanted;
+  verifies_ = info_.if_index == 0 && (info_.rx_offload_capa & rx_offloads) == rx_offloads;
+  if (offload_) conf.txmode.offloads = tx_offloads;
+  if (verifies_) conf.rxmode.offloads = rx_offloads;
   if (const int result = configure_queues(options.shards, conf); result < 0) {
     return failed("configure queues", result);
   }
@@ -122,14 +124,14 @@ std::string Device::configure(const Options& options) {
 int Device::configure_queues(std::uint32_t shards, rte_eth_conf& conf) {
   constexpr std::uint64_t fields = RTE_ETH_RSS_IP | RTE_ETH_RSS_UDP;
   const std::uint64_t spread_by = info_.flow_type_rss_offloads & fields;
-  const auto most = [](std::uint32_t wanted, std::uint16_t there) {
+  const auto clamp_queues = [](std::uint32_t needed, std::uint16_t available) {
     return static_cast<std::uint16_t>(
-        std::clamp<std::uint32_t>(wanted, 1, std::max<std::uint16_t>(there, 1)));
+        std::clamp<std::uint32_t>(needed, 1, std::max<std::uint16_t>(available, 1)));
   };
   // A driver without RSS may distribute packets over all queues it was created with, so use them
   // all.
   const bool fixed = spread_by == 0 && info_.max_rx_queues <= queues_fixed_max;
-  receive_queues_ = most(fixed ? info_.max_rx_queues : shards, info_.max_rx_queues);
+  receive_queues_ = clamp_queues(fixed ? info_.max_rx_queues : shards, info_.max_rx_queues);
   send_queues_ = info_.max_tx_queues >= shards ? static_cast<std::uint16_t>(shards) : 1;
   spreads_ = spread_by != 0 && receive_queues_ > 1;
   if (spreads_) {

@@ -93,7 +93,7 @@ class Device {
   // Returns the device's name, or its port id as text if the name is unavailable.
   std::string name() const;
   // Returns where the checksums of outgoing packets are computed.
-  Checksums checksums() const { return offload_ ? Checksums::hardware : Checksums::here; }
+  Checksums checksums() const { return offload_ ? Checksums::hardware : Checksums::software; }
   // Returns true if the hardware verifies checksums and flags the result in received mbufs.
   bool verifies() const { return verifies_; }
 

@@ -30,7 +30,7 @@ std::size_t write_arp(MutableBytes buffer, std::uint16_t operation, const Neighb
   return frame.size();
 }
 
-struct Neighbourly {
+struct NdMessageFields {
   unsigned type;
   std::byte flags;
   unsigned option_kind;
@@ -39,7 +39,7 @@ struct Neighbourly {
   IpAddress about;
 };
 
-std::size_t write_icmp(MutableBytes buffer, const Neighbour& own, const Neighbourly& what) {
+std::size_t write_icmp(MutableBytes buffer, const Neighbour& own, const NdMessageFields& what) {
   const MutableBytes frame = buffer.first(icmp + with_option_bytes);
   constexpr std::size_t ip = ethernet_bytes;
   put_bytes(frame, 0, what.to_mac.octets);
@@ -76,8 +76,8 @@ std::optional<Discovered> read_arp(Bytes frame, const Neighbour& own) {
   // An ARP probe has an all-zero sender address (RFC 5227).
   const bool named = !equal(sender.address.bytes(), std::array<std::byte, 4>{});
   if (named && !sender.mac.group()) found.sender = sender;
-  found.asks_for_us = big16(frame, 20) == arp_request && found.sender &&
-                      equal(frame.subspan(38, 4), own.address.bytes());
+  found.targets_own_address = big16(frame, 20) == arp_request && found.sender &&
+                              equal(frame.subspan(38, 4), own.address.bytes());
   return found;
 }
 
@@ -109,16 +109,17 @@ std::optional<Discovered> read_icmp(Bytes frame, const Neighbour& own) {
   if (asks && named) found.sender = {IpAddress(source), mac.value_or(mac_at(frame, 6))};
   if (!asks && mac) found.sender = {IpAddress(about), *mac};
   if (found.sender && found.sender->mac.group()) found.sender.reset();
-  found.asks_for_us = asks && found.sender && equal(about, own.address.bytes());
+  found.targets_own_address = asks && found.sender && equal(about, own.address.bytes());
   return found;
 }
 
 }  // namespace
 
-std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAddress& wanted) {
-  CHECK(own.address.bytes().size() == wanted.bytes().size());
-  if (wanted.bytes().size() == 4) {
-    return write_arp(buffer, arp_request, own, {wanted, MacAddress{}}, mac_broadcast);
+std::size_t write_request(MutableBytes buffer, const Neighbour& own,
+                          const IpAddress& target_address) {
+  CHECK(own.address.bytes().size() == target_address.bytes().size());
+  if (target_address.bytes().size() == 4) {
+    return write_arp(buffer, arp_request, own, {target_address, MacAddress{}}, mac_broadcast);
   }
   // The solicited-node address, ff02::1:ffXX:XXXX, and its multicast MAC.
   std::array<std::byte, 16> group{};
@@ -127,14 +128,14 @@ std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAdd
   group[11] = std::byte{1};
   group[12] = std::byte{0xff};
   MacAddress mac{{std::byte{0x33}, std::byte{0x33}, std::byte{0xff}}};
-  for (std::size_t i = 13; i < 16; ++i) group[i] = mac.octets[i - 10] = wanted.bytes()[i];
+  for (std::size_t i = 13; i < 16; ++i) group[i] = mac.octets[i - 10] = target_address.bytes()[i];
   return write_icmp(buffer, own,
                     {.type = solicitation,
                      .flags = std::byte{0},
                      .option_kind = source_link,
                      .to_mac = mac,
                      .to = IpAddress(group),
-                     .about = wanted});
+                     .about = target_address});
 }
 
 std::optional<Discovered> read_discovery(Bytes frame, const Neighbour& own) {
@@ -144,14 +145,15 @@ std::optional<Discovered> read_discovery(Bytes frame, const Neighbour& own) {
   return read_icmp(frame, own);
 }
 
-std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& asker) {
-  if (own.address.bytes().size() == 4) return write_arp(buffer, arp_reply, own, asker, asker.mac);
+std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& requester) {
+  if (own.address.bytes().size() == 4)
+    return write_arp(buffer, arp_reply, own, requester, requester.mac);
   return write_icmp(buffer, own,
                     {.type = advertisement,
                      .flags = std::byte{0x60},  // Solicited and Override flags
                      .option_kind = target_link,
-                     .to_mac = asker.mac,
-                     .to = asker.address,
+                     .to_mac = requester.mac,
+                     .to = requester.address,
                      .about = own.address});
 }
 

@@ -22,7 +22,8 @@ struct Neighbour {
 
 // Writes an ARP request (IPv4) or a neighbor solicitation (IPv6) for `target_address`. `own` is the
 // sender and must have the same address family. Returns the frame's size in bytes.
-std::size_t write_request(MutableBytes buffer, const Neighbour& own, const IpAddress& wanted);
+std::size_t write_request(MutableBytes buffer, const Neighbour& own,
+                          const IpAddress& target_address);
 
 // The result of read_discovery().
 struct Discovered {
@@ -30,13 +31,13 @@ struct Discovered {
   std::optional<Neighbour> sender;
   // True if the frame is a request for `own.address`. `sender` is then set, and the caller should
   // reply with write_answer().
-  bool asks_for_us = false;
+  bool targets_own_address = false;
 };
 // Parses an ARP or neighbor discovery frame received by the host `own`. Returns nullopt for any
 // other frame, and for an invalid length, hop limit (not 255) or checksum.
 std::optional<Discovered> read_discovery(Bytes frame, const Neighbour& own);
 // Writes the ARP reply or neighbor advertisement from `own` to `requester`. Returns the frame's
 // size in bytes.
-std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& asker);
+std::size_t write_answer(MutableBytes buffer, const Neighbour& own, const Neighbour& requester);
 
 }  // namespace starling::io

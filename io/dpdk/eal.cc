@@ -62,12 +62,12 @@ std::string first_core() {
 }
 
 // Restores the thread's CPU affinity on destruction, because EAL pins the thread that starts it.
-class KeptAffinity {
+class AffinityGuard {
  public:
-  KeptAffinity() { ::pthread_getaffinity_np(::pthread_self(), sizeof cores_, &cores_); }
-  ~KeptAffinity() { ::pthread_setaffinity_np(::pthread_self(), sizeof cores_, &cores_); }
-  KeptAffinity(const KeptAffinity&) = delete;
-  KeptAffinity& operator=(const KeptAffinity&) = delete;
+  AffinityGuard() { ::pthread_getaffinity_np(::pthread_self(), sizeof cores_, &cores_); }
+  ~AffinityGuard() { ::pthread_setaffinity_np(::pthread_self(), sizeof cores_, &cores_); }
+  AffinityGuard(const AffinityGuard&) = delete;
+  AffinityGuard& operator=(const AffinityGuard&) = delete;
 
  private:
   cpu_set_t cores_{};
@@ -75,9 +75,9 @@ class KeptAffinity {
 
 // Captures stdout and stderr during its lifetime. EAL, its drivers and its option parser print
 // errors directly to stderr, and a help page to stdout.
-class CaughtOutput {
+class CapturedOutput {
  public:
-  CaughtOutput() {
+  CapturedOutput() {
     std::fflush(nullptr);
     for (std::size_t i = 0; i < kept_.size(); ++i) {
       const int stream = static_cast<int>(i) + STDOUT_FILENO;
@@ -86,9 +86,9 @@ class CaughtOutput {
       if (caught_[i].open() && kept_[i].open()) ::dup2(caught_[i].descriptor(), stream);
     }
   }
-  ~CaughtOutput() { restore(); }
-  CaughtOutput(const CaughtOutput&) = delete;
-  CaughtOutput& operator=(const CaughtOutput&) = delete;
+  ~CapturedOutput() { restore(); }
+  CapturedOutput(const CapturedOutput&) = delete;
+  CapturedOutput& operator=(const CapturedOutput&) = delete;
 
   // Ends the capture and returns the text written to stderr.
   std::string text() {
@@ -128,8 +128,8 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
   char quote = '\0';
   for (std::size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
-    const bool tx_buffer = c == ' ' || c == '\t' || c == '\n';
-    if (quote == '\0' && tx_buffer) {
+    const bool is_space = c == ' ' || c == '\t' || c == '\n';
+    if (quote == '\0' && is_space) {
       if (word) words.push_back(std::move(*word));
       word.reset();
       continue;
@@ -154,15 +154,16 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
   return words;
 }
 
-std::vector<std::string> eal_arguments(const std::vector<std::string>& wanted, bool huge_pages) {
+std::vector<std::string> eal_arguments(const std::vector<std::string>& user_arguments,
+                                       bool huge_pages) {
   std::vector<std::string> all{"starling"};
   const auto unless = [&](std::initializer_list<std::string_view> decided,
                           std::initializer_list<std::string> defaults) {
-    if (!any_names(wanted, decided)) all.insert(all.end(), defaults);
+    if (!any_names(user_arguments, decided)) all.insert(all.end(), defaults);
   };
-  const bool ordinary = any_names(wanted, {"--no-huge"}) ||
-                        (!huge_pages && !any_names(wanted, {"--in-memory", "--legacy-mem",
-                                                            "--socket-mem", "--huge-dir"}));
+  const bool ordinary = any_names(user_arguments, {"--no-huge"}) ||
+                        (!huge_pages && !any_names(user_arguments, {"--in-memory", "--legacy-mem",
+                                                                    "--socket-mem", "--huge-dir"}));
   if (ordinary) {
     unless({"--no-huge"}, {"--no-huge"});
     unless({"--no-shconf"}, {"--no-shconf"});
@@ -174,7 +175,7 @@ std::vector<std::string> eal_arguments(const std::vector<std::string>& wanted, b
   unless({"-m", "--socket-mem"}, {"-m", std::to_string(memory_mib)});
   unless({"--telemetry", "--no-telemetry"}, {"--no-telemetry"});
   unless({"-l", "-c", "--lcores", "-s", "-S"}, {"-l", first_core()});
-  all.insert(all.end(), wanted.begin(), wanted.end());
+  all.insert(all.end(), user_arguments.begin(), user_arguments.end());
   return all;
 }
 
@@ -194,8 +195,8 @@ std::string eal_failure(std::string_view printed) {
     std::string_view line = printed.substr(0, end);
     printed.remove_prefix(std::min(end + 1, printed.size()));
     if (const std::size_t colon = line.find(": "); colon != std::string_view::npos) {
-      const std::string_view who = line.substr(0, colon);
-      if (who == "EAL" || who == "starling") line.remove_prefix(colon + 2);
+      const std::string_view prefix = line.substr(0, colon);
+      if (prefix == "EAL" || prefix == "starling") line.remove_prefix(colon + 2);
     }
     while (!line.empty() && (line.back() == ' ' || line.back() == '\r')) line.remove_suffix(1);
     const bool progress =
@@ -217,9 +218,10 @@ std::expected<EalStart, std::string> start_eal(std::string_view arguments) {
     return std::unexpected("DPDK is already running with different arguments: " +
                            started()->arguments);
   }
-  const auto wanted = split_arguments(arguments);
-  if (!wanted) return std::unexpected("DPDK arguments: " + wanted.error());
-  const std::vector<std::string> words = eal_arguments(*wanted, free_huge_mib() >= memory_mib);
+  const auto user_arguments = split_arguments(arguments);
+  if (!user_arguments) return std::unexpected("DPDK arguments: " + user_arguments.error());
+  const std::vector<std::string> words =
+      eal_arguments(*user_arguments, free_huge_mib() >= memory_mib);
   // EAL reorders argv and keeps some of the pointers, so the strings must stay alive.
   static std::vector<std::string> kept;
   kept = words;
@@ -227,8 +229,8 @@ std::expected<EalStart, std::string> start_eal(std::string_view arguments) {
   for (std::string& word : kept) pointers.push_back(word.data());
   pointers.push_back(nullptr);
 
-  const KeptAffinity affinity;
-  CaughtOutput output;
+  const AffinityGuard affinity;
+  CapturedOutput output;
   const int result = rte_eal_init(static_cast<int>(kept.size()), pointers.data());
   const int error_number = rte_errno;
   const std::string printed = output.text();
@@ -239,9 +241,8 @@ std::expected<EalStart, std::string> start_eal(std::string_view arguments) {
     return std::unexpected("start DPDK with \"" + line +
                            "\": " + (failure.empty() ? errno_text(error_number) : failure));
   }
-  started() = {
-      std::string(arguments),
-      {.huge_pages = !any_names(words, {"--no-huge"}), .complaints = eal_failure(printed)}};
+  started() = {std::string(arguments),
+               {.huge_pages = !any_names(words, {"--no-huge"}), .warnings = eal_failure(printed)}};
   return started()->start;
 }
 

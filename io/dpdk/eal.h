@@ -20,7 +20,8 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
 // Returns EAL's argv: a program name, the defaults that `user_arguments` do not override, and then
 // `user_arguments`. The defaults are no PCI scan, no runtime files, no telemetry, 64 MiB and one
 // core. If `huge_pages` is false, the default is also --no-huge.
-std::vector<std::string> eal_arguments(const std::vector<std::string>& wanted, bool huge_pages);
+std::vector<std::string> eal_arguments(const std::vector<std::string>& user_arguments,
+                                       bool huge_pages);
 
 // Extracts the errors of EAL and its option parser from `printed`, the captured stderr. Drops
 // progress lines and duplicates, and joins the rest with "; ".
@@ -30,7 +31,7 @@ std::string eal_failure(std::string_view printed);
 struct EalStart {
   bool huge_pages = false;  // EAL runs without --no-huge
   // Non-fatal errors that EAL printed, such as a device that it skipped. May be empty.
-  std::string complaints;
+  std::string warnings;
 };
 // Starts EAL with `arguments` and the defaults of eal_arguments(). Preserves the calling thread's
 // CPU affinity. If EAL is already running, succeeds only if `arguments` is the same string. If EAL

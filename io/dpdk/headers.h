@@ -256,7 +256,7 @@ inline Frame parse_frame(Bytes frame, const LocalAddress& local) {
 
 // Where the checksums of an outgoing datagram are computed.
 enum class Checksums : std::uint8_t {
-  here,      // write_headers() computes the IPv4 and UDP checksums
+  software,  // write_headers() computes the IPv4 and UDP checksums
   hardware,  // offloaded: the IPv4 field is zero and the UDP field holds the pseudo-header sum
 };
 
@@ -298,7 +298,7 @@ inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checks
     put_big16(frame, ip + 6, no_fragments);
     put_big16(frame, ip + 8, kind);
     std::uint16_t sum = 0;
-    if (checksums == Checksums::here) {
+    if (checksums == Checksums::software) {
       InternetSum header = addresses;
       header.add_big16(first).add_big16(ip_length).add_big16(no_fragments).add_big16(kind);
       sum = header.checksum();
@@ -319,7 +319,7 @@ inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checks
   put_big16(frame, udp + 4, udp_length);
   InternetSum sum = addresses;
   std::uint16_t checksum = sum.add_big16(protocol_udp).add_big16(udp_length).folded();
-  if (checksums == Checksums::here) {
+  if (checksums == Checksums::software) {
     sum.add_big16(route.source_port).add_big16(route.destination_port).add_big16(udp_length);
     checksum = sum.add(frame.subspan(udp + udp_bytes)).checksum();
     if (checksum == 0) checksum = 0xffff;  // zero would mean "none"

@@ -27,7 +27,7 @@ inline rte_mbuf* mbuf_of(std::uintptr_t user_data) {
   return reinterpret_cast<rte_mbuf*>(user_data);  // NOLINT: user_data holds an mbuf pointer
 }
 // Returns the `user_data` value that stands for `mbuf`.
-inline std::uintptr_t cookie_of(rte_mbuf* mbuf) {
+inline std::uintptr_t user_data_of(rte_mbuf* mbuf) {
   return reinterpret_cast<std::uintptr_t>(mbuf);
 }
 
@@ -40,7 +40,7 @@ inline Bytes frame_of(const rte_mbuf* mbuf) {
 // and must keep it until the shard has consumed the packet. The shard decrypts in place, so copy a
 // shared mbuf first.
 inline RxPacket received(rte_mbuf* mbuf, const Frame& frame) {
-  return {.from = frame.from, .bytes = frame.payload, .user_data = cookie_of(mbuf)};
+  return {.from = frame.from, .bytes = frame.payload, .user_data = user_data_of(mbuf)};
 }
 
 // Allocates mbufs from `pool` as empty transmit buffers at the front of `tx_buffers`, and returns
@@ -51,14 +51,14 @@ inline std::size_t lend_mbufs(rte_mempool* pool, std::span<TxPacket> tx_buffers)
   std::size_t lent = 0;
   while (lent < tx_buffers.size()) {
     std::array<rte_mbuf*, 32> mbufs;
-    const auto wanted = static_cast<unsigned>(std::min(mbufs.size(), tx_buffers.size() - lent));
-    if (rte_pktmbuf_alloc_bulk(pool, mbufs.data(), wanted) != 0) break;
-    for (rte_mbuf* const mbuf : std::span(mbufs).first(wanted)) {
+    const auto requested = static_cast<unsigned>(std::min(mbufs.size(), tx_buffers.size() - lent));
+    if (rte_pktmbuf_alloc_bulk(pool, mbufs.data(), requested) != 0) break;
+    for (rte_mbuf* const mbuf : std::span(mbufs).first(requested)) {
       tx_buffers[lent++] = {
           .to = {},
           .buffer = {rte_pktmbuf_mtod(mbuf, std::byte*), rte_pktmbuf_tailroom(mbuf)},
           .bytes = 0,
-          .user_data = cookie_of(mbuf)};
+          .user_data = user_data_of(mbuf)};
     }
   }
   return lent;
@@ -67,14 +67,14 @@ inline std::size_t lend_mbufs(rte_mempool* pool, std::span<TxPacket> tx_buffers)
 // Completes an mbuf from lend_mbufs() that holds a payload of `bytes` bytes: sets its length and
 // prepends the headers for `route`. With Checksums::hardware, also sets the offload flags.
 inline void finish_mbuf(rte_mbuf* mbuf, std::size_t bytes, const DatagramRoute& route,
-                        Checksums checksums = Checksums::here) {
+                        Checksums checksums = Checksums::software) {
   const std::size_t headers = headers_bytes(route.destination);
   rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes));
   auto* const start =
       reinterpret_cast<std::byte*>(rte_pktmbuf_prepend(mbuf, static_cast<std::uint16_t>(headers)));
   CHECK(start != nullptr);
   write_headers({start, headers + bytes}, route, checksums);
-  if (checksums == Checksums::here) return;
+  if (checksums == Checksums::software) return;
   const bool ipv4 = route.destination.bytes().size() == 4;
   mbuf->l2_len = ethernet_bytes;
   mbuf->l3_len = ipv4 ? ipv4_bytes : ipv6_bytes;
@@ -85,7 +85,7 @@ inline void finish_mbuf(rte_mbuf* mbuf, std::size_t bytes, const DatagramRoute& 
 // Calls finish_mbuf() for a packet that the shard filled. Returns the mbuf, ready for
 // rte_eth_tx_burst(), which takes ownership of the mbufs that it accepts.
 inline rte_mbuf* finish_datagram(const TxPacket& packet, const DatagramRoute& route,
-                                 Checksums checksums = Checksums::here) {
+                                 Checksums checksums = Checksums::software) {
   rte_mbuf* const mbuf = mbuf_of(packet.user_data);
   finish_mbuf(mbuf, packet.bytes, route, checksums);
   return mbuf;

@@ -61,12 +61,12 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
   return (*module)->open(std::move(options), std::move(kernels));
 }
 
-[[gnu::weak]] std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
+[[gnu::weak]] std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
                                                                       const TransportOptions& each,
                                                                       TransportFactory streams) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
-  return (*module)->rings(ports_max, each, std::move(streams));
+  return (*module)->rings(transports_max, each, std::move(streams));
 }
 
 [[gnu::weak]] bool mute_datagrams(int udp_socket) {

@@ -13,7 +13,7 @@ using std::chrono::milliseconds;
 constexpr Duration first_pause = milliseconds(1), longest_pause = milliseconds(50);
 constexpr Duration between_requests = milliseconds(250);
 // Minimum delay between a failed resolution and the next attempt.
-constexpr Duration rest_after_search = milliseconds(500);
+constexpr Duration failed_search_backoff = milliseconds(500);
 
 std::uint64_t hash_of(const IpAddress& address) {
   // FNV-1a. Deliberate collisions only evict entries, which are then resolved again.
@@ -54,38 +54,38 @@ Neighbours::Entry* Neighbours::existing(const IpAddress& to) {
 Neighbours::Entry& Neighbours::entry_of(const IpAddress& to) {
   if (Entry* const known = existing(to)) return *known;
   const std::size_t set = set_of(to);
-  const std::span<Entry> places = std::span(entries_).subspan(set, ways);
-  Entry& place = *std::ranges::min_element(places, {}, [](const Entry& entry) {
+  const std::span<Entry> candidates = std::span(entries_).subspan(set, ways);
+  Entry& victim = *std::ranges::min_element(candidates, {}, [](const Entry& entry) {
     return entry.state == State::empty ? Instant::min() : entry.until;
   });
-  place = {.to = to};
-  return place;
+  victim = {.to = to};
+  return victim;
 }
 
 Neighbours::Found Neighbours::find(Instant now, const IpAddress& to) {
   Entry& entry = entry_of(to);
   if (entry.state == State::known && now < entry.until) return {Answer::known, entry.hop};
-  if (entry.state == State::given_up && now < entry.until) return {Answer::nowhere, {}};
+  if (entry.state == State::given_up && now < entry.until) return {Answer::unreachable, {}};
   if (entry.state != State::searching) {
     // Start resolving. For an expired entry that the kernel still knows, this finishes immediately.
     entry.state = State::searching;
     entry.until = now + options_.search_max;
-    entry.ask_at = entry.push_at = now;
+    entry.ask_at = entry.solicit_at = now;
     entry.pause = first_pause;
   }
-  if (now >= entry.ask_at || now >= entry.push_at) search(now, entry);
+  if (now >= entry.ask_at || now >= entry.solicit_at) search(now, entry);
   if (entry.state == State::searching && now >= entry.until) {
     entry.state = State::given_up;
-    entry.until = now + rest_after_search;
+    entry.until = now + failed_search_backoff;
   }
   if (entry.state == State::known) return {Answer::known, entry.hop};
-  return {entry.state == State::searching ? Answer::searching : Answer::nowhere, {}};
+  return {entry.state == State::searching ? Answer::searching : Answer::unreachable, {}};
 }
 
 void Neighbours::search(Instant now, Entry& entry) {
   if (!rtnetlink_) {
-    if (now < entry.push_at) return;
-    entry.push_at = entry.ask_at = now + between_requests;
+    if (now < entry.solicit_at) return;
+    entry.solicit_at = entry.ask_at = now + between_requests;
     return request(entry.to);
   }
   entry.ask_at = now + entry.pause;
@@ -99,19 +99,19 @@ bool Neighbours::ask_kernel(Instant now, Entry& entry) {
                       (!options_.local.any || !route->source.empty());
   if (!usable) {
     entry.state = State::given_up;
-    entry.until = now + rest_after_search;
+    entry.until = now + failed_search_backoff;
     return false;
   }
   const std::optional<KernelNeighbour> neighbour =
       rtnetlink_->neighbour(route->interface, route->next_hop);
   // The kernel does not see DPDK's outgoing packets, so it does not refresh the neighbor by itself.
-  if ((!neighbour || !neighbour->fresh) && now >= entry.push_at) {
-    entry.push_at = now + between_requests;
-    rtnetlink_->provoke(route->next_hop, route->interface);
+  if ((!neighbour || !neighbour->fresh) && now >= entry.solicit_at) {
+    entry.solicit_at = now + between_requests;
+    rtnetlink_->trigger_resolution(route->next_hop, route->interface);
   }
   if (!neighbour) return false;
   entry.state = State::known;
-  entry.until = now + options_.believed_max;
+  entry.until = now + options_.entry_ttl;
   entry.hop = {neighbour->mac, options_.local.any ? route->source : options_.local.address};
   return true;
 }
@@ -124,8 +124,8 @@ void Neighbours::request(const IpAddress& to) {
 
 std::size_t Neighbours::take_request(MutableBytes buffer) {
   if (requests_waiting_ == 0) return 0;
-  const IpAddress wanted = requests_[--requests_waiting_];
-  return write_request(buffer, {options_.local.address, options_.local.mac}, wanted);
+  const IpAddress target_address = requests_[--requests_waiting_];
+  return write_request(buffer, {options_.local.address, options_.local.mac}, target_address);
 }
 
 std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buffer) {
@@ -135,7 +135,7 @@ std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buff
   if (arp != (own.address.bytes().size() == 4)) return 0;
   const std::optional<Discovered> found = read_discovery(frame, own);
   if (!found || !found->sender) return 0;
-  if (found->asks_for_us) {
+  if (found->targets_own_address) {
     // A neighbor that requests the local address is about to send traffic, so it gets an entry (RFC
     // 826).
     learn(now, *found->sender, &entry_of(found->sender->address));
@@ -148,7 +148,7 @@ std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buff
 void Neighbours::learn(Instant now, const Neighbour& neighbour, Entry* entry) {
   if (entry == nullptr) return;
   entry->state = State::known;
-  entry->until = now + options_.believed_max;
+  entry->until = now + options_.entry_ttl;
   entry->hop = {neighbour.mac, options_.local.address};
 }
 

@@ -35,19 +35,19 @@ class Neighbours {
     std::size_t destinations_max = 4096;
     // How long an entry is used before it is resolved again. There is no change notification, and
     // the kernel itself treats an idle neighbor as reachable for about 30 s.
-    Duration believed_max = std::chrono::seconds(10);
+    Duration entry_ttl = std::chrono::seconds(10);
     // How long resolution may take before the destination is reported as unreachable.
     Duration search_max = std::chrono::seconds(1);
   };
   // The status of a destination.
   enum class Answer : std::uint8_t {
-    known,      // resolved: send the packet
-    searching,  // resolution is in progress: keep the packet and call find() again
-    nowhere,    // no route over this device, or no reply: drop the packet
+    known,        // resolved: send the packet
+    searching,    // resolution is in progress: keep the packet and call find() again
+    unreachable,  // no route over this device, or no reply: drop the packet
   };
   // The result of find(). `hop` is valid only if `answer` is `known`.
   struct Found {
-    Answer answer = Answer::nowhere;
+    Answer answer = Answer::unreachable;
     NextHop hop;
   };
 
@@ -77,10 +77,10 @@ class Neighbours {
     IpAddress to;
     State state = State::empty;
     NextHop hop;
-    Instant until{};    // when the current state expires
-    Instant ask_at{};   // while searching: time of the next kernel query
-    Instant push_at{};  // while searching: time of the next solicitation
-    Duration pause{};   // current interval between kernel queries
+    Instant until{};       // when the current state expires
+    Instant ask_at{};      // while searching: time of the next kernel query
+    Instant solicit_at{};  // while searching: time of the next solicitation
+    Duration pause{};      // current interval between kernel queries
   };
   static constexpr std::size_t ways = 8;
 

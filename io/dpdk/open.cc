@@ -13,7 +13,7 @@ std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   if (Device::first_free(false) || Device::first_free(true)) return {};
   std::string why =
       "DPDK found no device: specify one with -dpdk-args, such as --vdev=net_af_packet0,iface=eth0";
-  if (!started->complaints.empty()) why += " (" + started->complaints + ")";
+  if (!started->warnings.empty()) why += " (" + started->warnings + ")";
   return std::unexpected(std::move(why));
 }
 
@@ -33,7 +33,7 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
     if (!transport) return std::unexpected(std::move(transport.error()));
     std::string text =
         (*transport)->text() + (started->huge_pages ? ", huge pages" : ", ordinary pages");
-    if (!started->complaints.empty()) text += " (" + started->complaints + ")";
+    if (!started->warnings.empty()) text += " (" + started->warnings + ")";
     all.push_back({std::move(*transport), std::move(text)});
   }
   return all;
@@ -43,10 +43,11 @@ bool mute_datagrams(int udp_socket) {
   return mute(udp_socket);
 }
 
-std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
+std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
                                                         const TransportOptions& each,
                                                         TransportFactory streams) {
-  auto made = RingNetwork::create({.ports_max = ports_max, .transport = each}, std::move(streams));
+  auto made = RingNetwork::create({.transports_max = transports_max, .transport = each},
+                                  std::move(streams));
   if (!made) return std::unexpected(std::move(made.error()));
   auto network = std::make_shared<RingNetwork>(std::move(*made));
   return [network](const TransportOptions& options) { return network->open(options); };

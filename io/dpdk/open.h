@@ -28,7 +28,7 @@ std::expected<void, std::string> start_dpdk(const TransportOptions& options);
 // Creates a RingNetwork (ring_network.h) and returns the factory for its transports. `streams`
 // opens the transports that carry their streams. See open_ring_network() in io/open.h for the other
 // parameters and the errors.
-std::expected<TransportFactory, std::string> open_rings(std::uint32_t ports_max,
+std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
                                                         const TransportOptions& each,
                                                         TransportFactory streams);
 // Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the first

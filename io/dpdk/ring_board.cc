@@ -16,7 +16,7 @@ std::string next_name() {
   return "starling_ring_" + std::to_string(made.fetch_add(1, std::memory_order_relaxed));
 }
 
-Endpoint place_of(const Endpoint& endpoint) {
+Endpoint inbox_key_of(const Endpoint& endpoint) {
   return {unmapped(endpoint.address), endpoint.port};
 }
 
@@ -28,7 +28,7 @@ RingInbox::~RingInbox() {
   rte_ring_free(ring_);
 }
 
-void RingInbox::ring_up() {
+void RingInbox::notify_receiver() {
   // Pairs with prepare_sleep(): orders the enqueue before the read of the flag.
   std::atomic_thread_fence(std::memory_order_seq_cst);
   if (!asleep_.load(std::memory_order_relaxed)) return;
@@ -37,7 +37,7 @@ void RingInbox::ring_up() {
   if (sleeper_ != nullptr) sleeper_->wake();
 }
 
-void RingInbox::belongs_to(Transport* sleeper) {
+void RingInbox::set_receiver(Transport* sleeper) {
   const std::lock_guard lock(mutex_);
   sleeper_ = sleeper;
   closed_.store(sleeper == nullptr, std::memory_order_relaxed);
@@ -50,23 +50,23 @@ RingBoard::~RingBoard() {
 
 std::shared_ptr<RingInbox> RingBoard::enter(const Endpoint& bound) {
   const std::lock_guard lock(mutex_);
-  if (inboxes_.size() >= ports_max_) return nullptr;
+  if (inboxes_.size() >= transports_max_) return nullptr;
   const auto size = static_cast<unsigned>(std::bit_ceil(waiting_max_ + 1));
   rte_ring* const ring = rte_ring_create(next_name().c_str(), size, SOCKET_ID_ANY, RING_F_SC_DEQ);
   if (ring == nullptr) return nullptr;
   auto inbox = std::make_shared<RingInbox>(ring);
-  inboxes_[place_of(bound)] = inbox;
+  inboxes_[inbox_key_of(bound)] = inbox;
   return inbox;
 }
 
 void RingBoard::leave(const Endpoint& bound) {
   const std::lock_guard lock(mutex_);
-  inboxes_.erase(place_of(bound));
+  inboxes_.erase(inbox_key_of(bound));
 }
 
 std::shared_ptr<RingInbox> RingBoard::find(const Endpoint& to) {
   const std::lock_guard lock(mutex_);
-  const auto found = inboxes_.find(place_of(to));
+  const auto found = inboxes_.find(inbox_key_of(to));
   return found == inboxes_.end() ? nullptr : found->second;
 }
 

@@ -31,13 +31,13 @@ class RingInbox {
   // Called by the receiver before it sleeps; it must then check the ring once more. Sequentially
   // consistent with notify_receiver(): either the receiver sees the packet or the sender sees the
   // flag.
-  void sleeps() { asleep_.store(true, std::memory_order_seq_cst); }
+  void prepare_sleep() { asleep_.store(true, std::memory_order_seq_cst); }
   // Called by the receiver after it wakes.
-  void wakes() { asleep_.store(false, std::memory_order_relaxed); }
+  void finish_sleep() { asleep_.store(false, std::memory_order_relaxed); }
   // Wakes the receiver if it is asleep. Called by the sender after each enqueue.
-  void ring_up();
+  void notify_receiver();
   // Sets the transport to wake, which is not owned. nullptr closes the inbox. Thread-safe.
-  void belongs_to(Transport* sleeper);
+  void set_receiver(Transport* sleeper);
   // Returns true if the receiver has closed. Senders must then look up the address again.
   bool closed() const { return closed_.load(std::memory_order_relaxed); }
 
@@ -53,8 +53,8 @@ class RingBoard {
  public:
   // Takes ownership of `pool`. At most `transports_max` inboxes can be registered, and each holds
   // at least `waiting_max` datagrams.
-  RingBoard(rte_mempool* pool, std::uint32_t ports_max, std::size_t waiting_max)
-      : pool_(pool), ports_max_(ports_max), waiting_max_(waiting_max) {}
+  RingBoard(rte_mempool* pool, std::uint32_t transports_max, std::size_t waiting_max)
+      : pool_(pool), transports_max_(transports_max), waiting_max_(waiting_max) {}
   ~RingBoard();
   RingBoard(const RingBoard&) = delete;
   RingBoard& operator=(const RingBoard&) = delete;
@@ -71,7 +71,7 @@ class RingBoard {
 
  private:
   rte_mempool* pool_;
-  std::uint32_t ports_max_;
+  std::uint32_t transports_max_;
   std::size_t waiting_max_;
   std::mutex mutex_;
   std::map<Endpoint, std::shared_ptr<RingInbox>> inboxes_;

@@ -20,14 +20,14 @@ std::size_t buffer_bytes(const RingNetwork::Options& options) {
 
 // Returns the number of mbufs that all rings and all shards can hold together.
 std::size_t packets(const RingNetwork::Options& options) {
-  return options.ports_max *
+  return options.transports_max *
          (options.waiting_max + options.transport.receive_slots + options.transport.send_slots);
 }
 
 std::size_t pool_mib(const RingNetwork::Options& options) {
-  constexpr std::size_t pool_keeps = 192;  // per object: header, padding and ring entry
-  const std::size_t each =
-      buffer_bytes(options) + sizeof(rte_mbuf) + RingDatagrams::private_bytes() + pool_keeps;
+  constexpr std::size_t pool_overhead_bytes = 192;  // per object: header, padding and ring entry
+  const std::size_t each = buffer_bytes(options) + sizeof(rte_mbuf) +
+                           RingDatagrams::private_bytes() + pool_overhead_bytes;
   return (packets(options) * each >> 20) + 1;
 }
 
@@ -74,10 +74,10 @@ std::expected<RingNetwork, std::string> RingNetwork::create(const Options& optio
   if (pool == nullptr) {
     return std::unexpected("DPDK cannot allocate " + std::to_string(pool_mib(options)) +
                            " MiB for the " + std::to_string(packets(options)) + " packets of " +
-                           std::to_string(options.ports_max) +
+                           std::to_string(options.transports_max) +
                            " transports: " + rte_strerror(rte_errno));
   }
-  return RingNetwork(std::make_shared<RingBoard>(pool, options.ports_max, options.waiting_max),
+  return RingNetwork(std::make_shared<RingBoard>(pool, options.transports_max, options.waiting_max),
                      buffer_bytes(options) - RTE_PKTMBUF_HEADROOM, std::move(streams));
 }
 

@@ -24,9 +24,9 @@ class RingNetwork {
  public:
   // Settings for create().
   struct Options {
-    std::uint32_t ports_max = 16;     // maximum transports open at a time
-    std::size_t waiting_max = 4'096;  // datagrams that each receive ring holds, at least
-    TransportOptions transport;       // the typical options of one transport; sizes the pool
+    std::uint32_t transports_max = 16;  // maximum transports open at a time
+    std::size_t waiting_max = 4'096;    // datagrams that each receive ring holds, at least
+    TransportOptions transport;         // the typical options of one transport; sizes the pool
   };
   // Returns EAL arguments that reserve enough memory, in ordinary pages, for such a network.
   static std::string eal_arguments(const Options& options);

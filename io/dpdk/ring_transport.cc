@@ -54,7 +54,8 @@ std::size_t RingDatagrams::receive(std::span<RxPacket> burst) {
         rte_pktmbuf_free(mbuf);
         continue;
       }
-      burst[received++] = {.from = sender_of(mbuf), .bytes = bytes, .user_data = cookie_of(mbuf)};
+      burst[received++] = {
+          .from = sender_of(mbuf), .bytes = bytes, .user_data = user_data_of(mbuf)};
       ++held_;
     }
     if (taken < space) break;
@@ -70,8 +71,8 @@ void RingDatagrams::release(std::span<const RxPacket> burst) {
 }
 
 std::size_t RingDatagrams::borrow(std::span<TxPacket> tx_buffers) {
-  const std::size_t wanted = std::min(tx_buffers.size(), send_slots_ - lent_);
-  const std::size_t lent = lend_mbufs(board_->pool(), tx_buffers.first(wanted));
+  const std::size_t requested = std::min(tx_buffers.size(), send_slots_ - lent_);
+  const std::size_t lent = lend_mbufs(board_->pool(), tx_buffers.first(requested));
   for (TxPacket& tx_buffer : tx_buffers.first(lent))
     tx_buffer.buffer = tx_buffer.buffer.first(buffer_bytes_);
   lent_ += lent;
@@ -114,7 +115,7 @@ void RingDatagrams::send(std::span<const TxPacket> filled) {
       rte_pktmbuf_free(mbuf);  // dropped silently, as on a real network
       continue;
     }
-    to->ring_up();
+    to->notify_receiver();
   }
 }
 
@@ -124,20 +125,20 @@ RingTransport::RingTransport(const TransportOptions& options, std::shared_ptr<Ri
       board_(board),
       inbox_(inbox),
       datagrams_(options, std::move(board), std::move(inbox), streams_->bound(), counters_) {
-  inbox_->belongs_to(streams_.get());
+  inbox_->set_receiver(streams_.get());
 }
 
 RingTransport::~RingTransport() {
-  inbox_->belongs_to(nullptr);
+  inbox_->set_receiver(nullptr);
   board_->leave(streams_->bound());
 }
 
 void RingTransport::wait(Duration at_most) {
-  inbox_->sleeps();
+  inbox_->prepare_sleep();
   // Pairs with the fence in notify_receiver().
   std::atomic_thread_fence(std::memory_order_seq_cst);
   streams_->wait(datagrams_.waiting() ? Duration::zero() : at_most);
-  inbox_->wakes();
+  inbox_->finish_sleep();
 }
 
 }  // namespace starling::io

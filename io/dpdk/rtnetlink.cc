@@ -27,7 +27,7 @@ Part read_part(Bytes bytes, std::size_t at) {
 // Builds a netlink request: a header, one fixed part, and attributes.
 class Request {
  public:
-  Request(MutableBytes buffer, std::uint16_t type, std::uint32_t sequence) : room_(buffer) {
+  Request(MutableBytes buffer, std::uint16_t type, std::uint32_t sequence) : buffer_(buffer) {
     header_.nlmsg_type = type;
     header_.nlmsg_flags = NLM_F_REQUEST;
     header_.nlmsg_seq = sequence;
@@ -35,25 +35,25 @@ class Request {
   }
   template <class Part>
   void fixed(const Part& part) {
-    put_bytes(room_, at_, std::as_bytes(std::span(&part, 1)));
+    put_bytes(buffer_, at_, std::as_bytes(std::span(&part, 1)));
     at_ += NLMSG_ALIGN(sizeof part);
   }
   void attribute(std::uint16_t type, Bytes value) {
     rtattr attribute{};
     attribute.rta_type = type;
     attribute.rta_len = static_cast<std::uint16_t>(sizeof attribute + value.size());
-    put_bytes(room_, at_, std::as_bytes(std::span(&attribute, 1)));
-    put_bytes(room_, at_ + sizeof attribute, value);
+    put_bytes(buffer_, at_, std::as_bytes(std::span(&attribute, 1)));
+    put_bytes(buffer_, at_ + sizeof attribute, value);
     at_ += RTA_ALIGN(attribute.rta_len);
   }
   std::size_t finish() {
     header_.nlmsg_len = static_cast<std::uint32_t>(at_);
-    put_bytes(room_, 0, std::as_bytes(std::span(&header_, 1)));
+    put_bytes(buffer_, 0, std::as_bytes(std::span(&header_, 1)));
     return at_;
   }
 
  private:
-  MutableBytes room_;
+  MutableBytes buffer_;
   nlmsghdr header_{};
   std::size_t at_ = 0;
 };
@@ -154,10 +154,10 @@ Bytes Rtnetlink::ask(Bytes request) {
   // Skip unread responses to earlier requests.
   constexpr int answers_max = 8;
   for (int i = 0; i < answers_max; ++i) {
-    const ssize_t got = ::recv(netlink_.descriptor(), room_.data(), room_.size(), MSG_DONTWAIT);
+    const ssize_t got = ::recv(netlink_.descriptor(), buffer_.data(), buffer_.size(), MSG_DONTWAIT);
     if (got < static_cast<ssize_t>(header_bytes)) return {};
-    if (read_part<nlmsghdr>(room_, 0).nlmsg_seq == sequence_) {
-      return Bytes(room_).first(static_cast<std::size_t>(got));
+    if (read_part<nlmsghdr>(buffer_, 0).nlmsg_seq == sequence_) {
+      return Bytes(buffer_).first(static_cast<std::size_t>(got));
     }
   }
   return {};
@@ -176,7 +176,7 @@ std::optional<KernelNeighbour> Rtnetlink::neighbour(InterfaceIndex interface,
   return parse_neighbour(ask(Bytes(buffer).first(bytes)), sequence_);
 }
 
-void Rtnetlink::provoke(const IpAddress& address, InterfaceIndex interface) {
+void Rtnetlink::trigger_resolution(const IpAddress& address, InterfaceIndex interface) {
   const int family = family_of(address);
   const File& socket = family == AF_INET ? ipv4_ : ipv6_;
   SocketAddress to;

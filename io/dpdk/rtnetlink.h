@@ -63,7 +63,7 @@ class Rtnetlink {
   std::optional<KernelNeighbour> neighbour(InterfaceIndex interface, const IpAddress& address);
   // Makes the kernel resolve `address` by sending an empty datagram to its discard port (RFC 863).
   // `interface` is the zone for a link-local address. Errors are ignored.
-  void provoke(const IpAddress& address, InterfaceIndex interface);
+  void trigger_resolution(const IpAddress& address, InterfaceIndex interface);
 
  private:
   static constexpr std::size_t answer_bytes_max = 4096;
@@ -77,7 +77,7 @@ class Rtnetlink {
   File netlink_;
   File ipv4_, ipv6_;
   std::uint32_t sequence_ = 0;
-  alignas(8) std::array<std::byte, answer_bytes_max> room_{};
+  alignas(8) std::array<std::byte, answer_bytes_max> buffer_{};
 };
 
 }  // namespace starling::io

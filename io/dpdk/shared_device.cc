@@ -12,7 +12,7 @@ constexpr unsigned outgoing_frames = 2048;
 constexpr unsigned kernel_frames = 512;
 // Capacity for the discovery frames between two polls of a shard. After an overflow, the shard
 // repeats its request.
-constexpr unsigned heard_frames = 64;
+constexpr unsigned discovery_frames = 64;
 // Maximum bursts per pump(), so that a flood cannot stall shard 0.
 constexpr int moved_bursts_max = 8;
 
@@ -60,7 +60,7 @@ std::expected<std::shared_ptr<SharedDevice>, std::string> SharedDevice::open(
   bool made = shared->outgoing_.create(outgoing_frames);
   made = made && shared->for_kernel_.create(kernel_frames);
   for (std::uint32_t shard = 0; made && shard < options.shards; ++shard) {
-    made = shared->heard_.emplace_back().create(heard_frames);
+    made = shared->discoveries_.emplace_back().create(discovery_frames);
   }
   if (!made) {
     return std::unexpected("DPDK device " + shared->device_.name() +
@@ -112,18 +112,18 @@ std::size_t SharedDevice::pump() {
   return moved;
 }
 
-void SharedDevice::tell(std::uint32_t shard, rte_mbuf* frame) {
-  for (std::uint32_t other = 0; other < heard_.size(); ++other) {
+void SharedDevice::share_discovery(std::uint32_t shard, rte_mbuf* frame) {
+  for (std::uint32_t other = 0; other < discoveries_.size(); ++other) {
     if (other == shard) continue;
     rte_mbuf* copy = rte_pktmbuf_copy(frame, device_.pool(), 0, UINT32_MAX);
     if (copy == nullptr) return;
-    if (heard_[other].put(std::span(&copy, 1)) == 0) rte_pktmbuf_free(copy);
+    if (discoveries_[other].put(std::span(&copy, 1)) == 0) rte_pktmbuf_free(copy);
   }
 }
 
-rte_mbuf* SharedDevice::heard(std::uint32_t shard) {
+rte_mbuf* SharedDevice::next_discovery(std::uint32_t shard) {
   rte_mbuf* frame = nullptr;
-  if (heard_.empty() || heard_[shard].take(std::span(&frame, 1)) == 0) return nullptr;
+  if (discoveries_.empty() || discoveries_[shard].take(std::span(&frame, 1)) == 0) return nullptr;
   return frame;
 }
 

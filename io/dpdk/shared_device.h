@@ -52,10 +52,10 @@ class SharedDevice {
 
   // Copies an ARP or neighbor discovery frame to the other shards, best effort. The caller still
   // owns `frame`.
-  void tell(std::uint32_t shard, rte_mbuf* frame);
+  void share_discovery(std::uint32_t shard, rte_mbuf* frame);
   // Returns the next frame that another shard shared, or nullptr if there is none. The caller owns
   // it.
-  rte_mbuf* heard(std::uint32_t shard);
+  rte_mbuf* next_discovery(std::uint32_t shard);
 
   // Describes the queue assignment for the startup log: "2 receive queues for 2 shards, spread by
   // RSS, one send queue per shard". Returns an empty string for a single shard.
@@ -87,8 +87,8 @@ class SharedDevice {
   Device device_;
   std::uint32_t shards_;
   std::optional<ExceptionPath> exception_path_;
-  Frames outgoing_, for_kernel_;  // from the other shards to shard 0
-  std::vector<Frames> heard_;     // indexed by shard
+  Frames outgoing_, for_kernel_;     // from the other shards to shard 0
+  std::vector<Frames> discoveries_;  // indexed by shard
 };
 
 }  // namespace starling::io

@@ -15,9 +15,9 @@ MemoryStreams::MemoryStreams(const TransportOptions& options, Switchboard& switc
       owner_(&owner),
       counters_(&counters),
       streams_max_(options.streams_max),
-      lasting_max_(options.lasting_max),
+      long_lived_max_(options.long_lived_max),
       linger_max_(options.linger_max),
-      streams_(2 * options.streams_max + options.lasting_max),
+      streams_(2 * options.streams_max + options.long_lived_max),
       ids_(streams_.size()),
       chunk_(chunk_bytes) {
   refused_.reserve(streams_.size());
@@ -111,28 +111,28 @@ void MemoryStreams::continue_write(Stream& stream) {
     pipe.put += run;
     moved += run;
   }
-  if (moved > 0) nudge_peer(stream);
+  if (moved > 0) notify_peer(stream);
 }
 
 void MemoryStreams::half_close(std::size_t row) {
   Stream& stream = streams_[row];
   if (stream.phase != Phase::open) return;
   stream.outgoing().ended = true;
-  nudge_peer(stream);
+  notify_peer(stream);
   stream.phase = Phase::half_closed;
   stream.linger_until = MonotonicClock::now() + linger_max_;
 }
 
 void MemoryStreams::keep(std::size_t row) {
   Stream& stream = streams_[row];
-  if (stream.lasts || lasting_ == lasting_max_) return;
+  if (stream.long_lived || long_lived_count_ == long_lived_max_) return;
   --count_of(stream);
-  stream.lasts = true;
-  ++lasting_;
+  stream.long_lived = true;
+  ++long_lived_count_;
 }
 
 std::size_t& MemoryStreams::count_of(const Stream& stream) {
-  if (stream.lasts) return lasting_;
+  if (stream.long_lived) return long_lived_count_;
   return stream.dialled ? dialled_ : accepted_;
 }
 
@@ -147,7 +147,7 @@ void MemoryStreams::free(std::size_t row) {
   Stream& stream = streams_[row];
   stream.outgoing().ended = true;
   stream.incoming().ended = true;
-  nudge_peer(stream);
+  notify_peer(stream);
   stream.connection->side[stream.side] = nullptr;
   ids_.forget(row);
   --count_of(stream);
@@ -163,15 +163,15 @@ void MemoryStreams::abandon_all() {
   }
   for (const std::shared_ptr<Connection>& waiting : backlog_) {
     waiting->to[0].reset = waiting->to[1].reset = true;
-    MemoryStreams* const dialler = waiting->side[0];
-    if (dialler == nullptr) continue;
-    dialler->attention_ = true;
-    dialler->owner_->notify();
+    MemoryStreams* const dialer = waiting->side[0];
+    if (dialer == nullptr) continue;
+    dialer->attention_ = true;
+    dialer->owner_->notify();
   }
   backlog_.clear();
 }
 
-void MemoryStreams::nudge_peer(const Stream& stream) {
+void MemoryStreams::notify_peer(const Stream& stream) {
   MemoryStreams* const peer = stream.connection->side[1 - stream.side];
   if (peer == nullptr) return;
   peer->attention_ = true;
@@ -213,60 +213,60 @@ std::size_t MemoryStreams::deliver(Sink& sink) {
   refused_.clear();
   for (std::size_t row = 0; row < streams_.size(); ++row) {
     lock.lock();
-    const Saying saying = look_at(row, now);
+    const RowEvents collected = collect_events(row, now);
     lock.unlock();
-    for (const StreamEvent& event : std::span(saying.events).first(saying.count)) {
+    for (const StreamEvent& event : std::span(collected.events).first(collected.count)) {
       sink.on_event(event);
     }
-    delivered += saying.count;
+    delivered += collected.count;
   }
   return delivered;
 }
 
-MemoryStreams::Saying MemoryStreams::look_at(std::size_t row, Instant now) {
+MemoryStreams::RowEvents MemoryStreams::collect_events(std::size_t row, Instant now) {
   Stream& stream = streams_[row];
-  Saying saying;
-  if (stream.phase == Phase::free) return saying;
-  const auto say = [&](StreamEvent::Kind kind, Bytes bytes = {}, int error_number = 0) {
-    saying.events[saying.count++] = {.kind = kind,
-                                     .stream = stream.id,
-                                     .peer = stream.peer,
-                                     .bytes = bytes,
-                                     .error_number = error_number};
+  RowEvents collected;
+  if (stream.phase == Phase::free) return collected;
+  const auto emit = [&](StreamEvent::Kind kind, Bytes bytes = {}, int error_number = 0) {
+    collected.events[collected.count++] = {.kind = kind,
+                                           .stream = stream.id,
+                                           .peer = stream.peer,
+                                           .bytes = bytes,
+                                           .error_number = error_number};
   };
   if (!stream.announced) {
     stream.announced = true;
-    say(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
+    emit(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
   }
   // Input received before a reset is delivered before the `failed` event.
   Pipe& incoming = stream.incoming();
   const std::size_t got = take_chunk(incoming);
   if (got > 0) {
-    say(StreamEvent::Kind::readable, Bytes(chunk_).first(got));
-    nudge_peer(stream);  // the pipe has space again
+    emit(StreamEvent::Kind::readable, Bytes(chunk_).first(got));
+    notify_peer(stream);  // the pipe has space again
     attention_ = attention_ || incoming.size() > 0 || incoming.ended;
   }
   if (incoming.reset || stream.error_number != 0) {
-    say(StreamEvent::Kind::failed, {}, ECONNRESET);
+    emit(StreamEvent::Kind::failed, {}, ECONNRESET);
     free(row);
     attention_ = true;  // the freed row can take a connection from the backlog
-    return saying;
+    return collected;
   }
   if (stream.writing) continue_write(stream);
   if (stream.error_number != 0) attention_ = true;
   if (stream.writing && stream.unwritten.empty() && stream.error_number == 0) {
     stream.writing = false;
-    say(StreamEvent::Kind::written);
+    emit(StreamEvent::Kind::written);
     if (stream.finishing) half_close(row);
   }
   const bool peer_ended = incoming.ended && incoming.size() == 0 && got == 0;
   const bool lingered = stream.phase == Phase::half_closed && stream.linger_until <= now;
   if ((peer_ended && !stream.writing) || lingered) {
-    say(StreamEvent::Kind::closed);
+    emit(StreamEvent::Kind::closed);
     free(row);
     attention_ = true;
   }
-  return saying;
+  return collected;
 }
 
 std::size_t MemoryStreams::take_chunk(Pipe& pipe) {

@@ -66,7 +66,7 @@ class MemoryStreams final : public StreamTransport {
   struct Stream {
     Phase phase = Phase::free;
     bool dialled = false;
-    bool lasts = false;
+    bool long_lived = false;
     bool announced = false;
     bool writing = false;
     bool finishing = false;
@@ -82,7 +82,7 @@ class MemoryStreams final : public StreamTransport {
     Pipe& outgoing() { return connection->to[1 - side]; }
   };
   // The events of one row, collected with the mutex held and delivered without it.
-  struct Saying {
+  struct RowEvents {
     std::array<StreamEvent, 4> events{};
     std::size_t count = 0;
   };
@@ -95,18 +95,18 @@ class MemoryStreams final : public StreamTransport {
   std::size_t& count_of(const Stream& stream);
   void continue_write(Stream& stream);
   void accept_waiting();
-  Saying look_at(std::size_t row, Instant now);
+  RowEvents collect_events(std::size_t row, Instant now);
   std::size_t take_chunk(Pipe& pipe);
   void free(std::size_t row);
   std::size_t take_row();
   // Marks the other end of `stream` as due and wakes its transport.
-  void nudge_peer(const Stream& stream);
+  void notify_peer(const Stream& stream);
 
   Switchboard* switchboard_;
   MemoryTransport* owner_;
   TransportCounters* counters_;
   std::size_t streams_max_;
-  std::size_t lasting_max_;
+  std::size_t long_lived_max_;
   Duration linger_max_;
   std::vector<Stream> streams_;
   StreamIds ids_;
@@ -115,7 +115,7 @@ class MemoryStreams final : public StreamTransport {
   std::vector<StreamEvent> refused_;
   std::size_t dialled_ = 0;
   std::size_t accepted_ = 0;
-  std::size_t lasting_ = 0;
+  std::size_t long_lived_count_ = 0;
   bool attention_ = false;
 };
 

@@ -41,20 +41,20 @@ std::size_t SocketDatagrams::receive(std::span<RxPacket> burst) {
 }
 
 bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& received) {
-  const std::size_t wanted = std::min({batch_max, burst.size() - received, rx_slots_.free()});
-  if (wanted == 0) {
+  const std::size_t requested = std::min({batch_max, burst.size() - received, rx_slots_.free()});
+  if (requested == 0) {
     count(counters_->receive_pauses);
     return false;
   }
   std::array<std::size_t, batch_max> slots;
-  for (std::size_t i = 0; i < wanted; ++i) {
+  for (std::size_t i = 0; i < requested; ++i) {
     slots[i] = rx_slots_.take();
     const MutableBytes buffer = rx_slots_.at(slots[i]);
     vectors_[i] = {buffer.data(), buffer.size()};
     headers_[i].msg_hdr.msg_namelen = sizeof(sockaddr_storage);
   }
   const int result = ::recvmmsg(socket_.descriptor(), headers_.data(),
-                                static_cast<unsigned>(wanted), MSG_DONTWAIT, nullptr);
+                                static_cast<unsigned>(requested), MSG_DONTWAIT, nullptr);
   const std::size_t arrived = result > 0 ? static_cast<std::size_t>(result) : 0;
   for (std::size_t i = 0; i < arrived; ++i) {
     if ((headers_[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) {
@@ -67,8 +67,8 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
                          .user_data = slots[i]};
   }
   // Free in reverse order, so that the next batch reuses the same, cached slots.
-  for (std::size_t i = wanted; i > arrived; --i) rx_slots_.give(slots[i - 1]);
-  return arrived == wanted;
+  for (std::size_t i = requested; i > arrived; --i) rx_slots_.give(slots[i - 1]);
+  return arrived == requested;
 }
 
 void SocketDatagrams::release(std::span<const RxPacket> burst) {

@@ -32,7 +32,7 @@ SocketStreams::SocketStreams(const TransportOptions& options, File listener, Pol
       chunk_(std::move(chunk)),
       rows_({.streams_max = options.streams_max,
              .linger_max = options.linger_max,
-             .lasting_max = options.lasting_max}),
+             .long_lived_max = options.long_lived_max}),
       sockets_(rows_.size()) {
   if (!listener_.open()) return;  // only shard 0 has a listener
   poller_->add(listener_.descriptor(), {.kind = PollTag::Kind::listener}, EPOLLIN);
@@ -90,7 +90,7 @@ void SocketStreams::carry_out_tasks() {
 
 void SocketStreams::connect(std::size_t row) {
   SocketAddress address;
-  auto socket = socket_towards(rows_[row].peer, zone_, SOCK_NONBLOCK, address);
+  auto socket = open_stream_socket(rows_[row].peer, zone_, SOCK_NONBLOCK, address);
   if (!socket) return rows_.failed(row, socket.error());
   sockets_[row] = std::move(*socket);
   count(counters_->streams_dialled);
@@ -152,7 +152,7 @@ void SocketStreams::accept_peers(Instant now) {
     accept_pause_.succeeded();
     const std::optional<std::size_t> row = rows_.accepted(to_endpoint(address.storage));
     if (!row) return count(counters_->accept_failed);
-    send_at_once(socket);
+    disable_nagle(socket);
     sockets_[*row] = std::move(socket);
     count(counters_->streams_accepted);
     if (!poller_->add(sockets_[*row].descriptor(), tag(*row), EPOLLIN | EPOLLRDHUP)) {
@@ -213,10 +213,11 @@ void SocketStreams::watch(std::size_t row) {
 
 // Leaves connections in the backlog while no row or descriptor is available.
 void SocketStreams::watch_listener() {
-  const bool wanted = rows_.space() > 0 && !accept_pause_.active();
-  if (wanted == accepting_ || !listener_.open()) return;
-  accepting_ = wanted;
-  poller_->change(listener_.descriptor(), {.kind = PollTag::Kind::listener}, wanted ? EPOLLIN : 0u);
+  const bool should_accept = rows_.space() > 0 && !accept_pause_.active();
+  if (should_accept == accepting_ || !listener_.open()) return;
+  accepting_ = should_accept;
+  poller_->change(listener_.descriptor(), {.kind = PollTag::Kind::listener},
+                  should_accept ? EPOLLIN : 0u);
 }
 
 }  // namespace starling::io

@@ -35,9 +35,9 @@ std::expected<std::unique_ptr<SocketTransport>, std::string> SocketTransport::cr
 }
 
 void SocketTransport::wait(Duration at_most) {
-  const bool now_or_never = woken_ || ready_count_ > 0 || streams_->due();
+  const bool ready_now = woken_ || ready_count_ > 0 || streams_->due();
   woken_ = false;
-  if (now_or_never || at_most <= Duration::zero()) return;
+  if (ready_now || at_most <= Duration::zero()) return;
   if (const Instant due = streams_->next_due(); due != Instant::max()) {
     at_most = std::clamp(due - MonotonicClock::now(), Duration::zero(), at_most);
   }

@@ -18,7 +18,7 @@ void Doorbell::ring() {
   [[maybe_unused]] const ssize_t written = ::write(event_.descriptor(), &one, sizeof one);
 }
 
-void Doorbell::silence() {
+void Doorbell::acknowledge() {
   std::uint64_t rings = 0;
   [[maybe_unused]] const ssize_t got = ::read(event_.descriptor(), &rings, sizeof rings);
   rung_.exchange(false, std::memory_order_acq_rel);

@@ -30,7 +30,7 @@ class Doorbell {
   void ring();
   // Clears the notification. The consumer must call it before checking for work, never after, so
   // that work that arrives during the check rings the bell again.
-  void silence();
+  void acknowledge();
   // Blocks until the bell is rung or `at_most` has elapsed, and returns true if it is rung. Does
   // not clear the notification. `at_most` must not be negative; it is rounded up to milliseconds
   // and capped at one hour. A signal ends the wait early. Called by the consumer.

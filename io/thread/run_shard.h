@@ -24,7 +24,7 @@ struct RunOptions {
   Duration application_interval = Duration::zero();
   // The wakeup state shared by the node's shards, or nullptr for a single-shard node. Not owned;
   // must outlive the loop.
-  ShardWakeups* bells = nullptr;
+  ShardWakeups* wakeups = nullptr;
   // The index of this shard in `wakeups`.
   std::size_t shard = 0;
 };
@@ -37,7 +37,7 @@ concept Drivable = requires(Driven shard, Instant now, std::span<const RxPacket>
   { shard.poll(now, rx, tx) } -> std::same_as<PollResult>;
   { shard.take_stream_ops() } -> std::same_as<std::span<const StreamOp>>;
   shard.on_stream(now, event);
-  { shard.wants_streams() } -> std::same_as<bool>;
+  { shard.accepts_stream_events() } -> std::same_as<bool>;
   { shard.has_shard_messages() } -> std::same_as<bool>;
   { shard.take_idle_memory() } -> std::same_as<MutableBytes>;
 };
@@ -56,9 +56,9 @@ concept Drivable = requires(Driven shard, Instant now, std::span<const RxPacket>
 // The loop passes the shard's idle memory to MappedMemory::release_pages(). Before it returns, it
 // gives back all borrowed buffers and calls `transport.leave()`, so the transport cannot be run
 // again. It does not make the member leave the cluster.
-template <Drivable Driven, class OnNews>
-void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& stop, OnNews&& on_news,
-               RunOptions options = {}) {
+template <Drivable Driven, class OnEvents>
+void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& stop,
+               OnEvents&& on_events, RunOptions options = {}) {
   struct ToShard final : StreamTransport::Sink {
     ToShard(Driven& to, Instant at) : shard(&to), now(at) {}
     void on_event(const StreamEvent& event) override { shard->on_stream(now, event); }
@@ -68,15 +68,15 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
 
   DatagramTransport& datagrams = transport.datagrams();
   StreamTransport& streams = transport.streams();
-  std::array<RxPacket, Shard::burst_wanted> rx;
+  std::array<RxPacket, Shard::rx_burst_preferred> rx;
   std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx;
   std::size_t held = 0;  // packets received and not yet consumed by the shard
   std::size_t lent = 0;  // transmit buffers borrowed and not yet sent
   Instant busy_at = MonotonicClock::now();
-  const bool asked_to_call = options.application_interval > Duration::zero();
+  const bool has_interval = options.application_interval > Duration::zero();
   const Duration application_interval =
       std::min<Duration>(options.application_interval, std::chrono::hours(1));
-  Instant application_due = asked_to_call ? busy_at : Instant::max();
+  Instant application_due = has_interval ? busy_at : Instant::max();
 
   // Pairs with the store in ShardThread::stop().
   while (!stop.load(std::memory_order_acquire)) {
@@ -86,43 +86,43 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
     const Instant now = MonotonicClock::now();  // the loop's only clock read per iteration
     ToShard sink(shard, now);
     // Stream input can be destined for other shards, so it waits while their queues are full.
-    const std::size_t delivered = shard.wants_streams() ? streams.deliver(sink) : 0;
-    const PollResult turn = shard.poll(now, std::span(rx).first(held), std::span(tx).first(lent));
+    const std::size_t delivered = shard.accepts_stream_events() ? streams.deliver(sink) : 0;
+    const PollResult result = shard.poll(now, std::span(rx).first(held), std::span(tx).first(lent));
     const std::span<const StreamOp> ops = shard.take_stream_ops();
     if (!ops.empty()) streams.submit(ops);
     for (MutableBytes idle; !(idle = shard.take_idle_memory()).empty();) {
-      MappedMemory::give_back(idle);
+      MappedMemory::release_pages(idle);
     }
-    datagrams.send(std::span(tx).first(turn.tx_count));
-    datagrams.release(std::span(rx).first(turn.rx_consumed));
-    if (turn.shards_to_wake != 0 && options.bells != nullptr)
-      options.bells->wake(turn.shards_to_wake);
-    if (turn.events_ready || now >= application_due) {
-      on_news();
-      if (asked_to_call) application_due = now + application_interval;
+    datagrams.send(std::span(tx).first(result.tx_count));
+    datagrams.release(std::span(rx).first(result.rx_consumed));
+    if (result.shards_to_wake != 0 && options.wakeups != nullptr)
+      options.wakeups->wake(result.shards_to_wake);
+    if (result.events_ready || now >= application_due) {
+      on_events();
+      if (has_interval) application_due = now + application_interval;
     }
 
-    const bool more = held == rx.size() && turn.rx_consumed > 0;
+    const bool more = held == rx.size() && result.rx_consumed > 0;
     std::shift_left(tx.begin(), tx.begin() + static_cast<std::ptrdiff_t>(lent),
-                    static_cast<std::ptrdiff_t>(turn.tx_count));
-    lent -= turn.tx_count;
+                    static_cast<std::ptrdiff_t>(result.tx_count));
+    lent -= result.tx_count;
     std::shift_left(rx.begin(), rx.begin() + static_cast<std::ptrdiff_t>(held),
-                    static_cast<std::ptrdiff_t>(turn.rx_consumed));
-    held -= turn.rx_consumed;
+                    static_cast<std::ptrdiff_t>(result.rx_consumed));
+    held -= result.rx_consumed;
 
-    const Instant due = std::min(turn.next_due, application_due);
+    const Instant due = std::min(result.next_due, application_due);
     if (more || due <= now) continue;
     if (options.spin > Duration::zero()) {
-      if (turn.rx_consumed + turn.tx_count + delivered + ops.size() > 0) busy_at = now;
+      if (result.rx_consumed + result.tx_count + delivered + ops.size() > 0) busy_at = now;
       if (now - busy_at < options.spin) continue;
     }
-    if (options.bells == nullptr) {
+    if (options.wakeups == nullptr) {
       transport.wait(due - now);
       continue;
     }
-    options.bells->lie_down(options.shard);
+    options.wakeups->prepare_sleep(options.shard);
     if (!shard.has_shard_messages()) transport.wait(due - now);
-    options.bells->get_up(options.shard);
+    options.wakeups->finish_sleep(options.shard);
   }
 
   datagrams.release(std::span(rx).first(held));

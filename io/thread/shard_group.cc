@@ -6,7 +6,7 @@
 namespace starling::io {
 
 std::expected<std::unique_ptr<ShardGroup>, std::string> ShardGroup::start(
-    Engine& engine, std::span<Transport* const> transport, std::function<void()> on_news,
+    Engine& engine, std::span<Transport* const> transport, std::function<void()> on_events,
     const Options& options) {
   const std::span<Shard> shards = engine.shards();
   CHECK(transport.size() == shards.size());
@@ -17,10 +17,10 @@ std::expected<std::unique_ptr<ShardGroup>, std::string> ShardGroup::start(
         .name = shards.size() == 1 ? "shard" : "shard " + std::to_string(i), .run = options.run};
     if (options.pin) thread_options.core = static_cast<unsigned>(i) % core_count;
     if (shards.size() > 1) {
-      thread_options.run.bells = &group->bells_;
+      thread_options.run.wakeups = &group->wakeups_;
       thread_options.run.shard = i;
     }
-    auto thread = ShardThread::start(shards[i], *transport[i], on_news, thread_options);
+    auto thread = ShardThread::start(shards[i], *transport[i], on_events, thread_options);
     if (!thread) return std::unexpected("shard " + std::to_string(i) + ": " + thread.error());
     group->threads_.push_back(std::move(*thread));
   }
@@ -31,10 +31,10 @@ void ShardGroup::stop() {
   for (const auto& thread : threads_) thread->stop();
 }
 
-std::string ShardGroup::bind_problem() const {
+std::string ShardGroup::pin_error() const {
   for (std::size_t i = 0; i < threads_.size(); ++i) {
-    const std::string& problem = threads_[i]->bind_problem();
-    if (!problem.empty()) return "shard " + std::to_string(i) + ": " + problem;
+    const std::string& error = threads_[i]->pin_error();
+    if (!error.empty()) return "shard " + std::to_string(i) + ": " + error;
   }
   return "";
 }

@@ -40,7 +40,7 @@ class ShardGroup {
   // If a thread cannot be created, the threads already started are stopped, and the error names the
   // shard and the cause.
   static std::expected<std::unique_ptr<ShardGroup>, std::string> start(
-      Engine& engine, std::span<Transport* const> transport, std::function<void()> on_news,
+      Engine& engine, std::span<Transport* const> transport, std::function<void()> on_events,
       const Options& options);
 
   // Calls stop().
@@ -54,13 +54,13 @@ class ShardGroup {
 
   // Returns the error of the first shard that could not be pinned. Returns an empty string if all
   // shards are pinned or pinning was not requested.
-  std::string bind_problem() const;
+  std::string pin_error() const;
 
  private:
   explicit ShardGroup(std::span<Transport* const> transport)
-      : bells_({transport.begin(), transport.end()}) {}
+      : wakeups_({transport.begin(), transport.end()}) {}
 
-  ShardWakeups bells_;
+  ShardWakeups wakeups_;
   std::vector<std::unique_ptr<ShardThread>> threads_;
 };
 

@@ -32,7 +32,7 @@ std::optional<std::string> ShardThread::launch(std::function<void()> body, const
   if (!started) return started.error();
   thread_ = std::move(*started);
   ::pthread_setname_np(thread_.handle(), options.name.substr(0, 15).c_str());
-  if (options.core) bind_problem_ = bind_to_core(thread_.handle(), *options.core);
+  if (options.core) pin_error_ = bind_to_core(thread_.handle(), *options.core);
   return std::nullopt;
 }
 

@@ -30,12 +30,12 @@ class ShardThread {
   // an error if the thread cannot be created; a failure to pin it is not an error.
   template <Drivable Driven>
   static std::expected<std::unique_ptr<ShardThread>, std::string> start(
-      Driven& shard, Transport& transport, std::function<void()> on_news, const Options& options) {
+      Driven& shard, Transport& transport, std::function<void()> on_events,
+      const Options& options) {
     std::unique_ptr<ShardThread> thread(new ShardThread(transport));
     auto error = thread->launch(
-        [&shard, &transport, self = thread.get(), on_news = std::move(on_news), run = options.run] {
-          run_shard(shard, transport, self->stop_, on_news, run);
-        },
+        [&shard, &transport, self = thread.get(), on_events = std::move(on_events),
+         run = options.run] { run_shard(shard, transport, self->stop_, on_events, run); },
         options);
     if (error) return std::unexpected(std::move(*error));
     return thread;
@@ -48,7 +48,7 @@ class ShardThread {
 
   // Returns why the thread could not be pinned to `Options::core`; it then runs unpinned. Returns
   // an empty string if the thread is pinned or pinning was not requested.
-  const std::string& bind_problem() const { return bind_problem_; }
+  const std::string& pin_error() const { return pin_error_; }
 
   // Stops the loop and joins the thread. Idempotent. Must not be called from `on_events`. Messages
   // that the shard has not sent yet are lost, so complete a graceful leave first.
@@ -61,7 +61,7 @@ class ShardThread {
   Transport* transport_;
   std::atomic<bool> stop_ = false;
   Thread thread_;
-  std::string bind_problem_;
+  std::string pin_error_;
 };
 
 }  // namespace starling::io

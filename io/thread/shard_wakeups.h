@@ -24,7 +24,8 @@ class ShardWakeups {
   // `transport[i]` is the transport of shard i. The transports are not owned and must outlive this
   // object.
   explicit ShardWakeups(std::vector<Transport*> transport)
-      : transport_(std::move(transport)), beds_(std::make_unique<Bed[]>(transport_.size())) {}
+      : transport_(std::move(transport)),
+        sleep_flags_(std::make_unique<SleepFlag[]>(transport_.size())) {}
 
   // Wakes the sleeping shards among `shards`, a bit mask in which bit i stands for shard i. Only
   // bits of existing shards may be set. The sender's thread calls it after each poll, with
@@ -35,26 +36,28 @@ class ShardWakeups {
     std::atomic_thread_fence(std::memory_order_seq_cst);
     for (; shards != 0; shards &= shards - 1) {
       const auto shard = static_cast<std::size_t>(std::countr_zero(shards));
-      if (beds_[shard].taken.load(std::memory_order_relaxed)) transport_[shard]->wake();
+      if (sleep_flags_[shard].asleep.load(std::memory_order_relaxed)) transport_[shard]->wake();
     }
   }
 
   // Sets the sleep flag of `shard`, on that shard's thread. The caller must then check for shard
   // messages, and sleep only if there are none.
-  void lie_down(std::size_t shard) {
-    beds_[shard].taken.store(true, std::memory_order_relaxed);
+  void prepare_sleep(std::size_t shard) {
+    sleep_flags_[shard].asleep.store(true, std::memory_order_relaxed);
     // Pairs with the fence in wake().
     std::atomic_thread_fence(std::memory_order_seq_cst);
   }
   // Clears the sleep flag of `shard`, on that shard's thread. Call it after each prepare_sleep().
-  void get_up(std::size_t shard) { beds_[shard].taken.store(false, std::memory_order_relaxed); }
+  void finish_sleep(std::size_t shard) {
+    sleep_flags_[shard].asleep.store(false, std::memory_order_relaxed);
+  }
 
  private:
-  struct alignas(cache_line_bytes) Bed {
-    std::atomic<bool> taken{false};
+  struct alignas(cache_line_bytes) SleepFlag {
+    std::atomic<bool> asleep{false};
   };
   std::vector<Transport*> transport_;
-  std::unique_ptr<Bed[]> beds_;
+  std::unique_ptr<SleepFlag[]> sleep_flags_;
 };
 
 }  // namespace starling::io

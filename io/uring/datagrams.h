@@ -50,7 +50,7 @@ class UringDatagrams {
   // Prepares the multishot receive. The caller submits the ring.
   void arm();
   // Returns true if the receive has ended and a buffer is free, so arm() should be called.
-  bool wants_arming() const { return !armed_ && held_ + pending() < buffers_.buffers(); }
+  bool needs_arming() const { return !armed_ && held_ + pending() < buffers_.buffers(); }
   // Handlers for completions of the kinds `receive`, `send` and `send_run`, in that order.
   void on_received(int result, unsigned flags);
   void on_send_failed() { ++failed_; }

@@ -34,7 +34,7 @@ std::string setup_failed(int error_number) {
 
 }  // namespace
 
-std::optional<std::string> Ring::problem() {
+std::optional<std::string> Ring::unsupported_reason() {
   io_uring ring{};
   io_uring_params params{};
   params.flags = flags_common;

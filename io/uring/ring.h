@@ -53,7 +53,7 @@ class Ring {
  public:
   // Checks that this process can use io_uring by running a no-op on a small ring. Returns nullopt
   // if it can, and otherwise the failed system call and its error. Thread-safe.
-  static std::optional<std::string> problem();
+  static std::optional<std::string> unsupported_reason();
 
   // Creates a disabled ring with 256 submission and 8192 completion entries, or fewer if locked
   // memory is short. The error gives the cause of the io_uring_setup failure.

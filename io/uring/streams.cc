@@ -34,7 +34,7 @@ UringStreams::UringStreams(const TransportOptions& options, Ring& ring, int list
       counters_(&counters),
       rows_({.streams_max = options.streams_max,
              .linger_max = options.linger_max,
-             .lasting_max = options.lasting_max}),
+             .long_lived_max = options.long_lived_max}),
       links_(rows_.size()) {
   starved_.reserve(rows_.size());
 }
@@ -88,7 +88,7 @@ void UringStreams::carry_out_tasks() {
 
 void UringStreams::connect(std::size_t row) {
   Link& link = links_[row];
-  auto socket = socket_towards(rows_[row].peer, zone_, 0, link.address);
+  auto socket = open_stream_socket(rows_[row].peer, zone_, 0, link.address);
   if (!socket) return rows_.failed(row, socket.error());
   link.socket = std::move(*socket);
   count(counters_->streams_dialled);
@@ -198,7 +198,7 @@ void UringStreams::on_accept(std::size_t which, int result) {
   const std::optional<std::size_t> row =
       rows_.accepted(to_endpoint(accepts_[which].address.storage));
   if (!row) return count(counters_->accept_failed);
-  send_at_once(socket);
+  disable_nagle(socket);
   links_[*row].socket = std::move(socket);
   count(counters_->streams_accepted);
   prepare_read(*row);

@@ -23,7 +23,8 @@ void set_blocking(const File& file) {
 
 std::expected<std::unique_ptr<UringTransport>, std::string> UringTransport::create(
     const TransportOptions& options, BoundSockets& sockets) {
-  if (auto problem = Ring::problem()) return std::unexpected(std::move(*problem));
+  if (auto unsupported_reason = Ring::unsupported_reason())
+    return std::unexpected(std::move(*unsupported_reason));
   std::unique_ptr<UringTransport> transport(new UringTransport);
   auto ring = Ring::create();
   if (!ring) return std::unexpected(std::move(ring.error()));
@@ -130,7 +131,7 @@ void UringTransport::take_completions() {
           break;
       }
     });
-    if (datagrams_->wants_arming()) datagrams_->arm();
+    if (datagrams_->needs_arming()) datagrams_->arm();
     if (!streams_->take_urgent()) return;
     ring_->submit();
   }
@@ -138,9 +139,9 @@ void UringTransport::take_completions() {
 
 void UringTransport::wait(Duration at_most) {
   gather();
-  const bool now_or_never = woken_ || datagrams_->received() || streams_->due();
+  const bool ready_now = woken_ || datagrams_->received() || streams_->due();
   woken_ = false;
-  if (now_or_never || at_most <= Duration::zero()) return;
+  if (ready_now || at_most <= Duration::zero()) return;
   if (const Instant due = streams_->next_due(); due != Instant::max()) {
     at_most = std::clamp(due - MonotonicClock::now(), Duration::zero(), at_most);
   }

@@ -141,10 +141,10 @@ bool EtcdStore::renew_lease(std::string& why) {
 std::expected<std::string, std::string> EtcdStore::take_over() {
   Json put = put_request(writer_key_, writer_value_);
   put["request_put"]["lease"] = lease_;
-  const Json nobody = {
+  const Json no_writer = {
       {"key", writer_key_}, {"target", "CREATE"}, {"result", "EQUAL"}, {"create_revision", "0"}};
   const auto answer =
-      client_.call("/v3/kv/txn", transaction(nobody, Json::array({put}), writer_key_));
+      client_.call("/v3/kv/txn", transaction(no_writer, Json::array({put}), writer_key_));
   if (!answer) return std::unexpected(answer.error().text);
   if (succeeded(*answer)) return std::string();
   const std::string value = writer_in(*answer);

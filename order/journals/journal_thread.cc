@@ -31,7 +31,7 @@ void JournalThread::open(User& user) {
   {
     const std::lock_guard lock(mutex_);
     CHECK(!batch_);
-    wanted_ = true;
+    open_requested_ = true;
   }
   start_thread();
   changed_.notify_one();
@@ -40,7 +40,7 @@ void JournalThread::open(User& user) {
 void JournalThread::append(Batch batch) {
   {
     const std::lock_guard lock(mutex_);
-    CHECK(!batch_ && !wanted_);
+    CHECK(!batch_ && !open_requested_);
     batch_ = std::move(batch);
   }
   changed_.notify_one();
@@ -49,7 +49,7 @@ void JournalThread::append(Batch batch) {
 void JournalThread::close() {
   {
     const std::lock_guard lock(mutex_);
-    CHECK(!batch_ && !wanted_);
+    CHECK(!batch_ && !open_requested_);
     closing_ = true;
   }
   changed_.notify_one();
@@ -75,15 +75,15 @@ void JournalThread::run() {
     {
       std::unique_lock lock(mutex_);
       const Instant now = io::MonotonicClock::now();
-      const Duration pause =
-          std::max(Duration::zero(), (wanted_ ? std::min(next_open, next_keep) : next_keep) - now);
+      const Duration pause = std::max(
+          Duration::zero(), (open_requested_ ? std::min(next_open, next_keep) : next_keep) - now);
       const auto has_work = [&] {
-        return stopping_ || batch_ || closing_ || (wanted_ && next_open == at_once);
+        return stopping_ || batch_ || closing_ || (open_requested_ && next_open == at_once);
       };
       changed_.wait_for(lock, pause, has_work);
       if (stopping_) return;
       closes = std::exchange(closing_, false);
-      opens = wanted_;
+      opens = open_requested_;
       batch = batch_;
     }
     if (closes) store_->close();
@@ -115,16 +115,16 @@ void JournalThread::try_to_open() {
   if (opened.open) {
     {
       const std::lock_guard lock(mutex_);
-      wanted_ = false;
+      open_requested_ = false;
     }
-    said_writer_.clear();
-    said_why_.clear();
+    reported_writer_.clear();
+    reported_why_.clear();
     post_to_user([kept = std::move(opened.kept)](User& user) { user.on_open(kept); });
     return;
   }
-  if (opened.writer == said_writer_ && opened.why == said_why_) return;
-  said_writer_ = opened.writer;
-  said_why_ = opened.why;
+  if (opened.writer == reported_writer_ && opened.why == reported_why_) return;
+  reported_writer_ = opened.writer;
+  reported_why_ = opened.why;
   post_to_user(
       [opened = std::move(opened)](User& user) { user.on_waiting(opened.writer, opened.why); });
 }

@@ -50,11 +50,11 @@ class JournalThread final : public Journal {
   std::unique_ptr<Store> store_;  // journal thread only, except interrupt()
   ToApplication to_application_;
   std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
-  std::string said_writer_, said_why_;  // journal thread only: last reported status
+  std::string reported_writer_, reported_why_;  // journal thread only: last reported status
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  bool wanted_ = false;  // open is requested; mutex_ guards this and the next three
+  bool open_requested_ = false;  // open is requested; mutex_ guards this and the next three
   std::optional<Batch> batch_;
   bool closing_ = false;
   bool stopping_ = false;

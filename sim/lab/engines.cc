@@ -25,7 +25,7 @@ class Tally {
   explicit Tally(std::size_t members)
       : workspace_(EnvelopeDecoder::workspace_bytes(limits)),
         envelope_decoder_(limits, workspace_),
-        found_(members, false) {}
+        by_probe_(members, false) {}
 
   void packet(NodeId from, NodeId to, Bytes datagram) {
     envelope_decoder_.reset();
@@ -48,80 +48,80 @@ class Tally {
   void arrival(NodeId at, Duration after) {
     const auto us = std::chrono::duration_cast<std::chrono::microseconds>(after);
     outcome_.arrivals_us.push_back(static_cast<std::uint32_t>(us.count()));
-    if (found_[index_of(at)]) ++outcome_.repaired;
+    if (by_probe_[index_of(at)]) ++outcome_.repaired;
   }
   std::size_t arrivals() const { return outcome_.arrivals_us.size(); }
 
   Outcome outcome() && {
-    outcome_.eligible = static_cast<std::uint32_t>(found_.size());
+    outcome_.eligible = static_cast<std::uint32_t>(by_probe_.size());
     std::ranges::sort(outcome_.arrivals_us);
     return std::move(outcome_);
   }
 
  private:
-  struct Way {
+  struct Route {
     NodeId from, to;
     std::uint32_t number() const {
       return static_cast<std::uint32_t>(from) << 16 | static_cast<std::uint32_t>(to);
     }
-    Way back() const { return {to, from}; }
+    Route back() const { return {to, from}; }
   };
   // Why a response is expected: because of the stop rule, or because of a probe.
-  enum class Asked : std::uint8_t { nothing, by_rule, by_probe };
+  enum class Cause : std::uint8_t { nothing, by_rule, by_probe };
 
   // Counts a message. Returns false if it is unrelated to the event.
-  bool take(Way way, Bytes message) {
+  bool take(Route route, Bytes message) {
     if (message[0] == std::byte{extension_message_type}) {
       const auto extension = decode_extension(message.subspan(1));
       CHECK(extension.has_value());
-      return std::visit([&](const auto& body) { return on(way, body); }, extension->body);
+      return std::visit([&](const auto& body) { return on(route, body); }, extension->body);
     }
     const bool event = message.size() > 1 &&
                        message[0] == std::byte{static_cast<std::uint8_t>(MessageType::user)} &&
                        message[1] == std::byte{static_cast<std::uint8_t>(SerfType::user_event)};
     if (!event) return false;
     ++outcome_.copies;
-    if (answers(way) == Asked::nothing) tell(way, Asked::by_rule, 1);
+    if (take_cause(route) == Cause::nothing) count_push(route, Cause::by_rule, 1);
     return true;
   }
   // Counts an event or id that was sent without a request for the event.
-  void tell(Way way, Asked why, std::size_t count) {
-    if (why != Asked::by_probe) outcome_.told += count;
-    found_[index_of(way.to)] = why == Asked::by_probe;
+  void count_push(Route route, Cause why, std::size_t count) {
+    if (why != Cause::by_probe) outcome_.pushed += count;
+    by_probe_[index_of(route.to)] = why == Cause::by_probe;
   }
-  Asked answers(Way way) {
-    const auto asked = asked_.find(way.number());
-    if (asked == asked_.end()) return Asked::nothing;
-    return std::exchange(asked->second, Asked::nothing);
+  Cause take_cause(Route route) {
+    const auto entry = expected_.find(route.number());
+    if (entry == expected_.end()) return Cause::nothing;
+    return std::exchange(entry->second, Cause::nothing);
   }
 
-  bool on(Way way, const EventIHave& message) {
+  bool on(Route route, const EventIHave& message) {
     outcome_.ids += message.ids.size();
-    tell(way, answers(way), message.ids.size());
+    count_push(route, take_cause(route), message.ids.size());
     return true;
   }
-  bool on(Way way, const EventIWant&) {
-    asked_[way.back().number()] = Asked::by_rule;
+  bool on(Route route, const EventIWant&) {
+    expected_[route.back().number()] = Cause::by_rule;
     return true;
   }
-  bool on(Way, const EventChecksum&) {
+  bool on(Route, const EventChecksum&) {
     ++outcome_.ids;
-    ++outcome_.told;
+    ++outcome_.pushed;
     return true;
   }
   // A checksum mismatch triggers one id list under the stop rule. Probes trigger all other lists.
-  bool on(Way way, const EventChecksumReply& message) {
-    if (!message.equal) asked_[way.back().number()] = Asked::by_rule;
+  bool on(Route route, const EventChecksumReply& message) {
+    if (!message.equal) expected_[route.back().number()] = Cause::by_rule;
     return true;
   }
-  bool on(Way way, const EventIdList&) {
-    const Asked why = answers(way) == Asked::nothing ? Asked::by_probe : Asked::by_rule;
-    found_[index_of(way.to)] = why == Asked::by_probe;
-    asked_[way.back().number()] = why;
+  bool on(Route route, const EventIdList&) {
+    const Cause why = take_cause(route) == Cause::nothing ? Cause::by_probe : Cause::by_rule;
+    by_probe_[index_of(route.to)] = why == Cause::by_probe;
+    expected_[route.back().number()] = why;
     return true;
   }
   template <class Other>
-  bool on(Way, const Other&) {
+  bool on(Route, const Other&) {
     return false;
   }
 
@@ -129,14 +129,14 @@ class Tally {
   EnvelopeDecoder envelope_decoder_;
   Cipher cipher_{Keyring{}};
   std::array<Bytes, limits.parts_max> parts_;
-  std::unordered_map<std::uint32_t, Asked> asked_;  // by the route of the response
-  std::vector<bool> found_;                         // by node: a probe caused the last announcement
+  std::unordered_map<std::uint32_t, Cause> expected_;  // by the route of the response
+  std::vector<bool> by_probe_;  // by node: a probe caused the last announcement
   Outcome outcome_;
 };
 
 // Advances the seed until the number of Serf peers matches the configured share exactly.
-void match_strangers(WorldOptions& options) {
-  const auto wanted = std::lround(options.serf_share * static_cast<double>(options.nodes));
+void match_serf_share(WorldOptions& options) {
+  const auto target = std::lround(options.serf_share * static_cast<double>(options.nodes));
   const auto count = [&] {
     long serf_peers = 0;
     for (std::size_t i = 0; i < options.nodes; ++i) {
@@ -144,7 +144,7 @@ void match_strangers(WorldOptions& options) {
     }
     return serf_peers;
   };
-  while (count() != wanted) ++options.seed;
+  while (count() != target) ++options.seed;
 }
 
 WorldOptions world_options(const Experiment& experiment, std::uint64_t seed) {
@@ -160,16 +160,16 @@ WorldOptions world_options(const Experiment& experiment, std::uint64_t seed) {
   options.short_polls = 0;
   options.compress = false;  // the repetitive payload would compress unrealistically well
   options.serf_share = experiment.rule.kind == StopKind::count ? 1 : experiment.serf_share;
-  options.latency.drawn = [latency = experiment.latency](NodeId from, NodeId to, Random& random) {
-    return latency.draw(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), random);
+  options.latency.sampler = [latency = experiment.latency](NodeId from, NodeId to, Random& random) {
+    return latency.sample(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), random);
   };
-  match_strangers(options);
+  match_serf_share(options);
   return options;
 }
 
 }  // namespace
 
-std::optional<std::string> problem_for_engines(const Experiment& experiment) {
+std::optional<std::string> validate_for_engines(const Experiment& experiment) {
   if (experiment.members > nodes_max) {
     return "engines support at most " + std::to_string(nodes_max) + " members";
   }
@@ -185,16 +185,16 @@ std::optional<std::string> problem_for_engines(const Experiment& experiment) {
 
 std::uint64_t engines_memory(const Experiment& experiment) {
   // Measured: the resident memory of an engine, and of one member row including the checkers' copy.
-  constexpr std::uint64_t an_engine = 2u << 20;
-  constexpr std::uint64_t a_row = 500;
-  return experiment.members * (an_engine + a_row * experiment.members);
+  constexpr std::uint64_t engine_bytes = 2u << 20;
+  constexpr std::uint64_t row_bytes = 500;
+  return experiment.members * (engine_bytes + row_bytes * experiment.members);
 }
 
 EngineCluster::EngineCluster(const Experiment& experiment, std::uint64_t seed)
     : experiment_(experiment),
       random_(Random(seed).fork("engines")),
       world_(world_options(experiment, seed)) {
-  CHECK(!problem_for_engines(experiment));
+  CHECK(!validate_for_engines(experiment));
   start();
   make_history();
   world_.network().conditions().loss = experiment.loss;
@@ -204,7 +204,7 @@ EngineCluster::EngineCluster(const Experiment& experiment, std::uint64_t seed)
 // change would be too slow for thousands of members.
 void EngineCluster::start() {
   constexpr Duration together = std::chrono::seconds(1);
-  constexpr Duration look = std::chrono::milliseconds(200);
+  constexpr Duration check_interval = std::chrono::milliseconds(200);
   for (const NodeId node : world_.all_nodes()) {
     world_.at_instant(world_.now() + random_.between(Duration::zero(), together),
                       [this, node] { world_.start(node); });
@@ -213,7 +213,7 @@ void EngineCluster::start() {
   const Instant end = world_.now() + delivery(world_.options().swim, experiment_.members);
   while (disagreement(world_)) {
     CHECK(world_.now() < end);
-    world_.run_until(world_.now() + look);
+    world_.run_until(world_.now() + check_interval);
   }
   // Let the join traffic drain from the queues.
   world_.run_until(world_.now() + std::chrono::seconds(10));
@@ -222,14 +222,14 @@ void EngineCluster::start() {
 // Sends enough events to fill an id list, so that lists have their usual size.
 void EngineCluster::make_history() {
   for (std::uint32_t i = 0; i < listed_events; ++i) {
-    CHECK(world_.send_user_event(draw_sender(), "earlier-" + std::to_string(i), ""));
+    CHECK(world_.send_user_event(pick_sender(), "earlier-" + std::to_string(i), ""));
     world_.run_until(world_.now() + experiment_.timing.event_interval / 2);
   }
   world_.run_until(world_.now() + stop_rounds_max * experiment_.timing.event_interval);
 }
 
 // Returns the maximum time for which a member gossips an event after receiving it.
-Duration EngineCluster::longest_talk(StopRule rule) const {
+Duration EngineCluster::gossip_duration_max(StopRule rule) const {
   const Timing& timing = experiment_.timing;
   const bool counts = rule.kind == StopKind::count;
   GossipProgress progress;
@@ -240,7 +240,7 @@ Duration EngineCluster::longest_talk(StopRule rule) const {
   return (progress.rounds + 2) * (counts ? timing.gossip_interval : timing.event_interval);
 }
 
-NodeId EngineCluster::draw_sender() {
+NodeId EngineCluster::pick_sender() {
   std::vector<NodeId> nodes = world_.all_nodes();
   random_.shuffle(std::span(nodes));
   const auto ours = std::ranges::find_if(
@@ -265,16 +265,16 @@ Outcome EngineCluster::run(StopRule rule) {
   world_.set_packet_hook([&](NodeId from, const Endpoint& to, Bytes bytes) {
     if (const auto node = node_at(to, experiment_.members)) tally.packet(from, *node, bytes);
   });
-  CHECK(world_.send_user_event(draw_sender(), name, payload, rule));
+  CHECK(world_.send_user_event(pick_sender(), name, payload, rule));
   if (experiment_.rule.kind != StopKind::count) {
     world_.run_until(begin + probes_waited_for * timing.probe_interval,
                      [&] { return tally.arrivals() == experiment_.members; });
   }
   // Only a much later push/pull repairs what gossip missed at Serf peers, so do not wait for that.
   const bool both = experiment_.serf_share > 0;
-  world_.run_until(world_.now() +
-                   std::max(longest_talk(rule),
-                            both ? longest_talk({.kind = StopKind::count}) : Duration::zero()));
+  world_.run_until(world_.now() + std::max(gossip_duration_max(rule),
+                                           both ? gossip_duration_max({.kind = StopKind::count})
+                                                : Duration::zero()));
   world_.set_event_hook({});
   world_.set_packet_hook({});
   return std::move(tally).outcome();

@@ -14,7 +14,7 @@
 namespace starling::sim::lab {
 
 // Returns an error message if engines cannot run the experiment.
-std::optional<std::string> problem_for_engines(const Experiment& experiment);
+std::optional<std::string> validate_for_engines(const Experiment& experiment);
 
 // Returns the approximate peak memory of a cluster in bytes.
 std::uint64_t engines_memory(const Experiment& experiment);
@@ -29,10 +29,10 @@ class EngineCluster {
   Outcome run(StopRule rule);
 
  private:
-  NodeId draw_sender();
+  NodeId pick_sender();
   void start();
   void make_history();
-  Duration longest_talk(StopRule rule) const;
+  Duration gossip_duration_max(StopRule rule) const;
 
   Experiment experiment_;
   Random random_;

@@ -8,27 +8,27 @@
 namespace starling::sim::lab {
 namespace {
 
-constexpr std::string_view between_numbers = " \t\r,;";
+constexpr std::string_view number_separators = " \t\r,;";
 constexpr double round_trip_ms_max = 100'000;
 
 struct Line {
   std::vector<double> numbers;
-  std::optional<std::string> problem;
+  std::optional<std::string> error_text;
 };
 
 Line numbers_of(std::string_view text) {
   Line line;
   text = text.substr(0, text.find('#'));
   while (true) {
-    text.remove_prefix(std::min(text.find_first_not_of(between_numbers), text.size()));
+    text.remove_prefix(std::min(text.find_first_not_of(number_separators), text.size()));
     if (text.empty()) return line;
-    const std::string_view word = text.substr(0, text.find_first_of(between_numbers));
+    const std::string_view word = text.substr(0, text.find_first_of(number_separators));
     text.remove_prefix(word.size());
     double number = 0;
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
     if (error != std::errc() || end != word.data() + word.size()) continue;  // a site name
     if (!(number >= 0 && number <= round_trip_ms_max)) {
-      line.problem = std::string(word) + " is not a valid round-trip time in milliseconds";
+      line.error_text = std::string(word) + " is not a valid round-trip time in milliseconds";
       return line;
     }
     line.numbers.push_back(number);
@@ -63,7 +63,7 @@ std::expected<Latency, std::string> Latency::measured(std::string_view text) {
     const auto refuse = [&](const std::string& why) {
       return std::unexpected("line " + std::to_string(number) + ": " + why);
     };
-    if (line.problem) return refuse(*line.problem);
+    if (line.error_text) return refuse(*line.error_text);
     if (line.numbers.empty()) continue;
     if (rows > 0 && line.numbers.size() != columns) {
       return refuse("expected " + std::to_string(columns) +
@@ -86,7 +86,7 @@ std::expected<Latency, std::string> Latency::measured(std::string_view text) {
   const auto [low, high] = std::ranges::minmax(one_way_us);
   const auto sum = std::accumulate(one_way_us.begin(), one_way_us.end(), 0ull);
   Latency latency;
-  if (rows == columns) latency.places_ = rows;
+  if (rows == columns) latency.sites_ = rows;
   latency.low_ = std::chrono::microseconds(low);
   latency.high_ = std::chrono::microseconds(high);
   latency.mean_ = std::chrono::microseconds(sum / one_way_us.size());

@@ -33,19 +33,18 @@ class Latency {
   Duration low() const { return low_; }
   Duration high() const { return high_; }
   Duration mean() const { return mean_; }
-  std::size_t places() const { return places_; }  // number of sites; 0: no table
+  std::size_t sites() const { return sites_; }  // number of sites; 0: no table
 
-  Duration draw(std::uint32_t from, std::uint32_t to, Random& random) const {
+  Duration sample(std::uint32_t from, std::uint32_t to, Random& random) const {
     if (one_way_us_ == nullptr) return random.between(low_, high_);
-    const std::size_t at = places_ > 0
-                               ? from % places_ * places_ + to % places_
-                               : static_cast<std::size_t>(random.below(one_way_us_->size()));
+    const std::size_t at = sites_ > 0 ? from % sites_ * sites_ + to % sites_
+                                      : static_cast<std::size_t>(random.below(one_way_us_->size()));
     return std::chrono::microseconds((*one_way_us_)[at]);
   }
 
  private:
   Duration low_{}, high_{}, mean_{};
-  std::size_t places_ = 0;
+  std::size_t sites_ = 0;
   std::shared_ptr<const std::vector<std::uint32_t>> one_way_us_;  // null without measurements
 };
 

@@ -13,13 +13,13 @@
 namespace starling::sim::lab {
 namespace {
 
-constexpr std::uint32_t questions_max = 8;  // consecutive requests; the next id starts over
+constexpr std::uint32_t requests_max = 8;  // consecutive requests; the next id starts over
 // Probes are generated for one slice of the members at a time.
 constexpr std::uint32_t slices = 64;
 // A stopped member returns after this many probe intervals.
 constexpr std::uint32_t away_intervals = 5;
 // Time limit of a run: over an hour with wan timing, yet below 2^32 microseconds.
-constexpr std::uint32_t patience_intervals = 800;
+constexpr std::uint32_t timeout_intervals = 800;
 
 class Model {
  public:
@@ -28,7 +28,7 @@ class Model {
 
  private:
   // Member flags. They are stored apart from State because every message reads them.
-  enum Flag : std::uint8_t { has = 1, away = 2, passing = 4 };
+  enum Flag : std::uint8_t { has = 1, away = 2, churned = 4 };
 
   std::uint32_t ticks(Duration time) const {
     return static_cast<std::uint32_t>(std::max<Duration::rep>(1, (time + tick_ / 2) / tick_));
@@ -38,20 +38,20 @@ class Model {
   bool is_starling_peer(Member member) const { return member < starling_peers_; }
   // Picks one of the first `count` members other than `member`.
   Member other_of(Member member, std::uint32_t count) {
-    const auto drawn = static_cast<Member>(random_.below(count - (member < count ? 1 : 0)));
-    return drawn >= member ? drawn + 1 : drawn;
+    const auto picked = static_cast<Member>(random_.below(count - (member < count ? 1 : 0)));
+    return picked >= member ? picked + 1 : picked;
   }
-  void draw_targets(Member member, std::uint32_t wanted, std::uint32_t count);
+  void pick_targets(Member member, std::uint32_t limit, std::uint32_t count);
 
   bool over() const;
   void take(const Message& message);
   std::uint32_t size_of(Kind kind) const;
   // The flag is true for a message that was not requested.
-  void send(const Message& message, bool told = false);
+  void send(const Message& message, bool pushed = false);
   void deliver(const Message& message) {
     if (experiment_.loss > 0 && random_.chance(experiment_.loss)) return;
     if (is_idle(message)) ++background_;
-    calendar_.put(ticks(experiment_.latency.draw(message.from, message.to, random_)), message);
+    calendar_.put(ticks(experiment_.latency.sample(message.from, message.to, random_)), message);
   }
   void later(std::uint32_t ahead, Member member, Kind kind) {
     calendar_.put(ahead, {.to = member, .kind = kind});
@@ -60,9 +60,9 @@ class Model {
   void learn(Member member, std::uint8_t hop);
   void on_event(const Message& message);
   void on_id(const Message& message);
-  void ask(Member member);
+  void send_request(Member member);
   void on_ask_again(Member member);
-  void on_question(const Message& message);
+  void on_request(const Message& message);
   void on_checksum(const Message& message);
   void on_difference(const Message& message);
   void on_probe(const Message& message);
@@ -76,10 +76,10 @@ class Model {
     return gossips_ && is(member, has) && !queue_[states_[member].gossiped].done;
   }
   bool fetch(Member from, Member to);
-  bool take_along(Member from, Member to);
+  bool piggyback(Member from, Member to);
 
   void sweep();
-  void come_and_go();
+  void apply_churn();
   void leave(Member member);
 
   const Experiment& experiment_;
@@ -87,9 +87,9 @@ class Model {
   const std::uint32_t members_;
   const std::uint32_t starling_peers_;  // they come first; the rule scales by this count
   const StopRule rule_;
-  const std::uint32_t told_;    // peers per round
+  const std::uint32_t fanout_;  // peers per round
   const std::uint32_t window_;  // ticks per slice
-  const bool heard_counts_;
+  const bool counts_duplicates_;
   const bool gossips_;  // memberlist's queue carries the event
   const WireSizes sizes_;
   const Walks walks_;
@@ -139,9 +139,9 @@ Model::Model(const Experiment& experiment, std::uint64_t seed)
       members_(experiment.members),
       starling_peers_(starling_peers_of(experiment)),
       rule_(completed(experiment.rule, starling_peers_)),
-      told_(std::min<std::uint32_t>(rule_.fanout, std::max(starling_peers_, 1u) - 1)),
+      fanout_(std::min<std::uint32_t>(rule_.fanout, std::max(starling_peers_, 1u) - 1)),
       window_(ticks(experiment.timing.probe_interval / slices)),
-      heard_counts_(rule_.kind == StopKind::saturate),
+      counts_duplicates_(rule_.kind == StopKind::saturate),
       gossips_(rule_.kind == StopKind::count || starling_peers_ < members_),
       sizes_(wire_sizes(experiment.rule, experiment.event_bytes)),
       walks_(members_, seed),
@@ -165,16 +165,16 @@ std::uint32_t Model::until_round(std::uint32_t interval) {
   return 1 + static_cast<std::uint32_t>(random_.below(interval));
 }
 
-void Model::draw_targets(Member member, std::uint32_t wanted, std::uint32_t count) {
+void Model::pick_targets(Member member, std::uint32_t limit, std::uint32_t count) {
   targets_.clear();
   const std::uint32_t others = count - (member < count ? 1 : 0);
-  if (wanted >= others) {
+  if (limit >= others) {
     for (Member other = 0; other < count; ++other) {
       if (other != member) targets_.push_back(other);
     }
     return;
   }
-  while (targets_.size() < wanted) {
+  while (targets_.size() < limit) {
     const Member other = other_of(member, count);
     if (std::ranges::find(targets_, other) == targets_.end()) targets_.push_back(other);
   }
@@ -187,22 +187,22 @@ std::uint32_t Model::size_of(Kind kind) const {
   return kind == Kind::list ? sizes_.list : sizes_.id;
 }
 
-void Model::send(const Message& message, bool told) {
+void Model::send(const Message& message, bool pushed) {
   const bool event = message.kind == Kind::event;
   ++outcome_.packets;
-  outcome_.bytes += packet_bytes(size_of(message.kind) + (told && event ? crc_bytes : 0));
-  if (told) ++outcome_.told;
+  outcome_.bytes += packet_bytes(size_of(message.kind) + (pushed && event ? crc_bytes : 0));
+  if (pushed) ++outcome_.pushed;
   if (event) ++outcome_.copies;
   if (message.kind == Kind::id || message.kind == Kind::checksum) ++outcome_.ids;
   // Most ids reach members that already have the event, so skip their delivery.
-  const bool news = message.kind == Kind::event || message.kind == Kind::id;
-  if (news && is(message.to, has) && !heard_counts_) return;
+  const bool spreads = message.kind == Kind::event || message.kind == Kind::id;
+  if (spreads && is(message.to, has) && !counts_duplicates_) return;
   deliver(message);
 }
 
 void Model::learn(Member member, std::uint8_t hop) {
   flags_[member] |= has;
-  if (!is(member, passing)) {
+  if (!is(member, churned)) {
     const auto us = std::chrono::duration_cast<std::chrono::microseconds>(
         tick_ * static_cast<Duration::rep>(calendar_.now()));
     arrivals_.push_back({static_cast<std::uint32_t>(us.count()), member});
@@ -233,23 +233,23 @@ void Model::on_id(const Message& message) {
   State& state = states_[message.to];
   state.announcer = message.from;
   state.found = message.from_probe;
-  if (state.questions == 0) ask(message.to);
+  if (state.requests == 0) send_request(message.to);
 }
 
-void Model::ask(Member member) {
+void Model::send_request(Member member) {
   State& state = states_[member];
-  ++state.questions;
-  send({.to = state.announcer, .from = member, .kind = Kind::question});
+  ++state.requests;
+  send({.to = state.announcer, .from = member, .kind = Kind::request});
   later(ticks(experiment_.timing.ask_again), member, Kind::ask_again);
 }
 
 void Model::on_ask_again(Member member) {
   if (is(member, has)) return;
-  if (states_[member].questions < questions_max) return ask(member);
-  states_[member].questions = 0;
+  if (states_[member].requests < requests_max) return send_request(member);
+  states_[member].requests = 0;
 }
 
-void Model::on_question(const Message& message) {
+void Model::on_request(const Message& message) {
   if (!is(message.to, has)) return;
   State& state = states_[message.to];
   state.effect = true;
@@ -267,9 +267,10 @@ void Model::on_difference(const Message& message) {
 }
 
 void Model::on_ping(const Message& message) {
-  if (message.along) on_event(message);
-  if (take_along(message.to, message.from)) {
-    deliver({.to = message.from, .from = message.to, .kind = Kind::ack, .hop = 1, .along = true});
+  if (message.piggybacked) on_event(message);
+  if (piggyback(message.to, message.from)) {
+    deliver(
+        {.to = message.from, .from = message.to, .kind = Kind::ack, .hop = 1, .piggybacked = true});
   }
   const bool compared =
       experiment_.repair && is_starling_peer(message.to) && is_starling_peer(message.from);
@@ -296,7 +297,7 @@ void Model::count_effect(State& state) const {
   if (state.progress.rounds == 0) return;
   if (state.effect) {
     state.progress.idle = 0;
-  } else if (compares || state.equal >= told_) {
+  } else if (compares || state.equal >= fanout_) {
     ++state.progress.idle;
   }
   state.effect = false;
@@ -314,11 +315,11 @@ void Model::round(Member member) {
     const Kind kind = step.action == GossipAction::event      ? Kind::event
                       : step.action == GossipAction::checksum ? Kind::checksum
                                                               : Kind::id;
-    draw_targets(member, told_, starling_peers_);
+    pick_targets(member, fanout_, starling_peers_);
     for (const Member target : targets_) {
       send({.to = target, .from = member, .kind = kind, .hop = next_hop(progress)}, true);
     }
-    progress.sent = static_cast<std::uint8_t>(std::min(progress.sent + told_, 255u));
+    progress.sent = static_cast<std::uint8_t>(std::min(progress.sent + fanout_, 255u));
   }
   ++progress.rounds;
   // Some rules end after one round. An ended rule never resumes.
@@ -337,7 +338,7 @@ void Model::gossip(Member member) {
   const std::uint32_t first = states_[member].gossiped;
   const std::uint32_t packets = std::min(experiment_.timing.gossip_nodes, members_ - 1);
   // The textbook model picks new targets in each round.
-  if (experiment_.in_step) draw_targets(member, packets, members_);
+  if (experiment_.in_step) pick_targets(member, packets, members_);
   for (std::uint32_t i = 0; i < packets && queued(member); ++i) {
     const Member target = experiment_.in_step ? targets_[i] : walks_.target(member, first + i);
     if (fetch(member, target)) send({.to = target, .from = member, .hop = 1}, true);
@@ -345,9 +346,9 @@ void Model::gossip(Member member) {
   if (queued(member)) later(ticks(experiment_.timing.gossip_interval), member, Kind::gossip);
 }
 
-bool Model::take_along(Member from, Member to) {
+bool Model::piggyback(Member from, Member to) {
   if (!fetch(from, to)) return false;
-  ++outcome_.told;
+  ++outcome_.pushed;
   ++outcome_.copies;
   outcome_.bytes += sizes_.event + part_bytes;
   return true;
@@ -356,13 +357,13 @@ bool Model::take_along(Member from, Member to) {
 void Model::on_probe(const Message& message) {
   const Member prober = message.to;
   const Member target = message.from;
-  const bool along = take_along(prober, target);
-  deliver({.to = target, .from = prober, .kind = Kind::ping, .hop = 1, .along = along});
+  const bool piggybacked = piggyback(prober, target);
+  deliver({.to = target, .from = prober, .kind = Kind::ping, .hop = 1, .piggybacked = piggybacked});
 }
 
 // Schedules the next slice's probes, except those that can neither spread nor repair the event.
 void Model::sweep() {
-  if (experiment_.churn > 0) come_and_go();
+  if (experiment_.churn > 0) apply_churn();
   slice_ = (slice_ + 1) % slices;
   const Member probers = gossips_ ? members_ : experiment_.repair ? starling_peers_ : 0;
   const auto begin_of = [&](std::uint64_t slice) {
@@ -382,18 +383,18 @@ void Model::sweep() {
 
 void Model::leave(Member member) {
   if (member == arrivals_.front().member || is(member, away)) return;
-  if (is_starling_peer(member) && !is(member, passing) && !is(member, has)) --missing_;
-  flags_[member] |= away | passing;
+  if (is_starling_peer(member) && !is(member, churned) && !is(member, has)) --missing_;
+  flags_[member] |= away | churned;
   const std::uint64_t length = std::uint64_t{window_} * slices * away_intervals;
   returns_.push_back({.at = calendar_.now() + length, .member = member});
 }
 
 // Applies churn. A returning member has no state, and has the event if its push/pull peer does.
-void Model::come_and_go() {
+void Model::apply_churn() {
   while (!returns_.empty() && returns_.front().at <= calendar_.now()) {
     const Member member = returns_.front().member;
     returns_.pop_front();
-    flags_[member] = is(other_of(member, members_), has) ? passing | has : passing;
+    flags_[member] = is(other_of(member, members_), has) ? churned | has : churned;
     states_[member] = {};
   }
   leaving_ += experiment_.churn *
@@ -411,8 +412,8 @@ void Model::take(const Message& message) {
       return on_event(message);
     case Kind::id:
       return on_id(message);
-    case Kind::question:
-      return on_question(message);
+    case Kind::request:
+      return on_request(message);
     case Kind::checksum:
       return on_checksum(message);
     case Kind::equal:
@@ -439,8 +440,8 @@ void Model::take(const Message& message) {
 
 bool Model::over() const {
   if (calendar_.size() == 0) return true;
-  const std::uint64_t patience = std::uint64_t{window_} * slices * patience_intervals;
-  if (calendar_.now() > patience) return true;
+  const std::uint64_t timeout = std::uint64_t{window_} * slices * timeout_intervals;
+  if (calendar_.now() > timeout) return true;
   return calendar_.size() == background_ && (missing_ == 0 || !experiment_.repair);
 }
 
@@ -468,12 +469,13 @@ Outcome Model::run() {
 
   outcome_.eligible = members_;
   if (experiment_.churn > 0) {
-    const auto passers = std::ranges::count_if(flags_, [](auto flags) { return flags & passing; });
-    outcome_.eligible -= static_cast<std::uint32_t>(passers);
+    const auto churned_count =
+        std::ranges::count_if(flags_, [](auto flags) { return flags & churned; });
+    outcome_.eligible -= static_cast<std::uint32_t>(churned_count);
   }
   outcome_.arrivals_us.reserve(arrivals_.size());
   for (const Arrival& arrival : arrivals_) {
-    if (!is(arrival.member, passing)) outcome_.arrivals_us.push_back(arrival.us);
+    if (!is(arrival.member, churned)) outcome_.arrivals_us.push_back(arrival.us);
   }
   return std::move(outcome_);
 }

@@ -16,7 +16,7 @@ using Member = std::uint32_t;
 enum class Kind : std::uint8_t {
   event,
   id,
-  question,  // requests the event (IWANT)
+  request,   // requests the event (IWANT)
   checksum,  // sent by the rule `digest`
   equal,     // response: the checksums match
   differs,   // response: the checksums differ, which triggers a list
@@ -35,24 +35,24 @@ struct Message {
   Member to = 0;
   Member from = 0;
   Kind kind = Kind::event;
-  std::uint8_t hop = 0;     // for `event`: the hop count on arrival
-  bool from_probe = false;  // for `list` and `id`: caused by a probe
-  bool along = false;       // for `ping` and `ack`: the event is piggybacked
+  std::uint8_t hop = 0;      // for `event`: the hop count on arrival
+  bool from_probe = false;   // for `list` and `id`: caused by a probe
+  bool piggybacked = false;  // for `ping` and `ack`: the event is piggybacked
 };
 
 struct State {
   GossipProgress progress;
-  std::uint8_t gossiped = 0;   // transmissions from memberlist's queue
-  std::uint8_t questions = 0;  // consecutive requests; 0: none is pending
-  std::uint8_t equal = 0;      // peers with the same checksum in this round
-  bool effect = false;         // a peer lacked the event in this round
-  bool found = false;          // a probe caused the request
-  Member announcer = 0;        // the peer that last announced the event
+  std::uint8_t gossiped = 0;  // transmissions from memberlist's queue
+  std::uint8_t requests = 0;  // consecutive requests; 0: none is pending
+  std::uint8_t equal = 0;     // peers with the same checksum in this round
+  bool effect = false;        // a peer lacked the event in this round
+  bool found = false;         // a probe caused the request
+  Member announcer = 0;       // the peer that last announced the event
 };
 
 // Returns true for messages that recur forever or have no effect by themselves.
 constexpr bool is_idle(const Message& message) {
-  const bool empty_ping = message.kind == Kind::ping && !message.along;
+  const bool empty_ping = message.kind == Kind::ping && !message.piggybacked;
   return empty_ping || message.kind == Kind::probe || message.kind == Kind::sweep;
 }
 

@@ -8,8 +8,8 @@ namespace {
 
 // Permutations stop once this many have reached the observed distance, so smaller p-values get more
 // permutations (Besag and Clifford 1991).
-constexpr std::uint32_t as_far_enough = 20;
-constexpr std::uint32_t exchanges_max = 50'000;
+constexpr std::uint32_t extreme_count_max = 20;
+constexpr std::uint32_t permutations_max = 50'000;
 
 // Returns the largest distance between the mean of the first `count` curves and that of the rest.
 double distance(std::span<const Curve* const> curves, std::size_t count) {
@@ -33,10 +33,10 @@ double missed_share(double messages, double loss) {
 }
 
 double residue(double fanout, double loss) {
-  const double told = fanout * (1 - loss);
-  if (told <= 1) return 1;  // the gossip dies out
+  const double reached = fanout * (1 - loss);
+  if (reached <= 1) return 1;  // the gossip dies out
   double share = 0;
-  for (int i = 0; i < 200; ++i) share = std::exp(-told * (1 - share));
+  for (int i = 0; i < 200; ++i) share = std::exp(-reached * (1 - share));
   return share;
 }
 
@@ -57,7 +57,7 @@ Mean mean_of(std::span<const double> values) {
   return mean;
 }
 
-double chance_of_difference(const Mean& a, const Mean& b) {
+double p_value_of_difference(const Mean& a, const Mean& b) {
   const double apart = std::abs(a.value - b.value);
   const double error = std::hypot(a.error, b.error);
   if (apart == 0) return 1;
@@ -86,7 +86,7 @@ Curve curve_of(const Outcome& outcome, std::span<const std::uint32_t> times_us) 
   return curve;
 }
 
-std::vector<std::uint32_t> telling_times(std::span<const Outcome> outcomes, std::size_t count) {
+std::vector<std::uint32_t> comparison_times(std::span<const Outcome> outcomes, std::size_t count) {
   // A few arrivals per run are enough.
   std::vector<std::uint32_t> all;
   for (const Outcome& outcome : outcomes) {
@@ -103,20 +103,20 @@ std::vector<std::uint32_t> telling_times(std::span<const Outcome> outcomes, std:
   return times;
 }
 
-double chance_of_distance(std::span<const Curve> a, std::span<const Curve> b, std::uint64_t seed) {
+double p_value_of_curves(std::span<const Curve> a, std::span<const Curve> b, std::uint64_t seed) {
   std::vector<const Curve*> curves;
   for (const Curve& curve : a) curves.push_back(&curve);
   for (const Curve& curve : b) curves.push_back(&curve);
   const double seen = distance(curves, a.size());
-  Random dice(seed);
-  std::uint32_t as_far = 1;  // the observed split counts as one permutation
-  std::uint32_t dealt = 1;
-  while (dealt < exchanges_max && as_far < as_far_enough) {
-    dice.shuffle(std::span(curves));
-    if (distance(curves, a.size()) >= seen - 1e-9) ++as_far;
-    ++dealt;
+  Random random(seed);
+  std::uint32_t extreme = 1;  // the observed split counts as one permutation
+  std::uint32_t permutations = 1;
+  while (permutations < permutations_max && extreme < extreme_count_max) {
+    random.shuffle(std::span(curves));
+    if (distance(curves, a.size()) >= seen - 1e-9) ++extreme;
+    ++permutations;
   }
-  return static_cast<double>(as_far) / dealt;
+  return static_cast<double>(extreme) / permutations;
 }
 
 }  // namespace starling::sim::lab

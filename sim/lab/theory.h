@@ -29,7 +29,7 @@ struct Mean {
 Mean mean_of(std::span<const double> values);
 
 // Returns the two-sided p-value for the hypothesis that both means are equal.
-double chance_of_difference(const Mean& a, const Mean& b);
+double p_value_of_difference(const Mean& a, const Mean& b);
 
 // Returns true if the means differ by at most three standard errors, or by `share` of the larger.
 bool agree(const Mean& a, const Mean& b, double share = 0);
@@ -39,11 +39,11 @@ bool agree(const Mean& a, const Mean& b, double share = 0);
 using Curve = std::vector<float>;
 Curve curve_of(const Outcome& outcome, std::span<const std::uint32_t> times_us);
 // Returns `count` times at which to compare curves: the quantiles of the pooled arrivals.
-std::vector<std::uint32_t> telling_times(std::span<const Outcome> outcomes, std::size_t count);
+std::vector<std::uint32_t> comparison_times(std::span<const Outcome> outcomes, std::size_t count);
 
 // Returns the p-value for the hypothesis that both sets of runs have the same distribution. The
 // statistic is the Kolmogorov-Smirnov distance of the mean curves. Arrivals within a run are
 // correlated, so this is a permutation test over whole runs.
-double chance_of_distance(std::span<const Curve> a, std::span<const Curve> b, std::uint64_t seed);
+double p_value_of_curves(std::span<const Curve> a, std::span<const Curve> b, std::uint64_t seed);
 
 }  // namespace starling::sim::lab

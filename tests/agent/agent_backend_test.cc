@@ -8,7 +8,7 @@ namespace starling::agent {
 namespace {
 
 TEST(AgentBackend, ChangeTagsUpdatesOnlyTheGivenKeys) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   EXPECT_EQ(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
             "");
   EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"x", "1"}}));
@@ -27,14 +27,14 @@ TEST(AgentBackend, ChangeTagsUpdatesOnlyTheGivenKeys) {
 }
 
 TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
   const auto set = [&](const std::string& key, const std::string& value) {
     return f.answer(&Backend::change_tags, TagsRequest{.tags = {{key, value}}, .delete_tags = {}});
   };
   ASSERT_EQ(set("svc.web", "80"), "");
-  std::string most(512, 'x');
-  while (!set("filling", most).empty()) most.pop_back();
+  std::string filler(512, 'x');
+  while (!set("filling", filler).empty()) filler.pop_back();
   EXPECT_EQ(set("svc.web", "80 down"), "");
 
   // This also works after a reload configured a longer port that does not fit.
@@ -45,7 +45,7 @@ TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
 
 // A full disk must not make peers keep sending requests to a service that is down.
 TEST(AgentBackend, PublishesCheckResultsWhenTagsFileIsUnwritable) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
   f.config.tags_file = "/nonexistent/tags";
   EXPECT_EQ(f.answer(&Backend::change_tags,
@@ -58,25 +58,25 @@ TEST(AgentBackend, PublishesCheckResultsWhenTagsFileIsUnwritable) {
 
 TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
   const test::TemporaryDirectory directory;
-  ServiceFixture f("a");
+  BackendFixture f("a");
   f.config.services = {"web:80"};
   f.config.tags_file = directory.path("tags");
-  const auto kept_of = [&](const std::string& value) {
+  const auto stored_after = [&](const std::string& value) {
     f.answer(&Backend::change_tags, TagsRequest{.tags = {{"svc.web", value}}, .delete_tags = {}});
     return read_tags_file(f.config.tags_file).value_or(Tags{});
   };
-  EXPECT_EQ(kept_of("80 draining"), (Tags{{"role", "web"}, {"svc.web", "80 draining"}}));
-  EXPECT_EQ(kept_of("80"), (Tags{{"role", "web"}}));
+  EXPECT_EQ(stored_after("80 draining"), (Tags{{"role", "web"}, {"svc.web", "80 draining"}}));
+  EXPECT_EQ(stored_after("80"), (Tags{{"role", "web"}}));
 }
 
 TEST(AgentBackend, RejectsInvalidRequestsWithoutCallingEngine) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   EXPECT_EQ(f.answer(&Backend::send_event,
                      EventRequest{.name = "e", .payload = std::string(20'000, 'x')}),
             "user event exceeds configured limit of 512 bytes before encoding");
   f.config.validate_node_names = true;
   EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "not a name"}),
-            node_name_problem("not a name").value_or("?"));
+            validate_node_name("not a name").value_or("?"));
   std::string error;
   EXPECT_EQ(f.service.ask({.name = "_serf_conflict", .payload = {}, .nodes = {}, .tags = {}}, {},
                           [&](const std::string& why) { error = why; }),
@@ -85,7 +85,7 @@ TEST(AgentBackend, RejectsInvalidRequestsWithoutCallingEngine) {
 }
 
 TEST(AgentBackend, HostedCountExcludesLocalMember) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "h"}), "");
   EXPECT_TRUE(f.service.hosts("h"));
   EXPECT_FALSE(f.service.hosts("a"));
@@ -95,10 +95,11 @@ TEST(AgentBackend, HostedCountExcludesLocalMember) {
 }
 
 TEST(AgentBackend, ReturnsStatsAndExplanations) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   std::optional<Stats> stats, reasons;
-  f.service.stats([&](const Stats& told) { stats = told; });
-  f.service.explain({.node = "a"}, [&](const Stats& told, const std::string&) { reasons = told; });
+  f.service.stats([&](const Stats& result) { stats = result; });
+  f.service.explain({.node = "a"},
+                    [&](const Stats& result, const std::string&) { reasons = result; });
   ASSERT_TRUE(f.run_until([&] { return stats && reasons; }));
   EXPECT_EQ((*stats)["agent"]["name"], "a");
   EXPECT_EQ((*stats)["serf"]["members"], "1");
@@ -114,28 +115,28 @@ TEST(AgentBackend, ReturnsStatsAndExplanations) {
 // The client gets its response before the agent exits. As in Serf, a second leave is rejected and
 // also stops the agent.
 TEST(AgentBackend, ClientLeaveStopsAgentAfterResponding) {
-  std::vector<std::string> answers;
+  std::vector<std::string> errors;
   // A leave takes a second. Retry if the second request was delayed too long to overlap it.
   for (bool late = true; late;) {
-    ServiceFixture f("a");
-    answers.clear();
-    const auto note = [&](const std::string& error) {
-      EXPECT_EQ(f.ends, static_cast<int>(answers.size()));
-      answers.push_back(error);
+    BackendFixture f("a");
+    errors.clear();
+    const auto record = [&](const std::string& error) {
+      EXPECT_EQ(f.ends, static_cast<int>(errors.size()));
+      errors.push_back(error);
     };
     const Instant begun = EventLoop::now();
-    f.service.leave(note);
+    f.service.leave(record);
     EXPECT_EQ(f.leaves, 1);
-    f.service.leave(note);
+    f.service.leave(record);
     late = EventLoop::now() - begun > std::chrono::milliseconds(500);
     EXPECT_TRUE(f.run_until([&] { return f.ends == 2; }));
     EXPECT_TRUE(f.service.left());
   }
-  EXPECT_EQ(answers, (std::vector<std::string>{"Leave already in progress", ""}));
+  EXPECT_EQ(errors, (std::vector<std::string>{"Leave already in progress", ""}));
 }
 
 TEST(AgentBackend, LeaveClusterDoesNotStopAgent) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   bool done = false;
   f.service.leave_cluster([&](const std::string& error) { done = error.empty(); });
   EXPECT_TRUE(f.run_until([&] { return done; }));

@@ -58,10 +58,10 @@ std::string statuses(cli::RpcClient& client) {
   return text;
 }
 
-bool becomes(cli::RpcClient& client, const std::string& wanted) {
-  const bool right = comes_true([&] { return statuses(client) == wanted; });
-  EXPECT_TRUE(right) << "got " << statuses(client) << ", expected " << wanted;
-  return right;
+bool await_statuses(cli::RpcClient& client, const std::string& expected) {
+  const bool matched = eventually([&] { return statuses(client) == expected; });
+  EXPECT_TRUE(matched) << "got " << statuses(client) << ", expected " << expected;
+  return matched;
 }
 
 TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
@@ -74,8 +74,8 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
   RunningAgent b("b", {"-join", a.bind});
   auto to_b = b.connect();
   ASSERT_TRUE(to_b);
-  EXPECT_TRUE(becomes(*to_a, "a:alive b:alive"));
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive"));
+  EXPECT_TRUE(await_statuses(*to_a, "a:alive b:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive"));
 
   // An event sent on a is streamed on b and runs a's handler.
   ASSERT_TRUE(to_b->stream({.type = "user"}));
@@ -86,7 +86,7 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
 
   // Tag changes propagate.
   ASSERT_TRUE(to_a->tags({.tags = {{"x", "1"}}, .delete_tags = {"role"}}));
-  EXPECT_TRUE(comes_true([&] {
+  EXPECT_TRUE(eventually([&] {
     bool seen = false;
     EXPECT_TRUE(
         to_b->members_filtered({.name = "a", .status = "", .tags = {{"x", "1"}, {"role", ""}}},
@@ -96,7 +96,7 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
   EXPECT_EQ(to_a->stats()->at("tags"), (Tags{{"x", "1"}}));
   EXPECT_EQ(to_a->stats()->at("serf").at("members"), "2");
 
-  EXPECT_TRUE(comes_true([&] { return !directory.read("seen").empty(); }));
+  EXPECT_TRUE(eventually([&] { return !directory.read("seen").empty(); }));
   EXPECT_EQ(directory.read("seen"), "user now\n");
 
   ASSERT_TRUE(to_b->leave());
@@ -125,7 +125,7 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
             std::string::npos)
       << printed;
   EXPECT_NE(printed.find("[INFO] serf: EventMemberJoin: b 127.0.0.1"), std::string::npos);
-  EXPECT_TRUE(becomes(*to_a, "a:alive b:left"));
+  EXPECT_TRUE(await_statuses(*to_a, "a:alive b:left"));
 }
 
 TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
@@ -213,24 +213,25 @@ TEST(Agent, RespondsToEveryPairOfPipelinedRequests) {
   all[0](requests, ++sequence);
 
   const io::File socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in there{};
-  there.sin_family = AF_INET;
-  there.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  there.sin_port = htons(static_cast<std::uint16_t>(std::stoi(a.rpc.substr(a.rpc.find(':') + 1))));
-  ASSERT_EQ(connect(socket.descriptor(), reinterpret_cast<sockaddr*>(&there), sizeof there), 0);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  address.sin_port =
+      htons(static_cast<std::uint16_t>(std::stoi(a.rpc.substr(a.rpc.find(':') + 1))));
+  ASSERT_EQ(connect(socket.descriptor(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   std::thread sender([&] {
     send(socket.descriptor(), requests.data(), requests.size(), MSG_NOSIGNAL);
     shutdown(socket.descriptor(), SHUT_WR);
   });
-  std::string answers;
+  std::string responses;
   std::vector<char> buffer(1 << 16);
   for (ssize_t count = 1; count > 0;) {
     count = recv(socket.descriptor(), buffer.data(), buffer.size(), 0);
-    if (count > 0) answers.append(buffer.data(), static_cast<std::size_t>(count));
+    if (count > 0) responses.append(buffer.data(), static_cast<std::size_t>(count));
   }
   sender.join();
   std::set<std::uint64_t> answered;
-  for (std::string_view rest = answers; !rest.empty();) {
+  for (std::string_view rest = responses; !rest.empty();) {
     ValueScanner scanner;
     const auto value = scanner.scan(as_bytes(rest));
     ASSERT_TRUE(value && scanner.complete()) << "truncated response after " << answered.size();
@@ -312,10 +313,10 @@ TEST(Agent, PeersSeeHostedMembersJoinChangeAndLeave) {
   RunningAgent b("b", {"-join", a.bind});
   auto to_b = b.connect();
   ASSERT_TRUE(to_b);
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive h1:alive h2:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive h1:alive h2:alive"));
 
   EXPECT_TRUE(to_a->host_member({.name = "h3", .tags = {{"x", "y"}}, .advertise = ""}));
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive h1:alive h2:alive h3:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive h1:alive h2:alive h3:alive"));
   EXPECT_EQ(to_a->host_member({.name = "b", .tags = {}, .advertise = ""}).error(),
             "name is in use by another live member");
   EXPECT_TRUE(to_a->member_tags({.member = "h1", .tags = {{"n", "1"}}, .delete_tags = {"k"}}));
@@ -330,9 +331,9 @@ TEST(Agent, PeersSeeHostedMembersJoinChangeAndLeave) {
   EXPECT_EQ(to_a->stats()->at("starling").at("hosted"), "4");
 
   EXPECT_TRUE(to_a->unhost_member({.name = "h2"}));
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive h1:alive h2:left h3:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive h1:alive h2:left h3:alive"));
   ASSERT_TRUE(to_a->leave());
-  EXPECT_TRUE(becomes(*to_b, "a:left b:alive h1:left h2:left h3:left"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:left b:alive h1:left h2:left h3:left"));
   EXPECT_NE(a.finish().find("\n                 Hosted members: 2\n"), std::string::npos);
 }
 
@@ -351,18 +352,18 @@ TEST(Agent, HostedMemberFailsWhenItsProcessExits) {
   ASSERT_TRUE(to_b);
   ChildProcess web, db;
   EXPECT_TRUE(to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = web.pid()}));
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive web:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive web:alive"));
   directory.write("db.pid", std::to_string(db.pid()) + "\n");
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:alive web:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive db:alive web:alive"));
   web.end();
   db.end();
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:failed web:failed"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive db:failed web:failed"));
   EXPECT_EQ(
       to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = 1U << 31}).error(),
       "no such process: 2147483648");
   const ChildProcess next;
   directory.write("db.pid", std::to_string(next.pid()) + "\n");
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive db:alive web:failed"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive db:alive web:failed"));
 }
 
 // The snapshot alone is enough to rejoin the cluster with a higher incarnation and without
@@ -381,8 +382,8 @@ TEST(Agent, RejoinsFromSnapshotAfterRestart) {
     auto to_b = b.connect();
     ASSERT_TRUE(to_b);
     // events from before the join are not delivered
-    EXPECT_TRUE(becomes(*to_b, "a:alive b:alive"));
-    EXPECT_TRUE(becomes(*to_a, "a:alive b:alive"));
+    EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive"));
+    EXPECT_TRUE(await_statuses(*to_a, "a:alive b:alive"));
     ASSERT_TRUE(to_b->stream({.type = "user"}));
     ASSERT_TRUE(to_a->event({.name = "once", .payload = "x", .coalesce = false}));
     const auto record = to_b->next_record(-1);
@@ -394,13 +395,13 @@ TEST(Agent, RejoinsFromSnapshotAfterRestart) {
   EXPECT_NE(text.find("alive: a " + a.bind + "\n"), std::string::npos) << text;
   EXPECT_NE(text.find("event-clock: 1\n"), std::string::npos) << text;
   EXPECT_NE(text.find("\nleave\n"), std::string::npos) << text;
-  EXPECT_TRUE(becomes(*to_a, "a:alive b:left"));
+  EXPECT_TRUE(await_statuses(*to_a, "a:alive b:left"));
 
   RunningAgent b("b", {"-snapshot", path, "-rejoin", "-bind", bind});
   auto to_b = b.connect();
   ASSERT_TRUE(to_b);
-  EXPECT_TRUE(becomes(*to_b, "a:alive b:alive"));
-  EXPECT_TRUE(becomes(*to_a, "a:alive b:alive"));
+  EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive"));
+  EXPECT_TRUE(await_statuses(*to_a, "a:alive b:alive"));
   const auto stats = to_b->stats();
   ASSERT_TRUE(stats);
   EXPECT_GT(std::stoul(stats->at("starling").at("incarnation")), 64U);
@@ -408,7 +409,7 @@ TEST(Agent, RejoinsFromSnapshotAfterRestart) {
   EXPECT_EQ(stats->at("serf").at("coordinate_resets"), "0");
 
   // Both agents have network coordinates.
-  EXPECT_TRUE(comes_true([&] {
+  EXPECT_TRUE(eventually([&] {
     const auto coordinate = to_b->coordinate({.node = "a"});
     return coordinate && coordinate->has_value();
   }));
@@ -417,7 +418,7 @@ TEST(Agent, RejoinsFromSnapshotAfterRestart) {
 }
 
 // Returns true if the CPU affinity of any shard thread differs from the calling thread's.
-bool shards_are_bound() {
+bool shards_are_pinned() {
   cpu_set_t ours;
   EXPECT_EQ(::sched_getaffinity(0, sizeof ours, &ours), 0);
   bool bound = false;
@@ -441,11 +442,11 @@ TEST(Agent, PinsShardsOnlyWithPinShardsFlag) {
   {
     RunningAgent a("a", {"-shards", "2"});
     ASSERT_TRUE(a.connect());
-    EXPECT_FALSE(shards_are_bound());
+    EXPECT_FALSE(shards_are_pinned());
   }
   RunningAgent a("a", {"-shards", "2", "-pin-shards"});
   ASSERT_TRUE(a.connect());
-  EXPECT_EQ(shards_are_bound(), io::CoreMap().count() > 1);
+  EXPECT_EQ(shards_are_pinned(), io::CoreMap().count() > 1);
 }
 
 TEST(Agent, TagsFileSurvivesARestart) {

@@ -67,7 +67,7 @@ class AgentThread {
       }
       ended_ = true;
     });
-    comes_true([this] { return started() || ended_; });
+    eventually([this] { return started() || ended_; });
     EXPECT_TRUE(started()) << printed_.text();
     bind = banner_value("Bind addr");
     rpc = banner_value("RPC addr");

@@ -10,7 +10,7 @@
 namespace starling::agent {
 
 // Fixture options, chiefly the members to host in addition to the local member.
-struct HostedByFixture {
+struct EngineFixtureOptions {
   std::vector<HostedSpec> hosted;
   std::uint32_t hosted_max = 64;
   Keyring keyring;
@@ -19,11 +19,11 @@ struct HostedByFixture {
 };
 
 // Passes `event` to `receiver` if it has an on_event overload for that event type.
-template <class Taker>
-void hand_to(Taker& taker, const Event& event) {
+template <class Receiver>
+void dispatch_to(Receiver& receiver, const Event& event) {
   std::visit(
-      [&taker](const auto& kind) {
-        if constexpr (requires { taker.on_event(kind); }) taker.on_event(kind);
+      [&receiver](const auto& kind) {
+        if constexpr (requires { receiver.on_event(kind); }) receiver.on_event(kind);
       },
       event.what);
 }
@@ -34,7 +34,7 @@ struct EngineFixture {
   std::function<void(const Event&)> on_event = [](const Event&) {};
   std::unique_ptr<EngineRunner> engine;
 
-  explicit EngineFixture(std::string name, const HostedByFixture& hosting = {}) {
+  explicit EngineFixture(std::string name, const EngineFixtureOptions& hosting = {}) {
     EngineOptions options;
     options.name = std::move(name);
     options.seed = 7;
@@ -58,17 +58,17 @@ struct EngineFixture {
     EXPECT_TRUE(hosted) << hosted.error();
     options.hosted = std::move(*hosted);
     options.capacity.hosted_max = hosting.hosted_max;
-    std::vector<std::unique_ptr<io::Transport>> ports;
-    ports.push_back(std::move(opened->transport));
-    auto host = EngineRunner::start(options, std::move(ports), loop, [this](const Event& e) {
+    std::vector<std::unique_ptr<io::Transport>> transports;
+    transports.push_back(std::move(opened->transport));
+    auto runner = EngineRunner::start(options, std::move(transports), loop, [this](const Event& e) {
       const auto* const member = e.as<events::Member>();
       if (member != nullptr && member->change == MemberEventKind::join) {
         joined.emplace_back(member->name);
       }
       on_event(e);
     });
-    EXPECT_TRUE(host) << host.error();
-    engine = std::move(*host);
+    EXPECT_TRUE(runner) << runner.error();
+    engine = std::move(*runner);
   }
 
   // Runs the loop until `done()` returns true. Returns false if `time` passes first.

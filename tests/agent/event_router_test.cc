@@ -9,14 +9,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct EventRouterFixture : ServiceFixture {
+struct EventRouterFixture : BackendFixture {
   std::vector<std::string> delivered;
   std::vector<Endpoint> lost;
   EventRouter router;
 
   explicit EventRouterFixture(std::vector<std::string> handlers = {},
                               std::string detect_others = "")
-      : ServiceFixture("a"),
+      : BackendFixture("a"),
         router({.config = with(std::move(handlers), std::move(detect_others)),
                 .loop = loop,
                 .log = log,
@@ -24,7 +24,7 @@ struct EventRouterFixture : ServiceFixture {
                 .members = members,
                 .history = history,
                 .query_manager = service.query_manager(),
-                .name_vote = service.name_vote(),
+                .conflict_resolver = service.conflict_resolver(),
                 .ordered_broadcast = ordered_broadcast,
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); },
@@ -108,8 +108,8 @@ TEST(EventRouter, DetectTagShortensCoalescing) {
       "\xff\x81\xa6"
       "detect\xad"
       "100ms,dry-run";
-  const auto tell = [&](std::string_view name, MemberStatus status, MemberEventKind change,
-                        std::string_view meta) {
+  const auto send_event = [&](std::string_view name, MemberStatus status, MemberEventKind change,
+                              std::string_view meta) {
     events::Member event = member_event(name, status, change);
     event.meta = as_bytes(meta);
     f.router.on_event({.what = event});
@@ -117,12 +117,12 @@ TEST(EventRouter, DetectTagShortensCoalescing) {
   for (const char* name : {"plain", "tried", "urgent"}) f.router.on_event({.what = joined(name)});
   f.router.flush();
   f.delivered.clear();
-  tell("plain", MemberStatus::failed, MemberEventKind::failed, "");
-  tell("tried", MemberStatus::failed, MemberEventKind::failed, dry_run);
-  tell("urgent", MemberStatus::failed, MemberEventKind::failed, detect);
+  send_event("plain", MemberStatus::failed, MemberEventKind::failed, "");
+  send_event("tried", MemberStatus::failed, MemberEventKind::failed, dry_run);
+  send_event("urgent", MemberStatus::failed, MemberEventKind::failed, detect);
   EXPECT_TRUE(f.run_until([&] { return !f.delivered.empty(); }));
   EXPECT_EQ(f.delivered.front(), "member-failed urgent");
-  tell("urgent", MemberStatus::alive, MemberEventKind::join, detect);
+  send_event("urgent", MemberStatus::alive, MemberEventKind::join, detect);
   EXPECT_TRUE(f.run_until([&] { return f.delivered.size() == 3; }));
   std::ranges::sort(f.delivered);
   EXPECT_EQ(f.delivered, (std::vector<std::string>{"member-failed plain", "member-failed urgent",

@@ -10,32 +10,32 @@ constexpr Instant start{1000s};
 
 TEST(Health, HealthyWhileShardsRespond) {
   Health health(start);
-  EXPECT_EQ(health.sickness(start + 5s), "");
-  EXPECT_EQ(health.sickness(start + 6s), "a shard has not responded for 5 seconds");
-  health.shards_answered(start + 7s);
-  EXPECT_EQ(health.sickness(start + 8s), "");
+  EXPECT_EQ(health.liveness_error(start + 5s), "");
+  EXPECT_EQ(health.liveness_error(start + 6s), "a shard has not responded for 5 seconds");
+  health.shards_responded(start + 7s);
+  EXPECT_EQ(health.liveness_error(start + 8s), "");
 }
 
 TEST(Health, ReadyAfterFirstJoinAttempts) {
   Health health(start);
-  EXPECT_EQ(health.unreadiness(start), "starting");
+  EXPECT_EQ(health.readiness_error(start), "starting");
   health.started(start);
-  EXPECT_EQ(health.unreadiness(start), "joining the cluster");
+  EXPECT_EQ(health.readiness_error(start), "joining the cluster");
   health.joins_tried();
-  EXPECT_EQ(health.unreadiness(start), "");
-  EXPECT_EQ(health.unreadiness(start + 6s), "a shard has not responded for 5 seconds");
-  health.shards_answered(start + 6s);
+  EXPECT_EQ(health.readiness_error(start), "");
+  EXPECT_EQ(health.readiness_error(start + 6s), "a shard has not responded for 5 seconds");
+  health.shards_responded(start + 6s);
   health.leaving();
-  EXPECT_EQ(health.unreadiness(start + 6s), "leaving the cluster");
-  EXPECT_EQ(health.sickness(start + 6s), "");
+  EXPECT_EQ(health.readiness_error(start + 6s), "leaving the cluster");
+  EXPECT_EQ(health.liveness_error(start + 6s), "");
 }
 
 // When a whole cluster starts at once, its members could otherwise all wait for each other.
 TEST(Health, ReadyAfterTenSecondsEvenIfJoinIsPending) {
   Health health(start);
   health.started(start);
-  health.shards_answered(start + 10s);
-  EXPECT_EQ(health.unreadiness(start + 10s), "");
+  health.shards_responded(start + 10s);
+  EXPECT_EQ(health.readiness_error(start + 10s), "");
 }
 
 }  // namespace

@@ -40,11 +40,11 @@ std::string id_of_event(std::uint64_t id) {
 
 // ---- observing how the node handles a case ----
 
-struct Heard {
+struct Reaction {
   std::uint64_t counted = 0;  // rejected packets, messages, streams and states
   std::vector<agent::TraceLine> lines;
 
-  bool says_so() const {
+  bool logged() const {
     return std::ranges::any_of(
         lines, [](const auto& line) { return line.level >= agent::LogLevel::warn; });
   }
@@ -58,32 +58,32 @@ std::uint64_t refused(LoneNode& node) {
 
 const ByteVector ping = from_hex("0082a44e6f6465a26d65a55365714e6f01");
 
-bool answers(LoneNode& node, const std::function<ByteVector(Bytes)>& encode_envelope) {
+bool acks_ping(LoneNode& node, const std::function<ByteVector(Bytes)>& encode_envelope) {
   node.take_packets();
   node.receive(encode_envelope(ping));
   return node.take_messages(MessageType::ack).size() == 1;
 }
 
-Heard heard_after(LoneNode& node, const std::function<void()>& attack) {
+Reaction reaction_to(LoneNode& node, const std::function<void()>& attack) {
   node.take_events();
   const std::uint64_t before = refused(node);
   attack();
-  Heard heard;
-  for (const KeptEvent& kept : node.take_events()) {
+  Reaction reaction;
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Trace>()) continue;
-    heard.lines.push_back(agent::trace_line(*kept.as<events::Trace>(), "me"));
+    reaction.lines.push_back(agent::trace_line(*kept.as<events::Trace>(), "me"));
   }
-  heard.counted = refused(node) - before;
-  return heard;
+  reaction.counted = refused(node) - before;
+  return reaction;
 }
 
 // Simulates a peer that connects, sends `bytes` in small pieces, and closes.
 void stream(LoneNode& node, std::string_view bytes) {
   static std::uint32_t last = 0;
   const StreamId id{stream_accepted_bit | ++last};
-  const Endpoint dialler{IpAddress::v4(127, 0, 0, 9), 40000};
+  const Endpoint remote{IpAddress::v4(127, 0, 0, 9), 40000};
   const auto event = [&](StreamEvent::Kind kind, Bytes part) {
-    node.stream_event({.kind = kind, .stream = id, .peer = dialler, .bytes = part});
+    node.stream_event({.kind = kind, .stream = id, .peer = remote, .bytes = part});
   };
   event(StreamEvent::Kind::accepted, {});
   while (!bytes.empty()) {
@@ -100,11 +100,11 @@ struct Case {
   std::string bytes;
 };
 
-void expect_survived(LoneNode& node, const Case& one, const Heard& heard,
+void expect_survived(LoneNode& node, const Case& one, const Reaction& reaction,
                      const std::function<ByteVector(Bytes)>& encode_envelope) {
-  EXPECT_GE(heard.counted, 1u) << one.name << " is not counted";
-  EXPECT_TRUE(heard.says_so()) << one.name << " is not logged";
-  EXPECT_TRUE(answers(node, encode_envelope)) << one.name << " made the node unresponsive";
+  EXPECT_GE(reaction.counted, 1u) << one.name << " is not counted";
+  EXPECT_TRUE(reaction.logged()) << one.name << " is not logged";
+  EXPECT_TRUE(acks_ping(node, encode_envelope)) << one.name << " made the node unresponsive";
 }
 
 ByteVector plain(Bytes bytes) {
@@ -167,14 +167,14 @@ TEST(HostilePeers, MalformedDatagramsAreCountedAndLogged) {
   };
   for (const Case& one : cases) {
     LoneNode node = quiet_node();
-    const Heard heard = heard_after(node, [&] { node.receive(as_bytes(one.bytes)); });
+    const Reaction reaction = reaction_to(node, [&] { node.receive(as_bytes(one.bytes)); });
     if (one.name == "a query with an empty filter") {
       // It matches no member. An invalid filter does not make the message malformed, so it is
       // forwarded.
-      EXPECT_TRUE(answers(node, plain));
+      EXPECT_TRUE(acks_ping(node, plain));
       continue;
     }
-    expect_survived(node, one, heard, plain);
+    expect_survived(node, one, reaction, plain);
     EXPECT_EQ(node.stats().nodes, 1u) << one.name;
   }
 }
@@ -183,15 +183,15 @@ TEST(HostilePeers, MalformedDatagramsAreCountedAndLogged) {
 TEST(HostilePeers, ShortVersionVectorsAreRejected) {
   for (std::size_t bytes = 0; bytes < 6; ++bytes) {
     LoneNode node = quiet_node();
-    const Heard one =
-        heard_after(node, [&] { node.receive(as_bytes(alive(text(many(bytes, '\x01'))))); });
-    EXPECT_TRUE(one.says_so()) << bytes;
-    EXPECT_TRUE(answers(node, plain));
-    const Heard two = heard_after(
+    const Reaction one =
+        reaction_to(node, [&] { node.receive(as_bytes(alive(text(many(bytes, '\x01'))))); });
+    EXPECT_TRUE(one.logged()) << bytes;
+    EXPECT_TRUE(acks_ping(node, plain));
+    const Reaction two = reaction_to(
         node, [&] { stream(node, push_pull(u64(1), u64(0), state(text(many(bytes, '\x01'))))); });
     EXPECT_GE(two.counted, 1u) << bytes;
-    EXPECT_TRUE(two.says_so()) << bytes;
-    EXPECT_TRUE(answers(node, plain));
+    EXPECT_TRUE(two.logged()) << bytes;
+    EXPECT_TRUE(acks_ping(node, plain));
     EXPECT_EQ(node.stats().nodes, 1u);
   }
 }
@@ -226,8 +226,8 @@ TEST(HostilePeers, MalformedStreamsAreCountedAndLogged) {
   };
   for (const Case& one : cases) {
     LoneNode node = quiet_node();
-    const Heard heard = heard_after(node, [&] { stream(node, one.bytes); });
-    expect_survived(node, one, heard, plain);
+    const Reaction reaction = reaction_to(node, [&] { stream(node, one.bytes); });
+    expect_survived(node, one, reaction, plain);
     EXPECT_EQ(node.stats().streams, 0u) << one.name << " leaks its session";
   }
 }
@@ -235,11 +235,11 @@ TEST(HostilePeers, MalformedStreamsAreCountedAndLogged) {
 // Entries with an unknown state number are skipped.
 TEST(HostilePeers, UnknownMemberStatesAreSkipped) {
   LoneNode node = quiet_node();
-  heard_after(node, [&] {
+  reaction_to(node, [&] {
     stream(node, push_pull(u64(2), u64(0),
                            state(good_versions, u64(4)) + state(good_versions, u64(255))));
   });
-  EXPECT_TRUE(answers(node, plain));
+  EXPECT_TRUE(acks_ping(node, plain));
   EXPECT_EQ(node.stats().nodes, 1u);
   EXPECT_EQ(node.stats().streams, 0u);
 }
@@ -279,8 +279,8 @@ TEST(HostilePeers, MalformedEncryptedInputIsCountedAndLogged) {
   };
   for (const Case& one : datagrams) {
     LoneNode node(options);
-    const Heard heard = heard_after(node, [&] { node.receive(as_bytes(one.bytes)); });
-    expect_survived(node, one, heard, encode_envelope);
+    const Reaction reaction = reaction_to(node, [&] { node.receive(as_bytes(one.bytes)); });
+    expect_survived(node, one, reaction, encode_envelope);
   }
   const std::vector<Case> streams{
       {"an encrypted nothing", framed({})},
@@ -293,8 +293,8 @@ TEST(HostilePeers, MalformedEncryptedInputIsCountedAndLogged) {
   };
   for (const Case& one : streams) {
     LoneNode node(options);
-    const Heard heard = heard_after(node, [&] { stream(node, one.bytes); });
-    expect_survived(node, one, heard, encode_envelope);
+    const Reaction reaction = reaction_to(node, [&] { stream(node, one.bytes); });
+    expect_survived(node, one, reaction, encode_envelope);
     EXPECT_EQ(node.stats().streams, 0u) << one.name << " leaks its session";
   }
 }
@@ -304,34 +304,34 @@ TEST(HostilePeers, IdleStreamsAreEvictedForNewStreams) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.streams_max = 16;
   LoneNode node(options);
-  const std::uint32_t most = node.options().capacity.streams_max;
-  const Endpoint dialler{IpAddress::v4(127, 0, 0, 9), 40000};
+  const std::uint32_t limit = node.options().capacity.streams_max;
+  const Endpoint remote{IpAddress::v4(127, 0, 0, 9), 40000};
   const auto silent = [&](std::uint32_t number) {
     node.stream_event({.kind = StreamEvent::Kind::accepted,
                        .stream = StreamId{stream_accepted_bit | (1'000'000 + number)},
-                       .peer = dialler,
+                       .peer = remote,
                        .bytes = {}});
   };
-  for (std::uint32_t i = 0; i < most; ++i) silent(i);
+  for (std::uint32_t i = 0; i < limit; ++i) silent(i);
   EXPECT_EQ(node.stats().counters.streams_refused, 0u);
-  silent(most);
+  silent(limit);
   EXPECT_EQ(node.stats().counters.streams_refused, 1u) << "no session is old enough to evict";
   node.advance(2s);
   const std::uint64_t served = node.stats().counters.push_pulls_served;
   for (int i = 0; i < 4; ++i) stream(node, push_pull(u64(0), u64(0)));
   EXPECT_EQ(node.stats().counters.push_pulls_served, served + 4);
-  EXPECT_LE(node.stats().streams, most);
+  EXPECT_LE(node.stats().streams, limit);
   node.advance(8s + 1ms);
   EXPECT_EQ(node.stats().streams, 0u);
-  for (std::uint32_t i = 0; i < most; ++i) silent(100 + i);
+  for (std::uint32_t i = 0; i < limit; ++i) silent(100 + i);
   node.advance(2s);
-  EXPECT_LT(node.stats().streams, most)
+  EXPECT_LT(node.stats().streams, limit)
       << "some idle sessions must be evicted even without new streams";
-  const Heard heard = heard_after(node, [&] {
-    for (std::uint32_t i = 1; i <= 4; ++i) silent(most + i);
+  const Reaction reaction = reaction_to(node, [&] {
+    for (std::uint32_t i = 1; i <= 4; ++i) silent(limit + i);
   });
   EXPECT_EQ(node.stats().counters.streams_refused, 1u);
-  EXPECT_TRUE(heard.counted > 0 && heard.says_so());
+  EXPECT_TRUE(reaction.counted > 0 && reaction.logged());
 }
 
 // Announces events that do not exist: 160 ids per datagram, all distinct.
@@ -344,17 +344,17 @@ TEST(HostilePeers, ForgedEventIdsCauseBoundedRequests) {
     node.receive(as_bytes(extension(EventIHave{}, ids)));
   }
   node.advance(1s);
-  const std::uint64_t asked = node.stats().counters.user_events_requested;
-  EXPECT_GE(asked, 160u);
+  const std::uint64_t requested = node.stats().counters.user_events_requested;
+  EXPECT_GE(requested, 160u);
   // Each id is requested once immediately. Only those that fit in the want list are retried.
-  constexpr std::uint64_t again = WantList::events_max * (WantList::requests_max - 1);
-  EXPECT_LE(asked, datagrams * 160 + again);
+  constexpr std::uint64_t retries = WantList::events_max * (WantList::requests_max - 1);
+  EXPECT_LE(requested, datagrams * 160 + retries);
   node.advance(10s);
-  EXPECT_EQ(node.stats().counters.user_events_requested, asked) << "retries must stop";
+  EXPECT_EQ(node.stats().counters.user_events_requested, requested) << "retries must stop";
   node.receive(as_bytes(extension(EventIHave{}, id_of_event(5))));
-  EXPECT_EQ(node.stats().counters.user_events_requested, asked + 1)
+  EXPECT_EQ(node.stats().counters.user_events_requested, requested + 1)
       << "the want list must have space again";
-  EXPECT_TRUE(answers(node, plain));
+  EXPECT_TRUE(acks_ping(node, plain));
 }
 
 // A sender without a valid cookie may have spoofed the source address.
@@ -373,9 +373,9 @@ TEST(HostilePeers, EventRequestsWithoutCookieAreNotAmplified) {
     for (const SentPacket& packet : node.take_packets()) bytes += packet.bytes.size();
     return bytes;
   };
-  const std::string question = extension(EventIWant{}, ids);
-  for (int i = 0; i < 100; ++i) EXPECT_LE(bytes_for(question), question.size());
-  EXPECT_GT(bytes_for(question), 0u);
+  const std::string request = extension(EventIWant{}, ids);
+  for (int i = 0; i < 100; ++i) EXPECT_LE(bytes_for(request), request.size());
+  EXPECT_GT(bytes_for(request), 0u);
   EXPECT_EQ(bytes_for(extension(EventChecksumReply{.equal = false})), 0u);
   EXPECT_LE(bytes_for(extension(EventChecksum{.sum = 1})), extension(EventChecksum{}).size());
 
@@ -388,15 +388,15 @@ TEST(HostilePeers, EventRequestsWithoutCookieAreNotAmplified) {
   // list.
   for (std::uint64_t from : {std::uint64_t{0}, std::uint64_t{100}, ~std::uint64_t{0}}) {
     for (std::uint64_t count : {0, 1, 99}) {
-      std::string marks;
-      for (std::uint64_t i = 0; i < count; ++i) marks += many(2, '\x7f') + id_of_event(from + i);
+      std::string refs;
+      for (std::uint64_t i = 0; i < count; ++i) refs += many(2, '\x7f') + id_of_event(from + i);
       const std::string list =
-          extension(EventIdList{.from = LamportTime{from}, .to = LamportTime{~0ULL}}, marks);
+          extension(EventIdList{.from = LamportTime{from}, .to = LamportTime{~0ULL}}, refs);
       EXPECT_LE(bytes_for(list), 18 * list.size() + event_list_bytes_max) << from << ' ' << count;
     }
   }
   node.advance(10s);
-  EXPECT_TRUE(answers(node, plain));
+  EXPECT_TRUE(acks_ping(node, plain));
 }
 
 // Lamport times near the maximum must not wrap around.
@@ -424,10 +424,10 @@ TEST(HostilePeers, MaximumLamportTimesDoNotAdvanceClocks) {
   EXPECT_LT(stats.event_time, 10u);
   EXPECT_LT(stats.query_time, 10u);
   node.advance(5s);
-  for (const ByteVector& passed_on : node.take_messages(MessageType::user)) {
-    EXPECT_EQ(as_text(passed_on).find("LTime\xcf\xff"), std::string_view::npos);
+  for (const ByteVector& forwarded : node.take_messages(MessageType::user)) {
+    EXPECT_EQ(as_text(forwarded).find("LTime\xcf\xff"), std::string_view::npos);
   }
-  EXPECT_TRUE(answers(node, plain));
+  EXPECT_TRUE(acks_ping(node, plain));
 }
 
 TEST(HostilePeers, IncarnationWrapsToOneAfterMaximum) {
@@ -444,9 +444,9 @@ TEST(HostilePeers, IncarnationWrapsToOneAfterMaximum) {
   EXPECT_EQ(node.stats().incarnation, 0xffffffffu);
   accuse(MessageType::suspect, 0xffffffff);
   EXPECT_EQ(node.stats().incarnation, 1u) << "peers reject incarnation 0";
-  EXPECT_TRUE(answers(node, plain));
+  EXPECT_TRUE(acks_ping(node, plain));
   node.advance(2s);
-  EXPECT_TRUE(answers(node, plain));
+  EXPECT_TRUE(acks_ping(node, plain));
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ struct JoinManagerFixture : EngineFixture {
     };
     EXPECT_TRUE(run_until([&] { return joined.size() == 1; }));
   }
-  std::string place() { return format_endpoint(engine->transport().bound()); }
+  std::string address() { return format_endpoint(engine->transport().bound()); }
   JoinManager join_manager() {
     return JoinManager({.config = config,
                         .log = log,
@@ -38,7 +38,7 @@ struct JoinManagerFixture : EngineFixture {
 TEST(JoinManager, RetryJoinReachesConfiguredAddress) {
   JoinManagerFixture other("b");
   JoinManagerFixture f("a");
-  f.config.retry_join = {other.place()};
+  f.config.retry_join = {other.address()};
   f.config.retry_interval = 100ms;
   JoinManager join_manager = f.join_manager();
   join_manager.start_retry_join([] { ADD_FAILURE(); });
@@ -60,7 +60,7 @@ TEST(JoinManager, ReportsExhaustionAfterLastAttempt) {
 TEST(JoinManager, IsolatedAgentRejoinsThroughStartJoinAddress) {
   JoinManagerFixture other("b");
   JoinManagerFixture f("a");
-  f.config.start_join = {other.place()};
+  f.config.start_join = {other.address()};
   JoinManager join_manager = f.join_manager();
   Instant now = EventLoop::now();
   for (int second = 0; second < 10; ++second) join_manager.tick(now += 1s, 0);
@@ -70,7 +70,7 @@ TEST(JoinManager, IsolatedAgentRejoinsThroughStartJoinAddress) {
 TEST(JoinManager, DoesNotRejoinWhenAutoRejoinIsDisabled) {
   JoinManagerFixture other("b");
   JoinManagerFixture f("a");
-  f.config.start_join = {other.place()};
+  f.config.start_join = {other.address()};
   f.config.disable_auto_rejoin = true;
   JoinManager join_manager = f.join_manager();
   Instant now = EventLoop::now();

@@ -6,7 +6,7 @@ namespace starling::agent {
 namespace {
 
 TEST(OrderedBroadcast, RoutesEachInputToItsComponent) {
-  ServiceFixture f("a");
+  BackendFixture f("a");
   EXPECT_FALSE(f.ordered_broadcast.take(events::User{.name = "deploy"}))
       << "the event has no stamp";
   f.ordered_broadcast.take(events::DirectMessage{.content = as_bytes("?")});  // unknown kind
@@ -15,7 +15,7 @@ TEST(OrderedBroadcast, RoutesEachInputToItsComponent) {
                               [&](const Published&, const std::string& why) { error = why; });
   EXPECT_NE(error.find("unknown order"), std::string::npos);
   Tags numbers;
-  f.ordered_broadcast.add_numbers(numbers);
+  f.ordered_broadcast.add_stats(numbers);
   EXPECT_FALSE(numbers.contains("sequencer"));
   f.ordered_broadcast.stop();
 }

@@ -10,7 +10,7 @@ namespace starling::agent {
 
 // Returns true as soon as `done()` does, or false after a one-minute timeout.
 template <class Done>
-bool comes_true(Done done) {
+bool eventually(Done done) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(1);
   while (!done()) {
     if (std::chrono::steady_clock::now() > until) return false;
@@ -22,7 +22,7 @@ bool comes_true(Done done) {
 // Call before fork(). A thread detached by an earlier test could hold a lock at the time of the
 // fork, such as the sanitizer's allocator lock, and the child would never release it.
 inline void await_end_of_other_threads() {
-  comes_true([] {
+  eventually([] {
     const std::filesystem::directory_iterator tasks("/proc/self/task");
     return std::distance(begin(tasks), end(tasks)) == 1;
   });

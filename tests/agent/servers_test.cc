@@ -14,7 +14,7 @@ namespace {
 struct ServersFixture {
   Config config;
   EventLoop loop;
-  SmallBackend backend;
+  FakeBackend backend;
   Health health{EventLoop::now()};
   MemberHistory history;
   Metrics metrics;
@@ -33,11 +33,11 @@ struct ServersFixture {
     servers = std::move(*opened);
     return "";
   }
-  HttpAnswer ask(std::string_view path, std::string_view method = "GET") {
-    HttpAnswer answer;
+  HttpResponse ask(std::string_view path, std::string_view method = "GET") {
+    HttpResponse answer;
     const HttpRoutes::Found found = servers->routes().find(method, path);
     if (found.route == nullptr) return http_error(404, "");
-    found.route->handler({.name = found.name}, [&](HttpAnswer got) { answer = std::move(got); });
+    found.route->handler({.name = found.name}, [&](HttpResponse got) { answer = std::move(got); });
     return answer;
   }
 };
@@ -63,7 +63,7 @@ TEST(Servers, HealthzAndReadyzReflectHealth) {
 TEST(Servers, WebPageHasStrictContentSecurityPolicy) {
   ServersFixture f;
   EXPECT_EQ(f.open(), "");
-  const HttpAnswer page = f.ask("/");
+  const HttpResponse page = f.ask("/");
   EXPECT_EQ(page.status, 200U);
   EXPECT_TRUE(page.body.starts_with("<!doctype html>"));
   EXPECT_LT(page.body.size(), 100'000U);
@@ -109,9 +109,9 @@ TEST(Servers, ServesTlsWithValidCertificate) {
       f.config.http_tls_key + " -out " + f.config.http_tls_cert + " 2>/dev/null";
   if (std::system(make.c_str()) != 0) GTEST_SKIP() << "openssl failed to create a certificate";
   ASSERT_EQ(f.open(), "");
-  const std::string place = io::to_text(f.servers->http()->bound());
+  const std::string address = io::to_text(f.servers->http()->bound());
   const std::string ask =
-      "curl --silent --insecure --max-time 20 https://" + place + "/healthz | grep -q '^ok$'";
+      "curl --silent --insecure --max-time 20 https://" + address + "/healthz | grep -q '^ok$'";
   int result = -1;
   std::thread client([&] {
     result = std::system(ask.c_str());
@@ -128,10 +128,10 @@ TEST(Servers, OpenFailsIfAddressIsInUse) {
   ServersFixture first, second;
   first.config.http_addr = "127.0.0.1:0";
   EXPECT_EQ(first.open(), "");
-  const std::string place = io::to_text(first.servers->http()->bound());
-  second.config.http_addr = place;
-  EXPECT_EQ(second.open(),
-            "Error starting HTTP listener: listen tcp " + place + ": bind: address already in use");
+  const std::string address = io::to_text(first.servers->http()->bound());
+  second.config.http_addr = address;
+  EXPECT_EQ(second.open(), "Error starting HTTP listener: listen tcp " + address +
+                               ": bind: address already in use");
 }
 
 // docs/reference/http-api.md must have one row per route, with the description from GET /v1/.
@@ -150,7 +150,7 @@ TEST(Servers, EveryRouteIsDocumented) {
   EXPECT_EQ(lines, f.servers->routes().all().size());
   for (const HttpRoute& route : f.servers->routes().all()) {
     const std::string line = "\n| `" + std::string(route.method) + " " + std::string(route.path) +
-                             "` | " + std::string(route.sentence) + " |";
+                             "` | " + std::string(route.description) + " |";
     EXPECT_NE(page->find(line), std::string::npos) << line;
   }
 }

@@ -11,7 +11,7 @@
 
 namespace starling::agent {
 
-struct ServiceFixture : EngineFixture {
+struct BackendFixture : EngineFixture {
   Config config;
   Log log{LogLevel::err, [](std::string_view) {}};
   Metrics metrics;
@@ -26,7 +26,7 @@ struct ServiceFixture : EngineFixture {
   AgentBackend service;
 
   using Change = std::function<void(Config& config)>;
-  explicit ServiceFixture(const std::string& name, const Change& change = {})
+  explicit BackendFixture(const std::string& name, const Change& change = {})
       : EngineFixture(name),
         config(named(name, change)),
         joiner(*engine, resolver, log, 7946),
@@ -51,7 +51,7 @@ struct ServiceFixture : EngineFixture {
                  .joiner = joiner,
                  .ordered_broadcast = ordered_broadcast,
                  .on_query = [this](const SeenQuery& query) { queries.push_back(query.name); },
-                 .add_numbers = [](Tags& numbers) { numbers["more"] = "7"; },
+                 .add_stats = [](Tags& numbers) { numbers["more"] = "7"; },
                  .on_leave = [this] { ++leaves; },
                  .on_end = [this] { ++ends; }},
                 options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
@@ -66,10 +66,10 @@ struct ServiceFixture : EngineFixture {
   // Runs the loop until the request completes. Returns its error.
   template <class Request>
   std::string answer(void (Backend::*ask)(const Request&, Backend::Done), const Request& request) {
-    std::optional<std::string> answered;
-    (service.*ask)(request, [&](const std::string& error) { answered = error; });
-    EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
-    return answered.value_or("no response");
+    std::optional<std::string> result;
+    (service.*ask)(request, [&](const std::string& error) { result = error; });
+    EXPECT_TRUE(run_until([&] { return result.has_value(); }));
+    return result.value_or("no response");
   }
 
  private:
@@ -79,7 +79,7 @@ struct ServiceFixture : EngineFixture {
     if (change) change(config);
     return config;
   }
-  static EngineOptions options_of(const ServiceFixture& f) {
+  static EngineOptions options_of(const BackendFixture& f) {
     EngineOptions options;
     options.name = f.config.node_name;
     options.advertise = f.engine->transport().bound();

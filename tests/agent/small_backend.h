@@ -10,12 +10,12 @@
 
 namespace starling::agent {
 
-struct SmallBackend : Backend {
+struct FakeBackend : Backend {
   MembersMirror mirror;
   Log lines{LogLevel::err, [](std::string_view) {}};
   std::vector<std::string> asked;
 
-  void note(std::string_view what, std::string_view about) {
+  void record(std::string_view what, std::string_view about) {
     asked.push_back(std::string(what) + " " + std::string(about));
   }
 
@@ -25,20 +25,20 @@ struct SmallBackend : Backend {
   void count(std::string_view) override {}
 
   void join(const JoinRequest& request, JoinDone done) override {
-    note("join", std::to_string(request.existing.size()));
+    record("join", std::to_string(request.existing.size()));
     done(request.existing.size(), "");
   }
   void leave(Done done) override { done(""); }
   void force_leave(const ForceLeaveRequest& request, Done done) override {
-    note("force-leave", request.node);
+    record("force-leave", request.node);
     done("");
   }
   void send_event(const EventRequest& request, Done done) override {
-    note("event", request.name);
+    record("event", request.name);
     done("");
   }
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override {
-    note(to_text(change), base64_key);
+    record(to_text(change), base64_key);
     done({.messages = {{"a", "no"}}, .num_err = 1, .num_nodes = 2, .num_resp = 2},
          "1/2 nodes reported failure");
   }
@@ -49,30 +49,30 @@ struct SmallBackend : Backend {
 
   // Member "a" acks the query and responds to it.
   QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
-    note("query", request.name);
+    record("query", request.name);
     done("");
     callbacks.on_ack("a");
     callbacks.on_response("a", "b");
     callbacks.on_done();
     return 1;
   }
-  void forget_query(QueryTicket ticket) override { note("forget", std::to_string(ticket)); }
-  void answer_query(std::uint64_t query, std::string payload, Done done) override {
-    note("respond", std::to_string(query) + " " + payload);
+  void forget_query(QueryTicket ticket) override { record("forget", std::to_string(ticket)); }
+  void respond_to_query(std::uint64_t query, std::string payload, Done done) override {
+    record("respond", std::to_string(query) + " " + payload);
     done("");
   }
 
   void change_tags(const TagsRequest&, Done done) override { done(""); }
   void host_member(const HostMemberRequest& request, Done done) override {
-    note("host-member", request.name + " at " + request.advertise);
+    record("host-member", request.name + " at " + request.advertise);
     done("");
   }
   void unhost_member(const UnhostMemberRequest& request, Done done) override {
-    note("unhost-member", request.name);
+    record("unhost-member", request.name);
     done("");
   }
   void change_member_tags(const MemberTagsRequest& request, Done done) override {
-    note("member-tags", request.member);
+    record("member-tags", request.member);
     done("");
   }
 
@@ -86,12 +86,12 @@ struct SmallBackend : Backend {
     done({{"member", {{"name", request.node}}}}, "");
   }
   void publish(const PublishRequest& request, PublishDone done) override {
-    note("publish", request.order + " " + request.topic + " " + request.name);
+    record("publish", request.order + " " + request.topic + " " + request.name);
     if (request.order == "none") return done({}, "no such order");
     done({.id = 7, .order = request.order}, "");
   }
-  std::vector<HandlerEvent> lately;  // returned by published_lately()
-  std::vector<HandlerEvent> published_lately(const FollowRequest&) override { return lately; }
+  std::vector<HandlerEvent> lately;  // returned by recent_events()
+  std::vector<HandlerEvent> recent_events(const FollowRequest&) override { return lately; }
   void topics(const TopicsRequest& request, ExplainDone done) override {
     if (request.skip) return done({}, "nothing waits");
     done({{"web", {{"last", "7"}}}}, "");

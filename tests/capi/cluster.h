@@ -147,7 +147,8 @@ class Cluster : public testing::Test {
       return std::pair(port, stream) < std::pair(other.port, other.stream);
     }
   };
-  void hear(const End& end, starling_stream_change change, const std::string& bytes = "") {
+  void deliver_stream_event(const End& end, starling_stream_change change,
+                            const std::string& bytes = "") {
     Program& program = programs_.at(end.port);
     const starling_stream_event event{.change = change,
                                       .stream = end.stream,
@@ -170,16 +171,16 @@ class Cluster : public testing::Test {
         const End other{each.to.port, (1u << 31) + ++accepted_};
         peers_[end] = other;
         peers_[other] = end;
-        hear(other, STARLING_STREAM_ACCEPTED);
-        hear(end, STARLING_STREAM_CONNECTED);
+        deliver_stream_event(other, STARLING_STREAM_ACCEPTED);
+        deliver_stream_event(end, STARLING_STREAM_CONNECTED);
       } else if (peers_.contains(end)) {
         const End other = peers_[end];
         if (each.action == STARLING_STREAM_WRITE) {
-          hear(other, STARLING_STREAM_READABLE, bytes);
-          hear(end, STARLING_STREAM_WRITTEN);
+          deliver_stream_event(other, STARLING_STREAM_READABLE, bytes);
+          deliver_stream_event(end, STARLING_STREAM_WRITTEN);
         } else if (each.action != STARLING_STREAM_KEEP) {
           peers_.erase(end);
-          if (peers_.contains(other)) hear(other, STARLING_STREAM_CLOSED);
+          if (peers_.contains(other)) deliver_stream_event(other, STARLING_STREAM_CLOSED);
         }
       }
     }

@@ -10,7 +10,7 @@
 namespace starling::test {
 namespace {
 
-const std::set<std::string> everybody{"a", "b", "c"};
+const std::set<std::string> all_names{"a", "b", "c"};
 
 TEST_F(Cluster, ThreeNodesJoinOverUdpOnly) {
   Program& a = start("a", 1);
@@ -19,7 +19,7 @@ TEST_F(Cluster, ThreeNodesJoinOverUdpOnly) {
   ASSERT_EQ(join(b, 1), STARLING_OK);
   ASSERT_EQ(join(c, 1), STARLING_OK);
   run(3000);
-  for (const Program* each : {&a, &b, &c}) EXPECT_EQ(names(*each, STARLING_MEMBER_JOIN), everybody);
+  for (const Program* each : {&a, &b, &c}) EXPECT_EQ(names(*each, STARLING_MEMBER_JOIN), all_names);
   EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
 }
 
@@ -85,12 +85,12 @@ TEST_F(Cluster, NodeWithoutKeyCannotJoinEncryptedCluster) {
   const std::uint8_t other_random[32] = {7};
   with_key.entropy = other_random;
   Program& b = start(2, with_key);
-  Program& stranger = start("c", 3);
+  Program& keyless = start("c", 3);
   join(b, 1);
-  join(stranger, 1);
+  join(keyless, 1);
   run(3000);
   EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"}));
-  EXPECT_EQ(names(stranger, STARLING_MEMBER_JOIN), std::set<std::string>{"c"});
+  EXPECT_EQ(names(keyless, STARLING_MEMBER_JOIN), std::set<std::string>{"c"});
   ASSERT_EQ(starling_request_counters(a.node), STARLING_OK);
   run(1);
   EXPECT_GT(a.counters["packets_decrypt_failed"], 0u) << "the unencrypted packets must be counted";
@@ -155,20 +155,20 @@ TEST_F(Cluster, PollStopsWhenBudgetIsSpent) {
   const std::string ping = wire_[1].at(0).bytes;
   const std::vector<starling_rx> rx(40, {at(2), ping.data(), ping.size(), 0});
   starling_poll_result result;
-  const auto steps_of_turn = [&](std::size_t datagrams, std::uint64_t until) {
+  const auto steps_of_poll = [&](std::size_t datagrams, std::uint64_t until) {
     std::uint64_t steps = 0;
     const starling_budget budget = budget_of_steps(steps, until);
     starling_poll_budget(a.node, 0, now_, rx.data(), datagrams, a.tx.data(), 64, &budget, &result);
     EXPECT_EQ(result.deadline_ns, now_) << "remaining work must be due immediately";
     return steps;
   };
-  steps_of_turn(rx.size(), 5);
+  steps_of_poll(rx.size(), 5);
   EXPECT_EQ(result.rx_consumed, 5u);
   for (int i = 0; i < 20; ++i) starling_request_counters(a.node);
-  EXPECT_EQ(steps_of_turn(0, 7), 7u);
+  EXPECT_EQ(steps_of_poll(0, 7), 7u);
   now_ += 100'000 * millisecond;  // all timers are due
-  EXPECT_EQ(steps_of_turn(0, 0), 2u) << "a command and a timer";
-  EXPECT_EQ(steps_of_turn(rx.size(), 0), 3u) << "a command, a timer and a datagram";
+  EXPECT_EQ(steps_of_poll(0, 0), 2u) << "a command and a timer";
+  EXPECT_EQ(steps_of_poll(rx.size(), 0), 3u) << "a command, a timer and a datagram";
 }
 
 TEST_F(Cluster, TimersYieldBrieflyToInputDeferredByBudget) {
@@ -200,7 +200,7 @@ TEST_F(Cluster, ZeroBudgetStarvesNoWork) {
   join(b, 1);
   join(c, 1);
   run(4000);
-  EXPECT_EQ(names(b, STARLING_MEMBER_JOIN), everybody);
+  EXPECT_EQ(names(b, STARLING_MEMBER_JOIN), all_names);
   c.reached = false;
   run(1100);
   EXPECT_EQ(names(b, STARLING_MEMBER_FAILED), std::set<std::string>{"c"});
@@ -214,7 +214,7 @@ TEST_F(Cluster, MinimumTxBuffersSufficeForJoinAndDetection) {
   join(b, 1);
   join(c, 1);
   run(4000);
-  EXPECT_EQ(names(b, STARLING_MEMBER_JOIN), everybody);
+  EXPECT_EQ(names(b, STARLING_MEMBER_JOIN), all_names);
   c.reached = false;
   run(1100);
   EXPECT_EQ(names(b, STARLING_MEMBER_FAILED), std::set<std::string>{"c"});
@@ -225,9 +225,9 @@ TEST_F(Cluster, MinimumTxBuffersSufficeForJoinAndDetection) {
 TEST_F(Cluster, InvalidArgumentsReturnErrors) {
   starling_options bad = options("a", 1);
   bad.name = "";
-  char problem[100];
-  EXPECT_GT(starling_options_validate(&bad, problem, sizeof problem), 0u);
-  EXPECT_STRNE(problem, "");
+  char error[100];
+  EXPECT_GT(starling_options_validate(&bad, error, sizeof error), 0u);
+  EXPECT_STRNE(error, "");
   EXPECT_EQ(starling_footprint(&bad), 0u);
   starling_node* node = nullptr;
   alignas(64) char memory[64] = {};

@@ -21,7 +21,7 @@
 namespace {
 
 constexpr std::uint64_t step_ns = 10'000'000;
-constexpr int steps_a_second = 100;
+constexpr int steps_per_second = 100;
 constexpr std::uint16_t hub_port = 1, members = 9;
 
 starling_address at(std::uint16_t port) {
@@ -76,10 +76,10 @@ struct Member {
     const std::size_t space = starling_tx_buffer_size(handle);
     own.buffers.resize(tx.size() * space);
     for (std::size_t i = 0; i < tx.size(); ++i) tx[i].buffer = &own.buffers[i * space];
-    starling_poll_result turn;
-    starling_poll(handle, shard, now, rx.data(), rx.size(), tx.data(), tx.size(), &turn);
-    own.in.erase(own.in.begin(), own.in.begin() + static_cast<std::ptrdiff_t>(turn.rx_consumed));
-    for (std::size_t i = 0; i < turn.tx_count; ++i) {
+    starling_poll_result result;
+    starling_poll(handle, shard, now, rx.data(), rx.size(), tx.data(), tx.size(), &result);
+    own.in.erase(own.in.begin(), own.in.begin() + static_cast<std::ptrdiff_t>(result.rx_consumed));
+    for (std::size_t i = 0; i < result.tx_count; ++i) {
       own.out.push_back({tx[i].to.port, {static_cast<const char*>(tx[i].buffer), tx[i].length}});
     }
   }
@@ -100,7 +100,7 @@ class Threads : public testing::Test {
     }
     for (const std::uint32_t shard : {0u, 1u}) {
       in_each_step([this, shard] {
-        for (int turn = 0; turn < 2; ++turn) member(hub_port).poll(shard, now_);
+        for (int result = 0; result < 2; ++result) member(hub_port).poll(shard, now_);
       });
     }
     in_each_step([this] { read_table(); });
@@ -114,9 +114,9 @@ class Threads : public testing::Test {
 
   // Runs `act` on the control thread in the first step. Returns false if `done` is still false
   // after two simulated minutes.
-  template <class ScenarioStep, class Done>
-  bool run(ScenarioStep act, Done done) {
-    for (int step = 0; step < 120 * steps_a_second; ++step) {
+  template <class Action, class Done>
+  bool run(Action act, Done done) {
+    for (int step = 0; step < 120 * steps_per_second; ++step) {
       gate_.arrive_and_wait();
       if (step == 0) act();
       for (Member& each : all_) {
@@ -124,17 +124,17 @@ class Threads : public testing::Test {
       }
       starling_event event{};
       event.size = sizeof event;
-      while (starling_next_event(member(hub_port).handle, &event) == 1) ++told_[event.kind];
+      while (starling_next_event(member(hub_port).handle, &event) == 1) ++event_counts_[event.kind];
       gate_.arrive_and_wait();
-      carry();
+      deliver_datagrams();
       now_ += step_ns;
       if (done()) return true;
     }
     return false;
   }
 
-  std::map<starling_event_kind, int> told_;   // number of events reported, by kind
-  std::map<int, starling_member_info> rows_;  // the reader thread's view, by port
+  std::map<starling_event_kind, int> event_counts_;  // number of events reported, by kind
+  std::map<int, starling_member_info> rows_;         // the reader thread's view, by port
 
  private:
   template <class Work>
@@ -160,7 +160,7 @@ class Threads : public testing::Test {
     }
   }
   // Delivers each datagram to a shard chosen by source port, as a NIC would.
-  void carry() {
+  void deliver_datagrams() {
     for (Member& from : all_) {
       for (Queues& shard : from.queues) {
         for (Datagram& each : std::exchange(shard.out, {})) {
@@ -186,10 +186,10 @@ TEST_F(Threads, MemberLifecycleIsRaceFreeAcrossFourThreads) {
     starling_join(hub, &second);
     for (int port = 3; port <= members; ++port) starling_join(member(port).handle, &first);
   };
-  ASSERT_TRUE(
-      run(join, [&] { return rows_.size() == members && told_[STARLING_JOIN_COMPLETE] == 1; }));
+  ASSERT_TRUE(run(
+      join, [&] { return rows_.size() == members && event_counts_[STARLING_JOIN_COMPLETE] == 1; }));
 
-  const auto talk = [&] {
+  const auto send_updates = [&] {
     const char* const tags[] = {"role", "web"};
     for (int port = 1; port <= members; ++port) {
       starling_set_tags(member(port).handle, tags, 1);
@@ -197,21 +197,21 @@ TEST_F(Threads, MemberLifecycleIsRaceFreeAcrossFourThreads) {
     }
     starling_request_counters(hub);
   };
-  ASSERT_TRUE(run(talk, [&] {
-    return told_[STARLING_MEMBER_UPDATE] >= members && told_[STARLING_USER_EVENT] == members &&
-           told_[STARLING_COUNTERS] == 1;
+  ASSERT_TRUE(run(send_updates, [&] {
+    return event_counts_[STARLING_MEMBER_UPDATE] >= members &&
+           event_counts_[STARLING_USER_EVENT] == members && event_counts_[STARLING_COUNTERS] == 1;
   }));
 
-  const auto go = [&] {
+  const auto fail_and_leave = [&] {
     member(2).dead = member(3).dead = true;
     starling_leave(member(4).handle);
   };
-  ASSERT_TRUE(run(go, [&] {
+  ASSERT_TRUE(run(fail_and_leave, [&] {
     return rows_[2].state == STARLING_STATE_FAILED && rows_[3].state == STARLING_STATE_FAILED &&
            rows_[4].state == STARLING_STATE_LEFT;
   }));
-  EXPECT_TRUE(
-      run([&] { starling_leave(hub); }, [&] { return told_[STARLING_LEAVE_COMPLETE] == 1; }));
+  EXPECT_TRUE(run([&] { starling_leave(hub); },
+                  [&] { return event_counts_[STARLING_LEAVE_COMPLETE] == 1; }));
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ void check_config(Bytes input) {
   CHECK(read.has_value() == named.has_value());
   const agent::JsonLines lines = agent::json_lines(text);
   const auto lines_max = static_cast<std::size_t>(std::ranges::count(text, '\n')) + 1;
-  for (const auto& [place, line] : lines) CHECK(line >= 1 && line <= lines_max);
+  for (const auto& [key_path, line] : lines) CHECK(line >= 1 && line <= lines_max);
   if (!read) {
     CHECK(!read.error().empty());
     CHECK(named.error().starts_with(read.error()));

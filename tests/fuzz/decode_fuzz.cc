@@ -36,8 +36,8 @@ void check_printed(const agent::decode::Json& decoded) {
 // Splits the input into TCP segments of up to 16 bytes, with sequence numbers from the input.
 void check_flows(Bytes input) {
   agent::decode::TcpFlows flows({.bytes_max = 512, .flows_max = 4});
-  std::size_t given = 0;
-  std::size_t taken = 0;
+  std::size_t bytes_in = 0;
+  std::size_t bytes_out = 0;
   while (!input.empty()) {
     const std::uint8_t choice = fuzz::take_byte(input);
     agent::decode::Packet packet;
@@ -48,11 +48,11 @@ void check_flows(Bytes input) {
                   .reset = (choice & 32) != 0};
     packet.payload = input.first(std::min<std::size_t>(input.size(), choice >> 4));
     input = input.subspan(packet.payload.size());
-    given += packet.payload.size();
-    for (const auto& stream : flows.add(packet, 0)) taken += stream.bytes.size();
+    bytes_in += packet.payload.size();
+    for (const auto& stream : flows.add(packet, 0)) bytes_out += stream.bytes.size();
   }
-  for (const auto& stream : flows.finish()) taken += stream.bytes.size();
-  CHECK(taken <= given);
+  for (const auto& stream : flows.finish()) bytes_out += stream.bytes.size();
+  CHECK(bytes_out <= bytes_in);
 }
 
 void check_frame(std::uint8_t choice, Bytes input) {

@@ -84,60 +84,63 @@ class Mutator {
 
   Input mutate(const std::vector<Input>& corpus) {
     Input input = pick(corpus);
-    for (std::size_t i = below(6) + 1; i > 0; --i) change(input, corpus);
+    for (std::size_t i = random_below(6) + 1; i > 0; --i) mutate_once(input, corpus);
     if (input.size() > input_bytes_max) input.resize(input_bytes_max);
     return input;
   }
 
  private:
-  std::size_t below(std::size_t bound) {
+  std::size_t random_below(std::size_t bound) {
     return bound == 0 ? 0 : static_cast<std::size_t>(generator_() % bound);
   }
-  const Input& pick(const std::vector<Input>& corpus) { return corpus[below(corpus.size())]; }
+  const Input& pick(const std::vector<Input>& corpus) {
+    return corpus[random_below(corpus.size())];
+  }
   std::uint8_t byte() { return static_cast<std::uint8_t>(generator_()); }
 
-  void change(Input& input, const std::vector<Input>& corpus) {
+  void mutate_once(Input& input, const std::vector<Input>& corpus) {
     // Lead bytes and boundary values of the fuzzed formats.
     static constexpr std::uint8_t special[] = {0x00, 0x01, 0x7f, 0x80, 0x81, 0x90, 0x91, 0xa0,
                                                0xbf, 0xc0, 0xc1, 0xc4, 0xc7, 0xcb, 0xcf, 0xd3,
                                                0xd9, 0xda, 0xdb, 0xdc, 0xdd, 0xde, 0xdf, 0xff};
-    const std::size_t at = below(input.size());
+    const std::size_t at = random_below(input.size());
     const auto position = [&](std::size_t index) {
       return input.begin() + static_cast<std::ptrdiff_t>(index);
     };
-    switch (below(9)) {
+    switch (random_below(9)) {
       case 0:
-        if (!input.empty()) input[at] ^= static_cast<std::uint8_t>(1U << below(8));
+        if (!input.empty()) input[at] ^= static_cast<std::uint8_t>(1U << random_below(8));
         break;
       case 1:
         if (!input.empty()) input[at] = byte();
         break;
       case 2:
-        if (!input.empty()) input[at] = special[below(sizeof special)];
+        if (!input.empty()) input[at] = special[random_below(sizeof special)];
         break;
       case 3:
-        input.insert(position(at), special[below(sizeof special)]);
+        input.insert(position(at), special[random_below(sizeof special)]);
         break;
       case 4:
-        input.insert(position(at), below(16) + 1, byte());
+        input.insert(position(at), random_below(16) + 1, byte());
         break;
       case 5:
         input.erase(position(at),
-                    position(at + below(std::min<std::size_t>(input.size() - at, 8) + 1)));
+                    position(at + random_below(std::min<std::size_t>(input.size() - at, 8) + 1)));
         break;
       case 6:
         input.resize(at);
         break;
       case 7: {  // duplicate a slice
-        const std::size_t bytes = below(std::min<std::size_t>(input.size() - at, 64) + 1);
+        const std::size_t bytes = random_below(std::min<std::size_t>(input.size() - at, 64) + 1);
         const Input piece(position(at), position(at + bytes));
-        input.insert(position(below(input.size() + 1)), piece.begin(), piece.end());
+        input.insert(position(random_below(input.size() + 1)), piece.begin(), piece.end());
         break;
       }
       default: {  // splice in the tail of another input
         const Input& other = pick(corpus);
         input.resize(at);
-        input.insert(input.end(), other.begin() + static_cast<std::ptrdiff_t>(below(other.size())),
+        input.insert(input.end(),
+                     other.begin() + static_cast<std::ptrdiff_t>(random_below(other.size())),
                      other.end());
         break;
       }

@@ -20,7 +20,7 @@ void check_extension(Bytes input) {
   std::visit([&](const auto& body) { encode(message->cookie, body, out); }, message->body);
   CHECK(out.ok() && equal(out.written().subspan(1), input));
   if (const auto* list = std::get_if<EventIdList>(&message->body)) {
-    for (std::size_t i = 0; i < list->marks.size(); ++i) static_cast<void>(list->marks[i]);
+    for (std::size_t i = 0; i < list->refs.size(); ++i) static_cast<void>(list->refs[i]);
   }
 }
 

@@ -36,7 +36,7 @@ void check_datagram(Bytes input, const io::LocalAddress& local) {
                      .destination = from,
                      .source_port = 7946,
                      .destination_port = frame.from.port},
-                    io::Checksums::here);
+                    io::Checksums::software);
   const io::Frame again = io::parse_frame(built, io::LocalAddress::from(mac, frame.from));
   CHECK(again.kind == io::FrameKind::datagram);
   CHECK(equal(again.payload, frame.payload));
@@ -44,7 +44,7 @@ void check_datagram(Bytes input, const io::LocalAddress& local) {
 
 void check_discovery(Bytes input, const IpAddress& own) {
   const auto found = io::read_discovery(input, {own, mac});
-  if (!found || !found->asks_for_us) return;
+  if (!found || !found->targets_own_address) return;
   CHECK(found->sender.has_value());
   if (found->sender->address.bytes().size() != own.bytes().size()) return;
   std::array<std::byte, io::discovery_bytes_max> buffer;

@@ -26,8 +26,8 @@ class ChunkSizes {
   explicit ChunkSizes(std::uint8_t seed) : state_(seed * 2654435761U + 1) {}
   std::size_t next() {
     state_ = state_ * 1664525U + 1013904223U;
-    const std::uint32_t draw = state_ >> 16;
-    return draw % 4 == 0 ? draw / 4 % 300 + 1 : draw / 4 % 8 + 1;
+    const std::uint32_t sample = state_ >> 16;
+    return sample % 4 == 0 ? sample / 4 % 300 + 1 : sample / 4 % 8 + 1;
   }
 
  private:

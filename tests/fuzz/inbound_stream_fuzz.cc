@@ -76,20 +76,20 @@ struct Bench {
   InboundStream keyed{limits, policy, cipher, {frame, carry, window}};
 };
 
-struct ExchangeOutcome {
-  std::vector<std::byte> told;
+struct FeedResult {
+  std::vector<std::byte> delivered;
   bool good = true;
   StreamProgress progress = StreamProgress::more;
-  bool answer = false;
+  bool sends_error = false;
   WireFault fault{};
-  bool operator==(const ExchangeOutcome&) const = default;
+  bool operator==(const FeedResult&) const = default;
 };
 
 template <class NextSize>
-ExchangeOutcome feed(InboundStream& stream, bool accepted, Bytes input, NextSize&& next_size) {
+FeedResult feed(InboundStream& stream, bool accepted, Bytes input, NextSize&& next_size) {
   stream.reset(accepted);
   Echo echo;
-  const bool nothing = input.empty();
+  const bool empty_input = input.empty();
   auto progress = stream.feed({}, echo);
   while (!input.empty() && progress) {
     const Bytes chunk = input.first(std::min<std::size_t>(next_size(), input.size()));
@@ -98,15 +98,15 @@ ExchangeOutcome feed(InboundStream& stream, bool accepted, Bytes input, NextSize
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = stream.feed(copy, echo);
   }
-  ExchangeOutcome outcome{.told = echo.encoded, .good = progress.has_value()};
+  FeedResult outcome{.delivered = echo.encoded, .good = progress.has_value()};
   if (progress) {
     outcome.progress = *progress;
   } else {
-    outcome.answer = stream.answer_with_error();
+    outcome.sends_error = stream.needs_error_response();
     outcome.fault = progress.error().fault;
   }
   const auto finished = stream.finish();
-  const bool complete = progress && (nothing || *progress != StreamProgress::more);
+  const bool complete = progress && (empty_input || *progress != StreamProgress::more);
   CHECK(finished.has_value() == complete);
   return outcome;
 }
@@ -135,7 +135,7 @@ void check_inbound_stream(Bytes input) {
     frame = sealed(*bench, input);
     input = frame;
   }
-  const ExchangeOutcome whole = feed(stream, accepted, input, [] { return SIZE_MAX; });
+  const FeedResult whole = feed(stream, accepted, input, [] { return SIZE_MAX; });
   CHECK(feed(stream, accepted, input, [&] { return sizes.next(); }) == whole);
 }
 

@@ -21,9 +21,9 @@ class Encoder {
       put_map_range(range.keys, all, out_);
     });
   }
-  void operator()(const MapWanted& wanted) {
-    begin_kv_message(DirectMessageKind::map_wanted, false, out_);
-    for (std::size_t i = 0; i < wanted.size(); ++i) put_map_wanted(wanted[i], out_);
+  void operator()(const KeyRequestMessage& request) {
+    begin_kv_message(DirectMessageKind::key_request, false, out_);
+    for (std::size_t i = 0; i < request.size(); ++i) put_key_request(request[i], out_);
   }
   void operator()(const MapEntries& entries) {
     begin_kv_message(DirectMessageKind::map_entries, entries.news, out_);
@@ -39,11 +39,11 @@ class Encoder {
 };
 
 void check_kv_message(Bytes input) {
-  const auto note = decode_kv_message(input);
-  if (!note) return;
+  const auto message = decode_kv_message(input);
+  if (!message) return;
   std::vector<std::byte> buffer(input.size());
   Writer out(buffer);
-  std::visit(Encoder(out), *note);
+  std::visit(Encoder(out), *message);
   CHECK(out.ok() && out.size() == input.size());
   CHECK(equal(out.written().subspan(2), input.subspan(2)));
 }

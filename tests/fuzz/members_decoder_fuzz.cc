@@ -12,18 +12,18 @@ namespace {
 using agent::MemberInfo;
 using agent::MembersDecoder;
 
-struct ExchangeOutcome {
+struct DecodeResult {
   std::vector<MemberInfo> members;
   bool good = true;
   bool complete = false;
   std::size_t taken = 0;  // bytes consumed; set only if complete
-  bool operator==(const ExchangeOutcome&) const = default;
+  bool operator==(const DecodeResult&) const = default;
 };
 
-ExchangeOutcome read_list(Bytes body, std::uint8_t cuts, bool whole) {
+DecodeResult read_list(Bytes body, std::uint8_t chunk_seed, bool whole) {
   MembersDecoder decoder;
-  fuzz::ChunkSizes sizes(cuts);
-  ExchangeOutcome outcome;
+  fuzz::ChunkSizes sizes(chunk_seed);
+  DecodeResult outcome;
   std::size_t taken = 0;
   while (taken < body.size() && outcome.good && !decoder.complete()) {
     const Bytes rest = body.subspan(taken);
@@ -42,9 +42,9 @@ ExchangeOutcome read_list(Bytes body, std::uint8_t cuts, bool whole) {
 }
 
 void check_members(Bytes input) {
-  const std::uint8_t cuts = fuzz::take_byte(input);
-  const ExchangeOutcome whole = read_list(input, cuts, true);
-  CHECK(whole == read_list(input, cuts, false));
+  const std::uint8_t chunk_seed = fuzz::take_byte(input);
+  const DecodeResult whole = read_list(input, chunk_seed, true);
+  CHECK(whole == read_list(input, chunk_seed, false));
   if (!whole.complete) return;
   agent::MemberEventRecord record{.event = "", .members = whole.members};
   std::string again = "\x81\xa7Members";
@@ -53,7 +53,7 @@ void check_members(Bytes input) {
   // The list is the record's last value.
   const std::size_t at = encoded.find("\xa7Members");
   again += encoded.substr(at + 8);
-  const ExchangeOutcome second = read_list(as_bytes(again), cuts, false);
+  const DecodeResult second = read_list(as_bytes(again), chunk_seed, false);
   CHECK(second.complete && second.members == whole.members);
 }
 

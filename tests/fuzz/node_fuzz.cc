@@ -33,12 +33,12 @@ void send_datagrams(test::LoneNode& node, Bytes input) {
   }
 }
 
-void send_stream(test::LoneNode& node, Bytes input, std::uint8_t cuts) {
+void send_stream(test::LoneNode& node, Bytes input, std::uint8_t chunk_seed) {
   const StreamId id{stream_accepted_bit | 1};
-  const Endpoint dialler{IpAddress::v4(127, 0, 0, 9), 40000};
-  fuzz::ChunkSizes sizes(cuts);
+  const Endpoint dialer{IpAddress::v4(127, 0, 0, 9), 40000};
+  fuzz::ChunkSizes sizes(chunk_seed);
   const auto event = [&](StreamEvent::Kind kind, Bytes part) {
-    node.stream_event({.kind = kind, .stream = id, .peer = dialler, .bytes = part});
+    node.stream_event({.kind = kind, .stream = id, .peer = dialer, .bytes = part});
   };
   event(StreamEvent::Kind::accepted, {});
   while (!input.empty()) {
@@ -59,12 +59,12 @@ void send_stream(test::LoneNode& node, Bytes input, std::uint8_t cuts) {
 }
 
 void check_node(Bytes input) {
-  const std::uint8_t how = fuzz::take_byte(input);
+  const std::uint8_t mode = fuzz::take_byte(input);
   test::LoneNode node(options());
-  if (how % 2 == 0) {
+  if (mode % 2 == 0) {
     send_datagrams(node, input);
   } else {
-    send_stream(node, input, how / 2);
+    send_stream(node, input, mode / 2);
   }
   node.advance(1s);
   node.take_packets();

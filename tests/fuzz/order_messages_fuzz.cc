@@ -14,38 +14,38 @@ void put_all(const Items<Item>& items, Writer& out) {
 }
 
 void check_order_message(Bytes input) {
-  const auto note = decode_order_message(input);
-  if (!note) return;
+  const auto message = decode_order_message(input);
+  if (!message) return;
   std::vector<std::byte> buffer(input.size() + 16);
   Writer out(buffer);
-  if (const auto* const submission = std::get_if<Submission>(&*note)) {
+  if (const auto* const submission = std::get_if<Submission>(&*message)) {
     begin_submission(submission->topic, submission->sender, out);
     put_all(submission->events, out);
-  } else if (const auto* const accepted = std::get_if<Accepted>(&*note)) {
+  } else if (const auto* const accepted = std::get_if<Accepted>(&*message)) {
     begin_accepted(accepted->topic, out);
     put_all(accepted->events, out);
-  } else if (const auto* const refused = std::get_if<Refused>(&*note)) {
+  } else if (const auto* const refused = std::get_if<Refused>(&*message)) {
     put_refused(*refused, out);
     CHECK(!to_text(refused->why).empty());
-  } else if (const auto* const after = std::get_if<FetchRequest>(&*note)) {
+  } else if (const auto* const after = std::get_if<FetchRequest>(&*message)) {
     put_after(*after, out);
-  } else if (const auto* const events = std::get_if<Events>(&*note)) {
+  } else if (const auto* const events = std::get_if<Events>(&*message)) {
     begin_events(*events, out);
     put_all(events->events, out);
-  } else if (const auto* const wanted = std::get_if<HeadsRequest>(&*note)) {
-    begin_heads(DirectMessageKind::heads_wanted, out);
-    put_all(wanted->heads, out);
-  } else if (const auto* const early = std::get_if<OptimisticMessage>(&*note)) {
+  } else if (const auto* const heads_query = std::get_if<HeadsRequest>(&*message)) {
+    begin_heads(DirectMessageKind::heads_request, out);
+    put_all(heads_query->heads, out);
+  } else if (const auto* const early = std::get_if<OptimisticMessage>(&*message)) {
     begin_optimistic(*early, out);
     put_all(early->events, out);
-  } else if (const auto* const question = std::get_if<FailedWanted>(&*note)) {
-    put_failed_wanted(*question, out);
-  } else if (const auto* const failed = std::get_if<Failed>(&*note)) {
+  } else if (const auto* const failed_query = std::get_if<FailedSequencersRequest>(&*message)) {
+    put_failed_request(*failed_query, out);
+  } else if (const auto* const failed = std::get_if<Failed>(&*message)) {
     begin_failed(out);
     put_all(failed->sequencers, out);
   } else {
     begin_heads(DirectMessageKind::heads, out);
-    put_all(std::get<Heads>(*note).heads, out);
+    put_all(std::get<Heads>(*message).heads, out);
   }
   CHECK(out.ok());
   // Either encoding may end in zero padding.

@@ -33,14 +33,14 @@ struct Echo {
   }
 };
 
-struct ExchangeOutcome {
+struct FeedResult {
   std::vector<std::byte> encoded;  // starts with the type byte; empty if nothing was decoded
   bool good = true;
   Progress progress = Progress::more;
-  bool operator==(const ExchangeOutcome&) const = default;
+  bool operator==(const FeedResult&) const = default;
 };
 
-ExchangeOutcome feed_whole(Bytes body) {
+FeedResult feed_whole(Bytes body) {
   std::array<std::byte, item_bytes_max> carry;
   PushPullReader reader({}, carry);
   Echo echo;
@@ -48,7 +48,7 @@ ExchangeOutcome feed_whole(Bytes body) {
   return {echo.encoded, progress.has_value(), progress.value_or(Progress::more)};
 }
 
-ExchangeOutcome feed_in_pieces(Bytes body, std::uint8_t seed) {
+FeedResult feed_in_pieces(Bytes body, std::uint8_t seed) {
   std::array<std::byte, item_bytes_max> carry;
   PushPullReader reader({}, carry);
   Echo echo;
@@ -66,11 +66,11 @@ ExchangeOutcome feed_in_pieces(Bytes body, std::uint8_t seed) {
 
 void check_push_pull(Bytes input) {
   const std::uint8_t seed = fuzz::take_byte(input);
-  const ExchangeOutcome whole = feed_whole(input);
+  const FeedResult whole = feed_whole(input);
   CHECK(feed_in_pieces(input, seed) == whole);
   if (!whole.good || whole.progress != Progress::done) return;
   // Fields that were sent as arrays may have grown beyond the item size limit.
-  const ExchangeOutcome again = feed_whole(Bytes(whole.encoded).subspan(1));
+  const FeedResult again = feed_whole(Bytes(whole.encoded).subspan(1));
   CHECK(again == whole || !again.good);
 
   std::size_t used = 0;

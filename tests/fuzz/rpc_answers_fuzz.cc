@@ -10,7 +10,7 @@ namespace {
 
 using namespace agent;
 
-void check_rpc_answers(Bytes input) {
+void check_rpc_responses(Bytes input) {
   ResponseHeader header;
   if (decode_into(input, header)) {
     std::string again;
@@ -63,12 +63,12 @@ void check_rpc_answers(Bytes input) {
     CHECK(second && second->key == change->key && second->value == change->value &&
           second->id == change->id && second->deleted == change->deleted);
   }
-  static_cast<void>(decode_as<KvAnswer>(input));
-  static_cast<void>(decode_as<JoinAnswer>(input));
+  static_cast<void>(decode_as<KvResponse>(input));
+  static_cast<void>(decode_as<JoinResponseBody>(input));
   static_cast<void>(decode_as<MemberInfo>(input));
 }
 
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_rpc_answers)
+FUZZ_TARGET(starling::check_rpc_responses)

@@ -14,10 +14,10 @@ namespace {
 
 using agent::RpcSession;
 
-struct ExchangeOutcome {
+struct SessionResult {
   std::string responses;
   bool closing = false;
-  bool operator==(const ExchangeOutcome&) const = default;
+  bool operator==(const SessionResult&) const = default;
 };
 
 // Publishes one event of each kind. Logs nothing, because log records contain the wall-clock time.
@@ -36,26 +36,26 @@ void publish_all(RpcSession& session) {
 }
 
 // Runs the session until it is idle. On a busy machine its time slice can expire immediately.
-void end_turns(RpcSession& session) {
+void run_until_idle(RpcSession& session) {
   while (session.unfinished()) session.go_on();
 }
 
-ExchangeOutcome talk(Bytes input, bool with_token, std::uint8_t cuts, bool whole) {
-  agent::SmallBackend backend;
+SessionResult run_session(Bytes input, bool with_token, std::uint8_t chunk_seed, bool whole) {
+  agent::FakeBackend backend;
   const agent::RpcAccess access{.token = with_token ? "t" : ""};
   const auto session = std::make_shared<RpcSession>(backend, access, "peer", [] {});
-  fuzz::ChunkSizes sizes(cuts);
-  ExchangeOutcome outcome;
+  fuzz::ChunkSizes sizes(chunk_seed);
+  SessionResult outcome;
   std::size_t until_events = input.size() / 2;
   while (!input.empty() && !session->closing()) {
     const std::size_t left = until_events > 0 ? until_events : input.size();
     const std::size_t count = whole ? left : std::min(sizes.next(), left);
     session->receive(as_text(input.first(count)));
-    end_turns(*session);
+    run_until_idle(*session);
     input = input.subspan(count);
     const std::string output(session->output());
     session->sent(output.size());
-    end_turns(*session);
+    run_until_idle(*session);
     outcome.responses += output;
     if (until_events == 0) continue;
     until_events -= count;
@@ -69,10 +69,10 @@ ExchangeOutcome talk(Bytes input, bool with_token, std::uint8_t cuts, bool whole
 }
 
 void check_rpc_session(Bytes input) {
-  const std::uint8_t cuts = fuzz::take_byte(input);
+  const std::uint8_t chunk_seed = fuzz::take_byte(input);
   const bool with_token = (fuzz::take_byte(input) & 1) != 0;
-  const ExchangeOutcome whole = talk(input, with_token, cuts, true);
-  const ExchangeOutcome pieces = talk(input, with_token, cuts, false);
+  const SessionResult whole = run_session(input, with_token, chunk_seed, true);
+  const SessionResult pieces = run_session(input, with_token, chunk_seed, false);
   CHECK(whole.closing == pieces.closing);
   // `monitor` records contain timestamps, so output that includes them is not compared.
   if (whole.responses.find("\xa3Log") == std::string::npos)

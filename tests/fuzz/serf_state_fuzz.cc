@@ -38,18 +38,18 @@ class Record {
   std::vector<std::byte> bytes_;
 };
 
-struct ExchangeOutcome {
-  std::vector<std::byte> told;
+struct FeedResult {
+  std::vector<std::byte> delivered;
   bool good = true;
   SerfStateReader::Progress progress = SerfStateReader::Progress::more;
   WireFault fault{};
   std::uint32_t offset = 0;
   std::uint64_t dropped = 0;
-  bool operator==(const ExchangeOutcome&) const = default;
+  bool operator==(const FeedResult&) const = default;
 };
 
 template <class NextSize>
-ExchangeOutcome feed(Bytes body, NextSize&& next_size) {
+FeedResult feed(Bytes body, NextSize&& next_size) {
   std::array<std::byte, carry_bytes> carry;
   SerfStateReader reader(carry);
   Record record;
@@ -61,7 +61,7 @@ ExchangeOutcome feed(Bytes body, NextSize&& next_size) {
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = reader.feed(copy, record);
   }
-  ExchangeOutcome outcome{.told = record.bytes(), .good = progress.has_value()};
+  FeedResult outcome{.delivered = record.bytes(), .good = progress.has_value()};
   outcome.dropped = reader.slots_dropped();
   if (progress) {
     outcome.progress = *progress;

@@ -65,8 +65,8 @@ void check_sync(Bytes input) {
   }
   if (const auto* const differing = std::get_if<SyncDiffering>(&message->body)) {
     for (std::size_t i = 0; i < differing->buckets; ++i) static_cast<void>(differing->differs(i));
-    for (std::size_t i = 0; i < differing->cells.size(); ++i) {
-      static_cast<void>(differing->cells[i]);
+    for (std::size_t i = 0; i < differing->coded_symbols.size(); ++i) {
+      static_cast<void>(differing->coded_symbols[i]);
     }
   }
 }

@@ -11,9 +11,9 @@ using std::chrono::milliseconds;
 TEST(AcceptPause, DelayDoublesPerFailureUpToOneSecond) {
   AcceptPause pause;
   Instant now{};
-  for (const int wanted : {5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000}) {
+  for (const int expected_ms : {5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000}) {
     EXPECT_TRUE(pause.failed(EMFILE, now));
-    EXPECT_EQ(pause.until(), now + milliseconds(wanted));
+    EXPECT_EQ(pause.until(), now + milliseconds(expected_ms));
     now = pause.until();
     pause.end_if_over(now);
     EXPECT_FALSE(pause.active());

@@ -15,8 +15,8 @@ TransportOptions at(std::string_view text) {
   return {.bind = endpoint_from(text, 0)->endpoint};
 }
 
-TransportOptions impatient(const Endpoint& taken) {
-  return {.bind = taken, .bind_patience = Duration::zero()};
+TransportOptions without_bind_retry(const Endpoint& taken) {
+  return {.bind = taken, .bind_timeout = Duration::zero()};
 }
 
 TEST(Bind, PortZeroBindsUdpAndTcpToSamePort) {
@@ -34,7 +34,7 @@ TEST(Bind, PortZeroBindsUdpAndTcpToSamePort) {
 TEST(Bind, AddressInUseErrorNamesAddress) {
   const auto first = bind_sockets(at("127.0.0.1:0"));
   ASSERT_TRUE(first);
-  const auto second = bind_sockets(impatient(first->bound));
+  const auto second = bind_sockets(without_bind_retry(first->bound));
   ASSERT_FALSE(second);
   EXPECT_EQ(second.error(), "bind tcp " + to_text(first->bound) + ": address already in use");
 }
@@ -44,8 +44,8 @@ TEST(Bind, RetriesUntilAddressIsReleased) {
   ASSERT_TRUE(first);
   TransportOptions same;
   same.bind = first->bound;
-  EXPECT_GE(same.bind_patience, std::chrono::seconds(1));
-  same.bind_patience = patience;  // the closing thread may be delayed
+  EXPECT_GE(same.bind_timeout, std::chrono::seconds(1));
+  same.bind_timeout = io_test_timeout;  // the closing thread may be delayed
   std::thread leaving([&] {
     std::this_thread::sleep_for(std::chrono::milliseconds(400));
     first->datagrams.close();
@@ -61,7 +61,7 @@ TEST(Bind, FailsIfOnlyUdpPortIsInUse) {
   auto first = bind_sockets({.bind = loopback_v4()});
   ASSERT_TRUE(first);
   first->listener.close();
-  const auto second = bind_sockets(impatient(first->bound));
+  const auto second = bind_sockets(without_bind_retry(first->bound));
   ASSERT_FALSE(second);
   EXPECT_EQ(second.error(), "bind udp " + to_text(first->bound) + ": address already in use");
 }
@@ -85,7 +85,8 @@ TEST(Bind, TheIpv6WildcardServesBothFamilies) {
   const auto sockets = bind_sockets(at("[::]:0"));
   if (!sockets) GTEST_SKIP() << sockets.error();
   EXPECT_EQ(sockets->family, AF_INET6);
-  EXPECT_FALSE(bind_sockets(impatient({IpAddress::v4(127, 0, 0, 1), sockets->bound.port})));
+  EXPECT_FALSE(
+      bind_sockets(without_bind_retry({IpAddress::v4(127, 0, 0, 1), sockets->bound.port})));
 }
 
 }  // namespace

@@ -35,12 +35,12 @@ TEST(MappedMemory, ReleasePagesZeroesOnlyWholePages) {
   ASSERT_TRUE(memory);
   const MutableBytes bytes = memory->bytes();
   std::ranges::fill(bytes, std::byte{7});
-  MappedMemory::give_back(bytes.subspan(100, 8 * 4096));
+  MappedMemory::release_pages(bytes.subspan(100, 8 * 4096));
   EXPECT_EQ(bytes[4095], std::byte{7}) << "a partially covered page must keep its contents";
   EXPECT_EQ(bytes[4096], std::byte{0});
   EXPECT_EQ(bytes[8 * 4096 - 1], std::byte{0});
   EXPECT_EQ(bytes[8 * 4096], std::byte{7});
-  MappedMemory::give_back(bytes.first(10));
+  MappedMemory::release_pages(bytes.first(10));
   EXPECT_EQ(bytes[0], std::byte{7});
 }
 

@@ -77,7 +77,7 @@ TEST(Open, AddressInUseFailsForEveryChoice) {
   for (const TransportChoice choice : {TransportChoice::sockets, TransportChoice::automatic}) {
     TransportOptions same = loopback(choice);
     same.bind = first->transport->bound();
-    same.bind_patience = Duration::zero();
+    same.bind_timeout = Duration::zero();
     const auto second = open_transport(same);
     ASSERT_FALSE(second);
     EXPECT_EQ(second.error(), "bind tcp " + to_text(same.bind) + ": address already in use");
@@ -100,12 +100,12 @@ TEST(Open, RebindsAddressOfKilledProcess) {
   }
   ::close(ends[1]);
   TransportOptions same = loopback(TransportChoice::automatic);
-  const bool told = ::read(ends[0], &same.bind.port, sizeof same.bind.port) > 0;
+  const bool got_port = ::read(ends[0], &same.bind.port, sizeof same.bind.port) > 0;
   ::close(ends[0]);
   ::kill(child, SIGKILL);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
-  ASSERT_TRUE(told);
-  same.bind_patience = std::chrono::minutes(1);  // a busy kernel may be slow to release the sockets
+  ASSERT_TRUE(got_port);
+  same.bind_timeout = std::chrono::minutes(1);  // a busy kernel may be slow to release the sockets
   const auto next = open_transport(same);
   EXPECT_TRUE(next) << next.error();
 }

@@ -31,10 +31,10 @@ class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
   static constexpr StreamId dialled{7};
 
   void on_event(const StreamEvent& event) override {
-    if (!said.empty()) said += ", ";
-    said += text_of(event.kind);
-    if (!event.bytes.empty()) said += " " + std::string(as_text(event.bytes));
-    if (event.error_number != 0) said += " " + std::to_string(event.error_number);
+    if (!reported_events.empty()) reported_events += ", ";
+    reported_events += text_of(event.kind);
+    if (!event.bytes.empty()) reported_events += " " + std::string(as_text(event.bytes));
+    if (event.error_number != 0) reported_events += " " + std::to_string(event.error_number);
     last = event.stream;
   }
   void submit(StreamOp::Kind kind, StreamId id = dialled, std::string_view text = "") {
@@ -53,10 +53,10 @@ class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
   }
   // Delivers the shard's events and returns them as text: "connected, written".
   std::string events() {
-    said.clear();
+    reported_events.clear();
     const std::size_t reported = rows.deliver(now, *this);
-    EXPECT_EQ(reported == 0, said.empty());
-    return said;
+    EXPECT_EQ(reported == 0, reported_events.empty());
+    return reported_events;
   }
   // Opens an outbound stream in row 0.
   void open_stream() {
@@ -67,9 +67,9 @@ class StreamRowsTest : public testing::Test, public StreamTransport::Sink {
   }
 
   const Endpoint peer{IpAddress::v4(10, 0, 0, 1), 7946};
-  StreamRows rows{{.streams_max = 2, .linger_max = milliseconds(1'000), .lasting_max = 1}};
+  StreamRows rows{{.streams_max = 2, .linger_max = milliseconds(1'000), .long_lived_max = 1}};
   Instant now{milliseconds(5'000)};
-  std::string said;
+  std::string reported_events;
   StreamId last{};
 };
 
@@ -94,22 +94,22 @@ TEST_F(StreamRowsTest, CarriesRequestAndResponse) {
 }
 
 TEST_F(StreamRowsTest, LongLivedStreamDoesNotCountAgainstLimit) {
-  const auto come = [&] { return rows.accepted(peer).has_value(); };
-  EXPECT_TRUE(come() && come() && !come());
+  const auto try_accept = [&] { return rows.accepted(peer).has_value(); };
+  EXPECT_TRUE(try_accept() && try_accept() && !try_accept());
   EXPECT_EQ(events(), "accepted, accepted");
   const StreamId one = last;
   submit(StreamOp::Kind::keep, one);
   submit(StreamOp::Kind::keep, one);
   EXPECT_EQ(tasks(), "keep alive 1");
-  EXPECT_TRUE(come() && !come());
+  EXPECT_TRUE(try_accept() && !try_accept());
   EXPECT_EQ(events(), "accepted");
   submit(StreamOp::Kind::keep, last);
   EXPECT_EQ(tasks(), "keep alive 2");
-  EXPECT_FALSE(come()) << "only one stream may be long-lived";
+  EXPECT_FALSE(try_accept()) << "only one stream may be long-lived";
   rows.peer_ended(1);
   EXPECT_EQ(events(), "closed");
   EXPECT_EQ(tasks(), "close 1");
-  EXPECT_FALSE(come()) << "the closed stream did not count against streams_max";
+  EXPECT_FALSE(try_accept()) << "the closed stream did not count against streams_max";
 }
 
 TEST_F(StreamRowsTest, FinishHalfClosesAfterPendingWrite) {
@@ -249,9 +249,9 @@ TEST_F(StreamRowsTest, ResultsForEndedStreamAreIgnored) {
 }
 
 // Simulates a shard and a kernel that perform random legal actions in random order.
-class Dice : public StreamTransport::Sink {
+class RandomStreamDriver : public StreamTransport::Sink {
  public:
-  explicit Dice(unsigned seed) : draw_(seed) {}
+  explicit RandomStreamDriver(unsigned seed) : random_(seed) {}
 
   void on_event(const StreamEvent& event) override {
     Known& stream = known_[event.stream];
@@ -302,7 +302,7 @@ class Dice : public StreamTransport::Sink {
   };
   static constexpr std::size_t streams_max = 3;
 
-  unsigned pick(unsigned below) { return std::uniform_int_distribution(0U, below - 1)(draw_); }
+  unsigned pick(unsigned below) { return std::uniform_int_distribution(0U, below - 1)(random_); }
   void submit(StreamOp::Kind kind, StreamId id, Bytes bytes = {}) {
     rows_.submit({.kind = kind, .stream = id, .to = {}, .bytes = bytes}, now_);
   }
@@ -350,9 +350,9 @@ class Dice : public StreamTransport::Sink {
     }
   }
 
-  std::mt19937 draw_;
+  std::mt19937 random_;
   StreamRows rows_{
-      {.streams_max = streams_max, .linger_max = milliseconds(1'000), .lasting_max = 2}};
+      {.streams_max = streams_max, .linger_max = milliseconds(1'000), .long_lived_max = 2}};
   Instant now_{milliseconds(1)};
   std::map<StreamId, Known> known_;
   std::uint32_t next_id_ = 0;
@@ -361,9 +361,9 @@ class Dice : public StreamTransport::Sink {
 TEST(StreamRows, RandomOperationsLeaveAllRowsFree) {
   for (unsigned seed = 0; seed < 300 && !testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
-    Dice dice(seed);
-    for (int i = 0; i < 300; ++i) dice.step();
-    dice.end();
+    RandomStreamDriver driver(seed);
+    for (int i = 0; i < 300; ++i) driver.step();
+    driver.end();
   }
 }
 

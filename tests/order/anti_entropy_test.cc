@@ -11,7 +11,9 @@ using Positions = AntiEntropy::Positions;
 struct Comparing : testing::Test, DirectSender {
   void send(std::string_view, Bytes) override { ADD_FAILURE(); }
   void answer(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
-  void send_to_anybody(Bytes note) override { sent.emplace_back(note.begin(), note.end()); }
+  void send_to_random_peer(Bytes message) override {
+    sent.emplace_back(message.begin(), message.end());
+  }
 
   // Runs one exchange from an unverified member at `here` to a peer at `there`. Returns the overdue
   // heads.

@@ -15,11 +15,11 @@ using namespace std::chrono_literals;
 class Reading : public testing::Test, public HoldbackQueue::Reader {
  protected:
   void on_event(const OrderedEvent& event) override {
-    told.push_back((event.late ? "late " : "") + text(to_number(event.stamp.mark)));
+    delivered.push_back((event.late ? "late " : "") + text(to_number(event.stamp.mark)));
   }
   void on_gap(const Gap& gap) override {
-    told.push_back("gap " + std::to_string(to_number(gap.after)) + "-" +
-                   std::to_string(to_number(gap.before)));
+    delivered.push_back("gap " + std::to_string(to_number(gap.after)) + "-" +
+                        std::to_string(to_number(gap.before)));
   }
   static std::string text(std::uint64_t mark) { return std::to_string(mark); }
   void send(const Stamp& what, HoldbackQueue& to) {
@@ -54,11 +54,11 @@ class Reading : public testing::Test, public HoldbackQueue::Reader {
     clock = Hlc{to_number(clock) + static_cast<std::uint64_t>(time / 1us)};
     holdback.turn(now, clock);
   }
-  using Told = std::vector<std::string>;
+  using Delivered = std::vector<std::string>;
 
   Instant now = Instant{} + 1s;
   Hlc clock{10'000'000'000};
-  Told told;
+  Delivered delivered;
   HoldbackQueue holdback{HoldbackLimits{}, *this};
 };
 
@@ -68,17 +68,17 @@ TEST_F(Reading, TotalOrderWaitsForTheSequencer) {
   take(30, 20);
   take(40, 30);
   pass(1h);
-  EXPECT_EQ(told, Told{});
+  EXPECT_EQ(delivered, Delivered{});
   ASSERT_EQ(holdback.missing().size(), 1u);
   EXPECT_EQ(holdback.missing()[0].topic, "bill");
   EXPECT_EQ(holdback.missing()[0].after, Hlc{10});
   EXPECT_EQ(holdback.topics().at(0).waits_for, "events of the sequencer before 30");
   EXPECT_EQ(holdback.heads(), (std::vector<std::pair<std::string, Hlc>>{{"bill", Hlc{40}}}));
   take(20, 10);
-  EXPECT_EQ(told, (Told{"20", "30", "40"}));
+  EXPECT_EQ(delivered, (Delivered{"20", "30", "40"}));
   EXPECT_TRUE(holdback.missing().empty());
   take(20, 10);
-  EXPECT_EQ(told.size(), 3u);
+  EXPECT_EQ(delivered.size(), 3u);
   EXPECT_EQ(holdback.positions(), (std::vector<std::pair<std::string, Hlc>>{{"bill", Hlc{40}}}));
 }
 
@@ -101,10 +101,10 @@ TEST_F(Reading, SkipContinuesWithGap) {
   EXPECT_TRUE(holdback.has("bill", Hlc{10}) && holdback.has("bill", Hlc{30}));
   EXPECT_FALSE(holdback.has("bill", Hlc{20}) || holdback.has("other", Hlc{1}));
   holdback.skip("bill");
-  EXPECT_EQ(told, (Told{"gap 10-30", "30"}));
+  EXPECT_EQ(delivered, (Delivered{"gap 10-30", "30"}));
   holdback.skip("bill");
   holdback.skip("other");
-  EXPECT_EQ(told.size(), 2u);
+  EXPECT_EQ(delivered.size(), 2u);
 }
 
 TEST_F(Reading, ReportsGapsForEventsTheSequencerEvicted) {
@@ -113,11 +113,11 @@ TEST_F(Reading, ReportsGapsForEventsTheSequencerEvicted) {
   take(40, 30);
   take(70, 60);
   holdback.lost("bill", Hlc{10});
-  EXPECT_TRUE(told.empty());
+  EXPECT_TRUE(delivered.empty());
   holdback.lost("bill", Hlc{50});
-  EXPECT_EQ(told, (Told{"gap 10-30", "30", "40", "gap 40-51"}));
+  EXPECT_EQ(delivered, (Delivered{"gap 10-30", "30", "40", "gap 40-51"}));
   holdback.lost("bill", Hlc{60});
-  EXPECT_EQ(told.back(), "70");
+  EXPECT_EQ(delivered.back(), "70");
   holdback.lost("other", Hlc{50});
 }
 
@@ -127,7 +127,7 @@ TEST_F(Reading, FallbackEventSequencedLaterIsDeliveredOnce) {
        holdback);
   take(50, 0, 7, holdback);
   take(60, 50);
-  EXPECT_EQ(told, (Told{"7", "60"}));
+  EXPECT_EQ(delivered, (Delivered{"7", "60"}));
 }
 
 // Earlier events are not delivered, although the sequencer retains them.
@@ -137,7 +137,7 @@ TEST_F(Reading, NewMemberStartsAtCurrentPosition) {
   take(start, start - 60'000'000);
   take(start + 1, start);
   take(start - 60'000'000, start - 70'000'000);
-  EXPECT_EQ(told, (Told{text(start), text(start + 1)}));
+  EXPECT_EQ(delivered, (Delivered{text(start), text(start + 1)}));
   // Events sequenced since joining are expected.
   HoldbackQueue later{HoldbackLimits{}, *this};
   later.joined(Hlc{25});
@@ -150,18 +150,18 @@ TEST_F(Reading, NewMemberReordersItsFirstEvents) {
   const std::uint64_t start = to_number(clock) - 5'000'000;
   take(start + 2, start + 1);
   take(start + 1, start - 60'000'000);
-  EXPECT_EQ(told, (Told{text(start + 1), text(start + 2)}));
+  EXPECT_EQ(delivered, (Delivered{text(start + 1), text(start + 2)}));
   EXPECT_TRUE(holdback.missing().empty()) << "otherwise past events would be fetched";
 }
 TEST_F(Reading, PredecessorFromBeforeJoiningDelaysOnlyBriefly) {
   holdback.joined(clock);
   const std::uint64_t start = to_number(clock) - 5'000'000;
   take(start + 2, start + 1);
-  EXPECT_TRUE(told.empty());
+  EXPECT_TRUE(delivered.empty());
   pass(4s);
-  EXPECT_EQ(told, (Told{std::to_string(start + 2)}));
+  EXPECT_EQ(delivered, (Delivered{std::to_string(start + 2)}));
   take(start + 3, start + 2);
-  EXPECT_EQ(told.size(), 2u);
+  EXPECT_EQ(delivered.size(), 2u);
 }
 
 TEST_F(Reading, FastClockDoesNotBreakTimestampOrder) {
@@ -172,8 +172,9 @@ TEST_F(Reading, FastClockDoesNotBreakTimestampOrder) {
   take_by_time(to_number(clock) + 2);
   take_by_time(to_number(clock) + 1);
   pass(2s);
-  EXPECT_EQ(told, (Told{std::to_string(start + 3'600'000'000), std::to_string(start + 2'000'001),
-                        std::to_string(start + 2'000'002)}));
+  EXPECT_EQ(delivered,
+            (Delivered{std::to_string(start + 3'600'000'000), std::to_string(start + 2'000'001),
+                       std::to_string(start + 2'000'002)}));
 }
 
 // One of the first events was in flight when the member joined, and the sequencer has it.
@@ -187,10 +188,10 @@ TEST_P(FirstEvents, HoleBetweenThemIsFetched) {
   take(start + 1, start);
   if (!swapped) take(start + 3, start + 2);
   pass(4s);
-  EXPECT_EQ(told, (Told{text(start + 1)}));
+  EXPECT_EQ(delivered, (Delivered{text(start + 1)}));
   EXPECT_EQ(holdback.missing().size(), 1u);
   take(start + 2, start + 1);
-  EXPECT_EQ(told, (Told{text(start + 1), text(start + 2), text(start + 3)}));
+  EXPECT_EQ(delivered, (Delivered{text(start + 1), text(start + 2), text(start + 3)}));
 }
 INSTANTIATE_TEST_SUITE_P(Swapped, FirstEvents, testing::Bool());
 
@@ -203,12 +204,12 @@ TEST_F(Reading, NewMemberFetchesLostFirstEvent) {
   const std::uint64_t next = to_number(clock);
   take(next, lost);
   pass(4s);
-  EXPECT_EQ(told, Told{});
+  EXPECT_EQ(delivered, Delivered{});
   ASSERT_EQ(holdback.missing().size(), 1u);
   EXPECT_GE(holdback.missing()[0].after, Hlc{start}) << "no events from before joining";
   EXPECT_LT(holdback.missing()[0].after, Hlc{lost});
   take(lost, start - 60'000'000);
-  EXPECT_EQ(told, (Told{text(lost), text(next)}));
+  EXPECT_EQ(delivered, (Delivered{text(lost), text(next)}));
 }
 
 // The local clock and the remote clock differ by an hour.
@@ -233,25 +234,25 @@ class WrongClocks : public Reading, public testing::WithParamInterface<std::int6
 
 TEST_P(WrongClocks, NewMemberReceivesNoPastEvents) {
   take(there, there - 300'000'000);
-  EXPECT_EQ(told, (Told{text(there)}));
+  EXPECT_EQ(delivered, (Delivered{text(there)}));
   EXPECT_TRUE(holdback.missing().empty());
 }
 TEST_P(WrongClocks, CauseNoGap) {
   take_from_sender(there, there - 300'000'000);
-  EXPECT_EQ(told, (Told{text(there)}));
+  EXPECT_EQ(delivered, (Delivered{text(there)}));
   pass(1min);
-  EXPECT_EQ(told.size(), 1u);
+  EXPECT_EQ(delivered.size(), 1u);
 }
 TEST_P(WrongClocks, FirstEventsAreStillReordered) {
-  const Told both{text(there + 1), text(there + 2)};
+  const Delivered both{text(there + 1), text(there + 2)};
   take(there + 2, there + 1);
   take(there + 1, there - 300'000'000);
-  EXPECT_EQ(told, both);
+  EXPECT_EQ(delivered, both);
   EXPECT_TRUE(holdback.missing().empty());
-  told.clear();
+  delivered.clear();
   take_from_sender(there + 2, there + 1);
   take_from_sender(there + 1, there - 300'000'000);
-  EXPECT_EQ(told, both);
+  EXPECT_EQ(delivered, both);
 }
 INSTANTIATE_TEST_SUITE_P(Hours, WrongClocks, testing::Values(-1, 1));
 
@@ -264,7 +265,7 @@ TEST_F(Reading, ClockStepAfterJoinFetchesNoPastEvents) {
   pass(1s);
   const std::uint64_t there = to_number(clock);
   take(there, there - 300'000'000);
-  EXPECT_EQ(told, (Told{text(there)}));
+  EXPECT_EQ(delivered, (Delivered{text(there)}));
   EXPECT_TRUE(holdback.missing().empty());
 }
 
@@ -276,13 +277,14 @@ TEST_F(Reading, SenderClockSetBackYieldsLateEvents) {
   take_by_time(start + 1, "b");
   pass(2s);
   take_by_time(start - 3'600'000'000, "b");
-  EXPECT_EQ(told, (Told{text(start), text(start + 1), "late " + text(start - 3'600'000'000)}));
+  EXPECT_EQ(delivered,
+            (Delivered{text(start), text(start + 1), "late " + text(start - 3'600'000'000)}));
   take_by_time(start + 3, "a");
   take_by_time(start + 2, "a");
   pass(2s);
-  EXPECT_EQ(told.size(), 5u);
-  EXPECT_EQ(told[3], text(start + 2));
-  EXPECT_EQ(told[4], text(start + 3));
+  EXPECT_EQ(delivered.size(), 5u);
+  EXPECT_EQ(delivered[3], text(start + 2));
+  EXPECT_EQ(delivered[4], text(start + 3));
 }
 
 // A recorded event is replayed after thousands of others.
@@ -293,11 +295,11 @@ TEST_F(Reading, OldDuplicateIsNotDeliveredAsLate) {
     take_by_time(start + i);
     if (i % 1'000 == 999) pass(2s);
   }
-  ASSERT_EQ(told.size(), 20'000u);
+  ASSERT_EQ(delivered.size(), 20'000u);
   take_by_time(start);
   take_by_time(start + 19'990);
   pass(2s);
-  EXPECT_EQ(told.size(), 20'000u) << told.back();
+  EXPECT_EQ(delivered.size(), 20'000u) << delivered.back();
 }
 
 // A holder of the gossip key can claim that events are lost, but cannot silence a topic.
@@ -308,14 +310,14 @@ TEST_F(Reading, FalseLossReportEndsWithNextEvent) {
   pass(1s);
   holdback.lost("bill", Hlc{start + 3'600'000'000});
   holdback.ends("bill", Hlc{start + 3'600'000'000});
-  EXPECT_EQ(told.size(), 1u) << "a gap";
+  EXPECT_EQ(delivered.size(), 1u) << "a gap";
   EXPECT_EQ(holdback.positions().at(0).second, Hlc{start})
       << "otherwise it would survive a restart";
   const std::uint64_t next = to_number(clock);
   take(next, start);
-  EXPECT_EQ(told.back(), text(next));
+  EXPECT_EQ(delivered.back(), text(next));
   take(next + 1, next);
-  EXPECT_EQ(told.back(), text(next + 1));
+  EXPECT_EQ(delivered.back(), text(next + 1));
 }
 
 // The newest events are dropped and fetched again later.
@@ -328,18 +330,18 @@ TEST_F(Reading, TotalOrderStaysWithinHeldBytesLimit) {
     take(mark, mark - 10, mark, small);
     EXPECT_LE(small.held_bytes(), held_bytes_max);
   }
-  EXPECT_EQ(told, Told{});
+  EXPECT_EQ(delivered, Delivered{});
   take(20, 10, 20, small);
-  EXPECT_GT(told.size(), 2u) << "the oldest events were kept";
-  EXPECT_LT(told.size(), 10u);
+  EXPECT_GT(delivered.size(), 2u) << "the oldest events were kept";
+  EXPECT_LT(delivered.size(), 10u);
   while (!small.missing().empty()) {
     const std::uint64_t after = to_number(small.missing()[0].after);
     ASSERT_LT(after, 300u);
     take(after + 10, after, after + 10, small);
   }
-  Told all;
+  Delivered all;
   for (std::uint64_t mark = 20; mark <= 300; mark += 10) all.push_back(text(mark));
-  EXPECT_EQ(told, all);
+  EXPECT_EQ(delivered, all);
 }
 
 TEST_F(Reading, EvictedTopicIsRemovedAfterItsLastTimedEvent) {
@@ -351,7 +353,7 @@ TEST_F(Reading, EvictedTopicIsRemovedAfterItsLastTimedEvent) {
     send({.order = Order::time, .topic = topic, .sender = "a", .mark = mark, .first = mark}, small);
   }
   small.turn(now + 2s, clock);
-  EXPECT_EQ(told.size(), 100u);
+  EXPECT_EQ(delivered.size(), 100u);
   EXPECT_LE(small.topics().size(), 4u);
 }
 
@@ -361,13 +363,13 @@ TEST_P(WrongClocks, DoNotAffectStartOfReportedTopic) {
   holdback.joined(Hlc{to_number(clock) - 60'000'000});
   holdback.heard_of("bill", last);
   ASSERT_EQ(holdback.missing().size(), 1u);
-  EXPECT_EQ(holdback.missing()[0].after, mark_of_the_clock);
+  EXPECT_EQ(holdback.missing()[0].after, clock_request_hlc);
   holdback.begins(now, clock, "bill", there_now, last);
   ASSERT_EQ(holdback.missing().size(), 1u);
   EXPECT_EQ(holdback.missing()[0].after, joined);
   EXPECT_TRUE(holdback.heads().empty()) << "a new sequencer would mistake it for an event id";
   take(to_number(last), 0);
-  EXPECT_EQ(told, Told{text(to_number(last))});
+  EXPECT_EQ(delivered, Delivered{text(to_number(last))});
   holdback.heard_of("bill", last);
   EXPECT_TRUE(holdback.missing().empty());
   holdback.heard_of("bill", there_now);
@@ -417,7 +419,7 @@ TEST_F(Reading, FastClockDoesNotBreakCausalOrderOfOthers) {
   send(causal_by("fast", Hlc{to_number(clock) + 2 * hlc_lead_max},
                  {{chain_of(question), question.mark}}),
        holdback);
-  ASSERT_EQ(told.size(), 2u);
+  ASSERT_EQ(delivered.size(), 2u);
   EXPECT_TRUE(std::ranges::any_of(holdback.frontier("t", clock), [&](const Dependency& seen) {
     return seen.chain == chain_of(question);
   }));
@@ -430,10 +432,10 @@ TEST_F(Reading, AnyCertainlyMissingDependencyWaitsGapTime) {
   const Hlc late{to_number(clock) - 1};
   send(causal_by("a", clock, {{ChainId{1}, early}, {ChainId{2}, late}}), holdback);
   pass(HoldbackLimits{}.settle_time);
-  EXPECT_TRUE(told.empty());
+  EXPECT_TRUE(delivered.empty());
   pass(HoldbackLimits{}.gap_time);
-  ASSERT_EQ(told.size(), 2u);
-  EXPECT_TRUE(told[0].starts_with("gap"));
+  ASSERT_EQ(delivered.size(), 2u);
+  EXPECT_TRUE(delivered[0].starts_with("gap"));
 }
 
 }  // namespace

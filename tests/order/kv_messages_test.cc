@@ -15,14 +15,14 @@ class KvMessages : public testing::Test {
   }
   template <class Kind>
   Kind decoded() {
-    const auto note = decode_kv_message(written());
-    EXPECT_TRUE(note);
-    return note ? std::get<Kind>(*note) : Kind{};
+    const auto message = decode_kv_message(written());
+    EXPECT_TRUE(message);
+    return message ? std::get<Kind>(*message) : Kind{};
   }
   WireFault fault() {
-    const auto note = decode_kv_message(written());
-    EXPECT_FALSE(note);
-    return note ? WireFault{} : note.error().fault;
+    const auto message = decode_kv_message(written());
+    EXPECT_FALSE(message);
+    return message ? WireFault{} : message.error().fault;
   }
 
   std::array<std::byte, direct_message_bytes_max> buffer_{};
@@ -52,10 +52,10 @@ TEST_F(KvMessages, CarryKeyVersions) {
   begin_kv_message(DirectMessageKind::key_versions, true, out_);
   put_map_range({KeyNumber{1}, KeyNumber{4}}, {}, out_);
   put_map_range({KeyNumber{5}, KeyNumber{9}}, marks, out_);
-  const auto note = decoded<KeyVersions>();
-  EXPECT_TRUE(note.full);
+  const auto message = decoded<KeyVersions>();
+  EXPECT_TRUE(message.full);
   std::vector<MapRange> ranges;
-  note.for_each([&](const MapRange& range) { ranges.push_back(range); });
+  message.for_each([&](const MapRange& range) { ranges.push_back(range); });
   ASSERT_EQ(ranges.size(), 2U);
   EXPECT_EQ(ranges[0].size(), 0U);
   EXPECT_EQ(ranges[0].keys.to, KeyNumber{4});
@@ -93,13 +93,13 @@ TEST_F(KvMessages, ComputeHowManyVersionsFit) {
 }
 
 TEST_F(KvMessages, CarryKeyRequests) {
-  begin_kv_message(DirectMessageKind::map_wanted, false, out_);
-  put_map_wanted(KeyNumber{3}, out_);
-  put_map_wanted(KeyNumber{1}, out_);
-  const auto note = decoded<MapWanted>();
-  ASSERT_EQ(note.size(), 2U);
-  EXPECT_EQ(note[0], KeyNumber{3});
-  EXPECT_EQ(note[1], KeyNumber{1});
+  begin_kv_message(DirectMessageKind::key_request, false, out_);
+  put_key_request(KeyNumber{3}, out_);
+  put_key_request(KeyNumber{1}, out_);
+  const auto message = decoded<KeyRequestMessage>();
+  ASSERT_EQ(message.size(), 2U);
+  EXPECT_EQ(message[0], KeyNumber{3});
+  EXPECT_EQ(message[1], KeyNumber{1});
   out_.u8(0);
   EXPECT_EQ(fault(), WireFault::truncated);
 }
@@ -112,10 +112,10 @@ TEST_F(KvMessages, CarryEntries) {
       {.key = "c", .value = longest, .writer = "two", .mark = Hlc{3}}};
   begin_kv_message(DirectMessageKind::map_entries, true, out_);
   for (const MapEntry& entry : entries) put_map_entry(entry, out_);
-  const auto note = decoded<MapEntries>();
-  EXPECT_TRUE(note.news);
+  const auto message = decoded<MapEntries>();
+  EXPECT_TRUE(message.news);
   std::vector<MapEntry> read;
-  note.for_each([&](const MapEntry& entry) { read.push_back(entry); });
+  message.for_each([&](const MapEntry& entry) { read.push_back(entry); });
   EXPECT_EQ(read, entries);
 }
 

@@ -79,13 +79,14 @@ class Cluster {
     const Instant end = now + duration;
     while (true) {
       Instant next = end;
-      if (!notes_.empty()) next = std::min(next, notes_.top().at);
-      for (const auto& member : members_) next = std::min(next, member->sync->next_turn());
+      if (!messages_.empty()) next = std::min(next, messages_.top().at);
+      for (const auto& member : members_) next = std::min(next, member->sync->next_deadline());
       now = std::max(now, next);
       if (now >= end) return;
-      for (; !notes_.empty() && notes_.top().at <= now; notes_.pop()) deliver(notes_.top());
+      for (; !messages_.empty() && messages_.top().at <= now; messages_.pop())
+        deliver(messages_.top());
       for (const auto& member : members_) {
-        if (member->sync->next_turn() > now) continue;
+        if (member->sync->next_deadline() > now) continue;
         EXPECT_GT(member->sync->turn(time_of(*member)), now)
             << "the next deadline must be in the future";
       }
@@ -130,14 +131,14 @@ class Cluster {
     void send(std::string_view, Bytes) override {
       FAIL() << "the replica must not address a member by name";
     }
-    void send_to_anybody(Bytes note) override {
+    void send_to_random_peer(Bytes message) override {
       if (cluster.size() < 2) return;
       std::size_t to = at.port;
       while (to == at.port) to = cluster.rng_.below(cluster.size());
-      cluster.send(*this, to, {}, note);
+      cluster.send(*this, to, {}, message);
     }
-    void answer(const ReplyTo& asker, Bytes note) override {
-      cluster.send(*this, asker.at.port, asker.cookie, note);
+    void answer(const ReplyTo& asker, Bytes message) override {
+      cluster.send(*this, asker.at.port, asker.cookie, message);
     }
 
     Cluster& cluster;
@@ -197,25 +198,25 @@ class Cluster {
     if (from.group != members_[to]->group) return;
     for (int copies = rng_.chance(faults.repeated) ? 2 : 1; copies > 0; --copies) {
       if (rng_.chance(faults.lost)) continue;
-      notes_.push({.at = now + Duration(1 + rng_.below(faults.delay_max.count())),
-                   .from = from.at.port,
-                   .to = to,
-                   .shown = shown,
-                   .content = {content.begin(), content.end()}});
+      messages_.push({.at = now + Duration(1 + rng_.below(faults.delay_max.count())),
+                      .from = from.at.port,
+                      .to = to,
+                      .shown = shown,
+                      .content = {content.begin(), content.end()}});
     }
   }
-  void deliver(const DirectMessage& note) {
-    Member& to = *members_[note.to];
-    to.sync->take({.at = members_[note.from]->at,
-                   .cookie = cookie(note.to, note.from),
-                   .proven = note.shown == cookie(note.from, note.to)},
-                  note.content, time_of(to));
+  void deliver(const DirectMessage& message) {
+    Member& to = *members_[message.to];
+    to.sync->take({.at = members_[message.from]->at,
+                   .cookie = cookie(message.to, message.from),
+                   .proven = message.shown == cookie(message.from, message.to)},
+                  message.content, time_of(to));
   }
 
   const LwwMap::Limits limits_;
   Rng rng_;
   std::vector<std::unique_ptr<Member>> members_;
-  std::priority_queue<DirectMessage> notes_;
+  std::priority_queue<DirectMessage> messages_;
   std::map<std::string, std::set<Id>, std::less<>> overwritten_;
 };
 
@@ -326,9 +327,9 @@ TEST(KvReplica, StaysWithinItsLimitsWhenOthersHaveTooMuch) {
 class MapSyncAlone : public testing::Test, public DirectSender {
  protected:
   void send(std::string_view, Bytes) override { FAIL(); }
-  void send_to_anybody(Bytes) override { ++questions_; }
-  void answer(const ReplyTo&, Bytes note) override {
-    answers_.emplace_back(note.begin(), note.end());
+  void send_to_random_peer(Bytes) override { ++questions_; }
+  void answer(const ReplyTo&, Bytes message) override {
+    answers_.emplace_back(message.begin(), message.end());
   }
 
   std::size_t answered_bytes(bool proven, auto write) {
@@ -338,15 +339,18 @@ class MapSyncAlone : public testing::Test, public DirectSender {
     answers_.clear();
     sync_.take({.proven = proven}, out.written(), time_);
     std::size_t bytes = 0;
-    for (const auto& note : answers_) bytes += note.size();
+    for (const auto& message : answers_) bytes += message.size();
     return bytes;
   }
 
   const KvReplica::Time time_{Instant{} + seconds(1), map_sync_noon};
   LwwMap map_{{}};
-  std::vector<std::string> told_;
-  KvReplica sync_{
-      map_, *this, {}, [this](const MapEntry& entry) { told_.emplace_back(entry.key); }, Instant{}};
+  std::vector<std::string> changed_;
+  KvReplica sync_{map_,
+                  *this,
+                  {},
+                  [this](const MapEntry& entry) { changed_.emplace_back(entry.key); },
+                  Instant{}};
   std::size_t questions_ = 0;
   std::vector<std::vector<std::byte>> answers_;
 };
@@ -361,8 +365,8 @@ TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
     put_map_range({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}}, {}, out);
   };
   const auto wanted = [](Writer& out) {
-    begin_kv_message(DirectMessageKind::map_wanted, false, out);
-    put_map_wanted(number_of("key"), out);
+    begin_kv_message(DirectMessageKind::key_request, false, out);
+    put_key_request(number_of("key"), out);
   };
   EXPECT_EQ(answered_bytes(false, ask), 10U) << "as long as the request";
   EXPECT_EQ(answered_bytes(false, answer), 0U);
@@ -379,10 +383,10 @@ TEST_F(MapSyncAlone, ComparesAsSoonAsPeersExist) {
   sync_.turn(time_);
   EXPECT_EQ(questions_, 0U);
   sync_.set_members(2, time_.now);
-  EXPECT_EQ(sync_.next_turn(), time_.now);
+  EXPECT_EQ(sync_.next_deadline(), time_.now);
   sync_.turn(time_);
   EXPECT_EQ(questions_, 1U);
-  EXPECT_LE(sync_.next_turn(), time_.now + milliseconds(250));
+  EXPECT_LE(sync_.next_deadline(), time_.now + milliseconds(250));
 }
 
 TEST_F(MapSyncAlone, PushesNothingAfterAllPeersAreGone) {
@@ -392,7 +396,7 @@ TEST_F(MapSyncAlone, PushesNothingAfterAllPeersAreGone) {
   sync_.set_members(0, time_.now);  // this member leaves, too
   sync_.turn(time_);
   EXPECT_EQ(questions_, 1U) << "only the earlier request";
-  EXPECT_GT(sync_.next_turn(), time_.now + seconds(1));
+  EXPECT_GT(sync_.next_deadline(), time_.now + seconds(1));
 }
 
 TEST_F(MapSyncAlone, ReportsEachChangeOnce) {
@@ -403,7 +407,7 @@ TEST_F(MapSyncAlone, ReportsEachChangeOnce) {
   answered_bytes(false, entry);
   answered_bytes(false, entry);
   ASSERT_TRUE(sync_.write({.key = "ours", .value = "value", .writer = "a"}, time_));
-  EXPECT_EQ(told_, (std::vector<std::string>{"theirs", "ours"}));
+  EXPECT_EQ(changed_, (std::vector<std::string>{"theirs", "ours"}));
 }
 
 TEST_F(MapSyncAlone, CountsMalformedMessages) {

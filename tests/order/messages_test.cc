@@ -14,14 +14,14 @@ using test::ByteVector;
 using test::from_hex;
 using test::to_vector;
 
-ByteVector note_hex(std::string digits) {
+ByteVector message_hex(std::string digits) {
   std::erase(digits, ' ');
   return from_hex(digits);
 }
 
 // Returns the bytes that `write` produces.
 template <class Write>
-ByteVector note_of(Write&& write) {
+ByteVector encoded_by(Write&& write) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   write(out);
@@ -30,8 +30,8 @@ ByteVector note_of(Write&& write) {
 }
 
 template <class Kind>
-Kind read_direct_message(const ByteVector& note) {
-  const auto read = decode_order_message(note);
+Kind read_direct_message(const ByteVector& message) {
+  const auto read = decode_order_message(message);
   if (!read) {
     ADD_FAILURE() << read.error().field;
     return {};
@@ -42,38 +42,38 @@ Kind read_direct_message(const ByteVector& note) {
 
 // The name of the field that fails to decode, or "".
 std::string wrong_field(std::string digits) {
-  const ByteVector note = note_hex(std::move(digits));
-  const auto read = decode_order_message(note);
+  const ByteVector message = message_hex(std::move(digits));
+  const auto read = decode_order_message(message);
   return read ? std::string() : read.error().field;
 }
 
 TEST(OrderMessages, OptimisticMessageHasSubmissionLayout) {
-  const ByteVector note = note_of([&](Writer& out) {
+  const ByteVector message = encoded_by([&](Writer& out) {
     begin_optimistic({.withdrawn = true, .topic = "web", .sender = "n1"}, out);
     EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}}, out));
   });
-  EXPECT_EQ(note, note_hex("09 03 776562 02 6e31 01 0000000000000005 00 00"));
-  const auto read = read_direct_message<OptimisticMessage>(note);
+  EXPECT_EQ(message, message_hex("09 03 776562 02 6e31 01 0000000000000005 00 00"));
+  const auto read = read_direct_message<OptimisticMessage>(message);
   EXPECT_TRUE(read.withdrawn);
   EXPECT_EQ(read.sender, "n1");
   EXPECT_EQ(read.events.begin()->mark, Hlc{5});
-  ByteVector early = note;
+  ByteVector early = message;
   early[0] = std::byte{8};
   EXPECT_FALSE(read_direct_message<OptimisticMessage>(early).withdrawn);
 }
 
 TEST(OrderMessages, FailedSequencerRequestAndResponseRoundTrip) {
-  const ByteVector question = note_of([](Writer& out) {
-    put_failed_wanted({.topics = "web"}, out);
+  const ByteVector request = encoded_by([](Writer& out) {
+    put_failed_request({.topics = "web"}, out);
     pad_to(6, out);
   });
-  EXPECT_EQ(question, note_hex("0a 03 776562 00"));
-  EXPECT_EQ(read_direct_message<FailedWanted>(question).topics, "web");
-  const ByteVector answer = note_of([](Writer& out) {
+  EXPECT_EQ(request, message_hex("0a 03 776562 00"));
+  EXPECT_EQ(read_direct_message<FailedSequencersRequest>(request).topics, "web");
+  const ByteVector answer = encoded_by([](Writer& out) {
     begin_failed(out);
     EXPECT_TRUE(put(FailedSequencer{.name = "n1", .topics = "web", .since = Hlc{5}}, out));
   });
-  EXPECT_EQ(answer, note_hex("0b 01 02 6e31 03 776562 0000000000000005"));
+  EXPECT_EQ(answer, message_hex("0b 01 02 6e31 03 776562 0000000000000005"));
   const auto failed = read_direct_message<Failed>(answer);
   EXPECT_EQ(failed.sequencers.begin()->name, "n1");
   EXPECT_EQ(failed.sequencers.begin()->topics, "web");
@@ -82,19 +82,19 @@ TEST(OrderMessages, FailedSequencerRequestAndResponseRoundTrip) {
 }
 
 TEST(OrderMessages, SubmissionHasDocumentedLayout) {
-  const ByteVector payload = note_hex("0102");
-  const ByteVector note = note_of([&](Writer& out) {
+  const ByteVector payload = message_hex("0102");
+  const ByteVector message = encoded_by([&](Writer& out) {
     begin_submission("web", "n1", out);
     EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}, .name = "go", .payload = payload}, out));
     EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{6}, .name = "on", .coalesce = true}, out));
     pad_to(40, out);
   });
-  EXPECT_EQ(note, note_hex("01 03 776562 02 6e31"
-                           "01 0000000000000005 02 676f 02 0102"
-                           "03 0000000000000006 02 6f6e 00"
-                           "00 00 00 00"));
+  EXPECT_EQ(message, message_hex("01 03 776562 02 6e31"
+                                 "01 0000000000000005 02 676f 02 0102"
+                                 "03 0000000000000006 02 6f6e 00"
+                                 "00 00 00 00"));
 
-  const auto read = read_direct_message<Submission>(note);
+  const auto read = read_direct_message<Submission>(message);
   EXPECT_EQ(read.topic, "web");
   EXPECT_EQ(read.sender, "n1");
   std::vector<SubmittedEvent> events;
@@ -109,8 +109,8 @@ TEST(OrderMessages, SubmissionHasDocumentedLayout) {
 }
 
 TEST(OrderMessages, AcceptedAndRefusedRoundTrip) {
-  const ByteVector token = note_hex("a1a2");
-  const auto accepted = note_of([&](Writer& out) {
+  const ByteVector token = message_hex("a1a2");
+  const auto accepted = encoded_by([&](Writer& out) {
     begin_accepted("web", out);
     put(AcceptedEvent{.submitted = Hlc{5}, .mark = Hlc{300}, .key = 7, .token = token}, out);
     put(AcceptedEvent{.submitted = Hlc{6}, .mark = Hlc{301}, .before = Hlc{300}}, out);
@@ -126,7 +126,7 @@ TEST(OrderMessages, AcceptedAndRefusedRoundTrip) {
   EXPECT_EQ(event->before, Hlc{300});
   EXPECT_TRUE(++event == read.events.end());
 
-  const ByteVector refusal = note_of([](Writer& out) {
+  const ByteVector refusal = encoded_by([](Writer& out) {
     put_refused({.topic = "web", .submitted = Hlc{5}, .why = Refusal::elsewhere, .sequencer = "b"},
                 out);
   });
@@ -138,17 +138,17 @@ TEST(OrderMessages, AcceptedAndRefusedRoundTrip) {
 }
 
 TEST(OrderMessages, FetchRequestAndResponseRoundTrip) {
-  const ByteVector question =
-      note_of([](Writer& out) { put_after({.topic = "web", .mark = Hlc{9}}, out); });
-  const auto after = read_direct_message<FetchRequest>(question);
+  const ByteVector request =
+      encoded_by([](Writer& out) { put_after({.topic = "web", .mark = Hlc{9}}, out); });
+  const auto after = read_direct_message<FetchRequest>(request);
   EXPECT_EQ(after.topic, "web");
   EXPECT_EQ(after.mark, Hlc{9});
 
-  const ByteVector stamp = note_hex("0102030405");
+  const ByteVector stamp = message_hex("0102030405");
   const Events head{.topic = "web", .after = Hlc{9}, .until = Hlc{20}, .last = Hlc{30}};
-  const ByteVector empty = note_of([&](Writer& out) { begin_events(head, out); });
-  EXPECT_LE(empty.size(), question.size()) << "an unverified requester gets at least this";
-  const ByteVector answer = note_of([&](Writer& out) {
+  const ByteVector empty = encoded_by([&](Writer& out) { begin_events(head, out); });
+  EXPECT_LE(empty.size(), request.size()) << "an unverified requester gets at least this";
+  const ByteVector answer = encoded_by([&](Writer& out) {
     begin_events(head, out);
     put(StampedEvent{.name = "go", .stamp = stamp, .coalesce = true}, out);
   });
@@ -163,7 +163,7 @@ TEST(OrderMessages, FetchRequestAndResponseRoundTrip) {
   // A response cannot cover events beyond the topic's head.
   const auto field = [](const Events& answered) {
     const auto read =
-        decode_order_message(note_of([&](Writer& out) { begin_events(answered, out); }));
+        decode_order_message(encoded_by([&](Writer& out) { begin_events(answered, out); }));
     return read ? std::string() : std::string(read.error().field);
   };
   EXPECT_EQ(field({.after = Hlc{9}, .until = Hlc{30}, .last = Hlc{30}}), "");
@@ -173,14 +173,14 @@ TEST(OrderMessages, FetchRequestAndResponseRoundTrip) {
 
 TEST(OrderMessages, HeadsRequestAndResponseRoundTrip) {
   const auto write = [](DirectMessageKind kind) {
-    return note_of([&](Writer& out) {
+    return encoded_by([&](Writer& out) {
       begin_heads(kind, out);
       put(TopicHead{.topic = "", .last = Hlc{7}}, out);
       put(TopicHead{.topic = "web", .last = Hlc{8}}, out);
     });
   };
-  const ByteVector question = write(DirectMessageKind::heads_wanted);
-  EXPECT_EQ(read_direct_message<HeadsRequest>(question).heads.begin()->topic, "");
+  const ByteVector request = write(DirectMessageKind::heads_request);
+  EXPECT_EQ(read_direct_message<HeadsRequest>(request).heads.begin()->topic, "");
   const ByteVector answer = write(DirectMessageKind::heads);
   const auto heads = read_direct_message<Heads>(answer);
   auto head = heads.heads.begin();
@@ -189,15 +189,15 @@ TEST(OrderMessages, HeadsRequestAndResponseRoundTrip) {
 }
 
 TEST(OrderMessages, HeadsResponseListsTopicsThatAreAhead) {
-  const ByteVector question = note_of([](Writer& out) {
-    begin_heads(DirectMessageKind::heads_wanted, out);
+  const ByteVector request = encoded_by([](Writer& out) {
+    begin_heads(DirectMessageKind::heads_request, out);
     put(TopicHead{.topic = "db", .last = Hlc{7}}, out);
     put(TopicHead{.topic = "web", .last = Hlc{8}}, out);
   });
   const std::vector<std::pair<std::string, Hlc>> positions{
       {"db", Hlc{7}}, {"mail", Hlc{5}}, {"never", Hlc{}}, {"web", Hlc{9}}};
-  const ByteVector answer = note_of(
-      [&](Writer& out) { put_heads(read_direct_message<HeadsRequest>(question), positions, out); });
+  const ByteVector answer = encoded_by(
+      [&](Writer& out) { put_heads(read_direct_message<HeadsRequest>(request), positions, out); });
   std::vector<std::string_view> topics;
   for (const TopicHead& head : read_direct_message<Heads>(answer).heads)
     topics.push_back(head.topic);
@@ -212,8 +212,8 @@ TEST(OrderMessages, ItemsThatDoNotFitAreOmitted) {
   while (put(TopicHead{.topic = "web", .last = Hlc{7}}, out)) ++count;
   EXPECT_EQ(count, 3);
   EXPECT_TRUE(out.ok());
-  const ByteVector note = to_vector(out.written());
-  for (const TopicHead& head : read_direct_message<Heads>(note).heads) {
+  const ByteVector message = to_vector(out.written());
+  for (const TopicHead& head : read_direct_message<Heads>(message).heads) {
     EXPECT_EQ(head.topic, "web");
     --count;
   }
@@ -238,17 +238,17 @@ TEST(OrderMessages, LargestSequencedEventFitsInAMessage) {
                 .submitted = Hlc{UINT64_MAX},
                 .token = token},
                stamp);
-  note_of([&](Writer& out) {
+  encoded_by([&](Writer& out) {
     begin_events({.topic = topic}, out);
     EXPECT_TRUE(put(StampedEvent{.name = name, .stamp = stamp.written()}, out));
   });
-  note_of([&](Writer& out) {
+  encoded_by([&](Writer& out) {
     begin_submission(topic, sender, out);
     EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{1}, .name = name}, out));
   });
   const ByteVector sum(token_bytes_max);
   const std::size_t entry =
-      note_of([&](Writer& out) {
+      encoded_by([&](Writer& out) {
         put(
             AcceptedEvent{
                 .submitted = Hlc{1}, .mark = Hlc{UINT64_MAX}, .before = Hlc{1}, .token = sum},

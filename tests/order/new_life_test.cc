@@ -62,7 +62,7 @@ struct Arrival {
 
 // Returns the checker's violations for a sender that restarts between events. With `keeps_chain`,
 // the sender continues its old chain, knowing only its first id.
-std::vector<std::string> told_wrong(std::uint64_t seed, bool keeps_chain) {
+std::vector<std::string> violations(std::uint64_t seed, bool keeps_chain) {
   Rng rng(seed);
   sim::OrderChecker checker;
   std::vector<std::unique_ptr<LifeReader>> readers;
@@ -122,14 +122,14 @@ std::vector<std::string> told_wrong(std::uint64_t seed, bool keeps_chain) {
 
 TEST(SenderRestart, NewChainDeliversEventsOfPreviousRun) {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    EXPECT_EQ(told_wrong(seed, false), std::vector<std::string>()) << "seed " << seed;
+    EXPECT_EQ(violations(seed, false), std::vector<std::string>()) << "seed " << seed;
   }
 }
 
 TEST(SenderRestart, ReusingOldChainLosesEvents) {
   int noticed = 0;
   for (std::uint64_t seed = 1; seed <= 20; ++seed)
-    noticed += told_wrong(seed, true).empty() ? 0 : 1;
+    noticed += violations(seed, true).empty() ? 0 : 1;
   EXPECT_GT(noticed, 15);
 }
 

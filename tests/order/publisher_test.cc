@@ -18,20 +18,22 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
   struct Sent {
     std::string to;
     std::vector<std::byte> message;
-    std::vector<std::uint64_t> marks() const {
+    std::vector<std::uint64_t> hlcs() const {
       const auto read = decode_order_message(message);
-      std::vector<std::uint64_t> marks;
+      std::vector<std::uint64_t> hlcs;
       for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
-        marks.push_back(to_number(event.mark));
+        hlcs.push_back(to_number(event.mark));
       }
-      return marks;
+      return hlcs;
     }
   };
 
   void send(std::string_view member, Bytes message) override {
     sent.push_back({std::string(member), {message.begin(), message.end()}});
   }
-  void send_to_anybody(Bytes) override { ADD_FAILURE() << "a publisher sends only to sequencers"; }
+  void send_to_random_peer(Bytes) override {
+    ADD_FAILURE() << "a publisher sends only to sequencers";
+  }
   void answer(const ReplyTo&, Bytes) override { ADD_FAILURE() << "a publisher sends no responses"; }
 
   std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
@@ -42,7 +44,7 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
     ASSERT_TRUE(stamp);
     EXPECT_EQ(stamp->order, Order::total);
     EXPECT_EQ(stamp->sender, "me");
-    marked.push_back({token, to_number(stamp->mark)});
+    sequenced.push_back({token, to_number(stamp->mark)});
     last_name = event.name;
   }
   void on_failure(std::uint64_t token, Publisher::Failure failure, std::string_view why) override {
@@ -71,7 +73,7 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
 
   std::vector<std::string> sequencers{"s0", "s1"};
   std::vector<Sent> sent;
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> marked;
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> sequenced;
   std::vector<std::uint64_t> refused, unknown;
   std::string reason, last_name;
 };
@@ -91,11 +93,11 @@ class Publishers : public testing::Test {
     publisher.turn(now);
   }
 
-  PublisherFixture desk;
-  Publisher publisher{{.self = "me"}, desk, desk};
+  PublisherFixture recorder;
+  Publisher publisher{{.self = "me"}, recorder, recorder};
 };
 
-using Marks = std::vector<std::uint64_t>;
+using Hlcs = std::vector<std::uint64_t>;
 
 TEST_F(Publishers, SubmitOneDatagramAtATime) {
   publish(5);
@@ -104,17 +106,17 @@ TEST_F(Publishers, SubmitOneDatagramAtATime) {
   publish(6);
   publish(7);
   publisher.turn(begin_at);
-  ASSERT_EQ(desk.sent.size(), 1u) << "the first is not acknowledged yet";
-  EXPECT_EQ(desk.sent[0].to, "s0");
-  EXPECT_EQ(desk.sent[0].marks(), (Marks{5}));
+  ASSERT_EQ(recorder.sent.size(), 1u) << "the first is not acknowledged yet";
+  EXPECT_EQ(recorder.sent[0].to, "s0");
+  EXPECT_EQ(recorder.sent[0].hlcs(), (Hlcs{5}));
 
-  answer(begin_at + 1ms, desk.accepted(100));
-  EXPECT_EQ(desk.marked, (std::vector<std::pair<std::uint64_t, std::uint64_t>>{{5, 100}}));
-  EXPECT_EQ(desk.last_name, "go");
-  ASSERT_EQ(desk.sent.size(), 2u);
-  EXPECT_EQ(desk.sent[1].marks(), (Marks{6, 7}));
-  answer(begin_at + 2ms, desk.accepted(101));
-  EXPECT_EQ(desk.marked.size(), 3u);
+  answer(begin_at + 1ms, recorder.accepted(100));
+  EXPECT_EQ(recorder.sequenced, (std::vector<std::pair<std::uint64_t, std::uint64_t>>{{5, 100}}));
+  EXPECT_EQ(recorder.last_name, "go");
+  ASSERT_EQ(recorder.sent.size(), 2u);
+  EXPECT_EQ(recorder.sent[1].hlcs(), (Hlcs{6, 7}));
+  answer(begin_at + 2ms, recorder.accepted(101));
+  EXPECT_EQ(recorder.sequenced.size(), 3u);
   EXPECT_EQ(publisher.waiting_bytes(), 0u);
   EXPECT_EQ(publisher.next_due(), Instant::max());
 }
@@ -124,59 +126,60 @@ TEST_F(Publishers, RetryFromOldestEvent) {
   publisher.turn(begin_at);
   publish(6);
   publisher.turn(begin_at + 199ms);
-  EXPECT_EQ(desk.sent.size(), 1u);
+  EXPECT_EQ(recorder.sent.size(), 1u);
   EXPECT_EQ(publisher.next_due(), begin_at + 200ms);
   publisher.turn(begin_at + 200ms);
-  ASSERT_EQ(desk.sent.size(), 2u);
-  EXPECT_EQ(desk.sent[1].marks(), (Marks{5, 6}));
-  const auto answered = desk.accepted(100);
+  ASSERT_EQ(recorder.sent.size(), 2u);
+  EXPECT_EQ(recorder.sent[1].hlcs(), (Hlcs{5, 6}));
+  const auto answered = recorder.accepted(100);
   answer(begin_at + 201ms, answered);
   answer(begin_at + 202ms, answered);  // a duplicate response changes nothing
-  EXPECT_EQ(desk.marked.size(), 2u);
+  EXPECT_EQ(recorder.sequenced.size(), 2u);
 }
 
 TEST_F(Publishers, TryAnotherSequencerAfterRetriesFail) {
   publish(5);
   Instant now = begin_at;
-  for (; desk.sent.size() < 6; now += 200ms) publisher.turn(now);
-  EXPECT_EQ(desk.sent[4].to, "s0");
-  EXPECT_EQ(desk.sent[5].to, "s1");
+  for (; recorder.sent.size() < 6; now += 200ms) publisher.turn(now);
+  EXPECT_EQ(recorder.sent[4].to, "s0");
+  EXPECT_EQ(recorder.sent[5].to, "s1");
 }
 
 TEST_F(Publishers, FollowRedirects) {
   publish(5);
   publisher.turn(begin_at);
   answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, "s9"));
-  ASSERT_EQ(desk.sent.size(), 2u);
-  EXPECT_EQ(desk.sent[1].to, "s9");
+  ASSERT_EQ(recorder.sent.size(), 2u);
+  EXPECT_EQ(recorder.sent[1].to, "s9");
   // Redirect loops are cut off.
   for (int i = 0; i < 10; ++i) {
     answer(begin_at,
            PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, i % 2 == 0 ? "s0" : "s9"));
   }
-  EXPECT_LE(desk.sent.size(), 4u);
-  EXPECT_TRUE(desk.marked.empty());
+  EXPECT_LE(recorder.sent.size(), 4u);
+  EXPECT_TRUE(recorder.sequenced.empty());
 }
 
 TEST_F(Publishers, DistinguishUnknownFromRefused) {
   publish(5);
   publisher.turn(begin_at);
   publisher.turn(begin_at + 5s);
-  EXPECT_EQ(desk.unknown, (Marks{5}));
-  EXPECT_EQ(desk.reason, "timed out waiting for the sequencer");
+  EXPECT_EQ(recorder.unknown, (Hlcs{5}));
+  EXPECT_EQ(recorder.reason, "timed out waiting for the sequencer");
 
   publish(6, "p", begin_at + 5s);
   publisher.turn(begin_at + 5s);
   answer(begin_at + 6s, PublisherFixture::refusal(Hlc{6}, Refusal::full));
   publisher.turn(begin_at + 10s);
-  EXPECT_EQ(desk.unknown, (Marks{5, 6}));
-  EXPECT_EQ(desk.reason, to_text(Refusal::full));
+  EXPECT_EQ(recorder.unknown, (Hlcs{5, 6}));
+  EXPECT_EQ(recorder.reason, to_text(Refusal::full));
 
-  desk.sequencers.clear();
+  recorder.sequencers.clear();
   publish(7, "p", begin_at + 10s);
   for (Instant now = begin_at + 10s; now <= begin_at + 15s; now += 100ms) publisher.turn(now);
-  EXPECT_EQ(desk.refused, (Marks{7}));
-  EXPECT_TRUE(desk.reason.starts_with("no sequencer is known for this topic")) << desk.reason;
+  EXPECT_EQ(recorder.refused, (Hlcs{7}));
+  EXPECT_TRUE(recorder.reason.starts_with("no sequencer is known for this topic"))
+      << recorder.reason;
   EXPECT_EQ(publisher.next_due(), Instant::max());
 }
 
@@ -185,11 +188,11 @@ TEST_F(Publishers, DoNotRetryAfterFinalRefusal) {
   publish(6);
   publisher.turn(begin_at);
   answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::too_large));
-  EXPECT_EQ(desk.refused, (Marks{5}));
-  ASSERT_EQ(desk.sent.size(), 2u) << "the next event is sent immediately";
-  EXPECT_EQ(desk.sent[1].marks(), (Marks{6}));
+  EXPECT_EQ(recorder.refused, (Hlcs{5}));
+  ASSERT_EQ(recorder.sent.size(), 2u) << "the next event is sent immediately";
+  EXPECT_EQ(recorder.sent[1].hlcs(), (Hlcs{6}));
   answer(begin_at, PublisherFixture::refusal(Hlc{6}, Refusal::forgotten));
-  EXPECT_EQ(desk.unknown, (Marks{6})) << "it may have been sequenced long ago";
+  EXPECT_EQ(recorder.unknown, (Hlcs{6})) << "it may have been sequenced long ago";
 }
 
 TEST_F(Publishers, AreBounded) {
@@ -207,7 +210,7 @@ TEST_F(Publishers, AreBounded) {
   EXPECT_LT(publisher.waiting_bytes(), (4u << 20) + 2'000);
   publisher.turn(begin_at + 5s);
   EXPECT_EQ(publisher.waiting_bytes(), 0u);
-  EXPECT_EQ(desk.refused.size(), mark - 1);
+  EXPECT_EQ(recorder.refused.size(), mark - 1);
 
   for (mark = 0; publisher.publish(begin_at, {.topic = std::to_string(mark), .mark = Hlc{1}});) {
     ASSERT_LT(++mark, 10'000u);

@@ -29,9 +29,11 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
   using DirectMessage = std::vector<std::byte>;
 
   void send(std::string_view member, Bytes) override { sent_to.emplace_back(member); }
-  void send_to_anybody(Bytes note) override { asked.emplace_back(note.begin(), note.end()); }
-  void answer(const ReplyTo&, Bytes note) override {
-    answers.emplace_back(note.begin(), note.end());
+  void send_to_random_peer(Bytes message) override {
+    asked.emplace_back(message.begin(), message.end());
+  }
+  void answer(const ReplyTo&, Bytes message) override {
+    answers.emplace_back(message.begin(), message.end());
   }
 
   Duration spread_time() override { return 1s; }
@@ -48,8 +50,8 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
   // Returns the acknowledged events in order, and clears the recorded responses.
   std::vector<AcceptedEvent> accepted() {
     std::vector<AcceptedEvent> all;
-    for (const DirectMessage& note : std::exchange(answers, {})) {
-      const auto read = decode_order_message(note);
+    for (const DirectMessage& message : std::exchange(answers, {})) {
+      const auto read = decode_order_message(message);
       if (const auto* const some = std::get_if<Accepted>(&*read)) {
         for (AcceptedEvent event : some->events) {
           event.token = {};  // a view of the message
@@ -61,8 +63,8 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
   }
   std::vector<std::pair<Refusal, std::string>> refusals() {
     std::vector<std::pair<Refusal, std::string>> all;
-    for (const DirectMessage& note : std::exchange(answers, {})) {
-      const auto read = decode_order_message(note);
+    for (const DirectMessage& message : std::exchange(answers, {})) {
+      const auto read = decode_order_message(message);
       if (const auto* const refused = std::get_if<Refused>(&*read)) {
         all.emplace_back(refused->why, refused->sequencer);
       }
@@ -103,10 +105,10 @@ class Sequencers : public testing::Test {
     turn(0s);
     turn(1s);
     ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
-    desk.answers.clear();
+    recorder.answers.clear();
   }
-  void submit(const std::vector<std::byte>& note, const ReplyTo& from = proven) {
-    ASSERT_TRUE(sequencer->on_direct_message(start + 1s, from, note));
+  void submit(const std::vector<std::byte>& message, const ReplyTo& from = proven) {
+    ASSERT_TRUE(sequencer->on_direct_message(start + 1s, from, message));
     turn(1s);
   }
   void finish(Result result, Duration after = 1s) {
@@ -114,15 +116,15 @@ class Sequencers : public testing::Test {
     turn(after);
   }
   void restart(Sequencer::Options options = {}) {
-    sequencer.emplace(std::move(options), handle, desk, desk, keys, start);
+    sequencer.emplace(std::move(options), handle, recorder, recorder, keys, start);
   }
 
-  SequencerFixture desk;
+  SequencerFixture recorder;
   sim::MemoryJournal journal;
   sim::MemoryJournal::Handle handle{journal, "s0"};
   TokenKeys keys;
-  std::optional<Sequencer> sequencer{std::in_place, Sequencer::Options{}, handle, desk, desk, keys,
-                                     start};
+  std::optional<Sequencer> sequencer{
+      std::in_place, Sequencer::Options{}, handle, recorder, recorder, keys, start};
 };
 
 }  // namespace starling::order

@@ -17,10 +17,11 @@ std::vector<std::byte> heads_of(std::string_view topic, std::uint64_t last) {
 TEST_F(Sequencers, AssignIdsAboveThosePeersHaveSeen) {
   turn(0s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::recovering);
-  ASSERT_EQ(desk.asked.size(), 5u);
-  EXPECT_EQ(desk.asked[0].size(), direct_message_bytes_max) << "padded to allow a full response";
+  ASSERT_EQ(recorder.asked.size(), 5u);
+  EXPECT_EQ(recorder.asked[0].size(), direct_message_bytes_max)
+      << "padded to allow a full response";
   ASSERT_TRUE(sequencer->on_direct_message(start, proven, submission("web", "a", {5})));
-  EXPECT_EQ(desk.refusals().at(0).first, Refusal::starting);
+  EXPECT_EQ(recorder.refusals().at(0).first, Refusal::starting);
 
   const Hlc seen = after_start(1min);
   const Hlc nonsense = after_start(25h);
@@ -37,7 +38,7 @@ TEST_F(Sequencers, AssignIdsAboveThosePeersHaveSeen) {
   EXPECT_EQ(sequencer->state(), Sequencer::State::serving) << "all queried peers have responded";
   submit(submission("web", "a", {5}));
   finish(Result::durable);
-  const auto accepted = desk.accepted();
+  const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 1u);
   EXPECT_EQ(to_number(accepted[0].mark), to_number(seen) + 1);
   EXPECT_EQ(accepted[0].before, seen);
@@ -47,24 +48,24 @@ TEST_F(Sequencers, AssignIdsAboveThosePeersHaveSeen) {
 // drop lower ones.
 TEST_F(Sequencers, AssignIdsAboveThoseOfCompetitor) {
   begin_serving();
-  desk.asked.clear();
+  recorder.asked.clear();
   sequencer->recover_from("rival", start + 1s);
   turn(1s);
-  EXPECT_EQ(desk.sent_to, std::vector<std::string>{"rival"});
+  EXPECT_EQ(recorder.sent_to, std::vector<std::string>{"rival"});
   submit(submission("web", "a", {5}));
-  EXPECT_TRUE(desk.accepted().empty()) << "waits for the competitor's response";
+  EXPECT_TRUE(recorder.accepted().empty()) << "waits for the competitor's response";
   EXPECT_EQ(sequencer->next_due(), start + 1s + 200ms);
   const Hlc seen = after_start(1min);
   EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", to_number(seen))));
   turn(2s);
   finish(Result::durable, 2s);
-  const auto accepted = desk.accepted();
+  const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 1u);
   EXPECT_EQ(accepted[0].before, seen);
   // The competitor may continue until it learns of this sequencer.
   for (Duration time = 2s; time < 10s; time += 100ms) turn(time);
-  EXPECT_GE(desk.sent_to.size(), 10u);
-  EXPECT_LE(desk.sent_to.size(), 15u);
+  EXPECT_GE(recorder.sent_to.size(), 10u);
+  EXPECT_LE(recorder.sent_to.size(), 15u);
 }
 TEST_F(Sequencers, StopWaitingForUnresponsiveCompetitor) {
   begin_serving();
@@ -73,7 +74,7 @@ TEST_F(Sequencers, StopWaitingForUnresponsiveCompetitor) {
   submit(submission("web", "a", {5}));
   turn(2s);
   finish(Result::durable, 2s);
-  EXPECT_EQ(desk.accepted().size(), 1u);
+  EXPECT_EQ(recorder.accepted().size(), 1u);
 }
 
 // Events were sequenced just before a restart. Serf peers would deliver them twice if they were
@@ -85,10 +86,10 @@ class RestartedSequencers : public Sequencers {
     for (const std::uint64_t submitted : Numbers{5, 6}) {
       submit(submission("web", "a", {submitted}));
       finish(Result::durable);
-      marks.push_back(to_number(desk.accepted().at(0).mark));
+      marks.push_back(to_number(recorder.accepted().at(0).mark));
     }
-    desk.everything_arrives = false;
-    desk.asked.clear();
+    recorder.everything_arrives = false;
+    recorder.asked.clear();
     restart();
     turn(2s);
   }
@@ -103,28 +104,28 @@ class RestartedSequencers : public Sequencers {
 
 TEST_F(RestartedSequencers, DoNotRegossipEventsThatPeersHave) {
   // The request understates the heads, so that peers with these events respond.
-  ASSERT_FALSE(desk.asked.empty());
-  const auto asked = decode_order_message(desk.asked[0]);
+  ASSERT_FALSE(recorder.asked.empty());
+  const auto asked = decode_order_message(recorder.asked[0]);
   ASSERT_TRUE(asked);
   for (const TopicHead& head : std::get<HeadsRequest>(*asked).heads) {
     EXPECT_LT(head.last, Hlc{marks[0]}) << head.topic;
   }
   EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[1])));
   go_on();
-  EXPECT_EQ(desk.gossiped, Numbers());
+  EXPECT_EQ(recorder.gossiped, Numbers());
 }
 // The sequencer has just joined and does not know any peer yet.
 TEST_F(RestartedSequencers, KeepQueryingUntilGossipCheckIsDue) {
   turn(3s);
   ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
-  desk.asked.clear();
+  recorder.asked.clear();
   EXPECT_EQ(sequencer->next_due(), start + 3s + 200ms);
   turn(3s + 200ms);
-  EXPECT_FALSE(desk.asked.empty());
+  EXPECT_FALSE(recorder.asked.empty());
   EXPECT_TRUE(sequencer->on_direct_message(start + 3s, proven, heads_of("web", marks[1])));
   EXPECT_EQ(sequencer->next_due(), start + 4s) << "one response is enough";
   turn(4s);
-  EXPECT_EQ(desk.gossiped, Numbers());
+  EXPECT_EQ(recorder.gossiped, Numbers());
 }
 // Members fetch when a sequencer returns, which reveals their positions.
 TEST_F(RestartedSequencers, LearnPeerPositionsFromFetchRequests) {
@@ -133,28 +134,28 @@ TEST_F(RestartedSequencers, LearnPeerPositionsFromFetchRequests) {
   put_after({.topic = "web", .mark = Hlc{marks[1]}}, question);
   EXPECT_TRUE(sequencer->on_direct_message(start + 2s, unproven, question.written()));
   go_on();
-  EXPECT_EQ(desk.gossiped, Numbers());
+  EXPECT_EQ(recorder.gossiped, Numbers());
 }
 TEST_F(RestartedSequencers, GossipEventsThatNoPeerHas) {
   EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[0])));
   go_on();
-  EXPECT_EQ(desk.gossiped, (Numbers{marks[1]}));
+  EXPECT_EQ(recorder.gossiped, (Numbers{marks[1]}));
 }
 // A standby that ran throughout knows exactly which events it has not received.
 TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
   begin_serving();
   sim::MemoryJournal::Handle neighbor(journal, "s1");
-  SequencerFixture next_desk;
-  Sequencer next({}, neighbor, next_desk, next_desk, keys, start);
+  SequencerFixture next_recorder;
+  Sequencer next({}, neighbor, next_recorder, next_recorder, keys, start);
   next.turn(start, after_start(0s));
   Numbers marks;
   for (const std::uint64_t submitted : Numbers{5, 6}) {
     submit(submission("web", "a", {submitted}));
     finish(Result::durable);
-    marks.push_back(to_number(desk.accepted().at(0).mark));
+    marks.push_back(to_number(recorder.accepted().at(0).mark));
   }
-  next_desk.everything_arrives = false;
-  next_desk.arrived = {marks[1]};
+  next_recorder.everything_arrives = false;
+  next_recorder.arrived = {marks[1]};
   journal.depose();
   neighbor.try_to_open();
   next.turn(start + 2s, after_start(2s));
@@ -162,7 +163,7 @@ TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
   next.turn(start + 3s, after_start(3s));
   EXPECT_EQ(next.state(), Sequencer::State::serving);
   next.turn(start + 4s, after_start(4s));
-  EXPECT_EQ(next_desk.gossiped, (Numbers{marks[0]}));
+  EXPECT_EQ(next_recorder.gossiped, (Numbers{marks[0]}));
 }
 
 // A newer release wrote the journal, and another sequencer of that release must be able to
@@ -178,30 +179,30 @@ TEST_F(Sequencers, ReleaseUnreadableJournal) {
   newer.finish(Result::durable);
   journal.depose();
 
-  desk.states.clear();
+  recorder.states.clear();
   restart();
   turn(0s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::waiting);
-  ASSERT_EQ(desk.states.size(), 1u);
-  EXPECT_EQ(desk.states[0].second, "the journal holds a batch that cannot be read");
+  ASSERT_EQ(recorder.states.size(), 1u);
+  EXPECT_EQ(recorder.states[0].second, "the journal holds a batch that cannot be read");
   EXPECT_FALSE(journal.has_writer());
   turn(1min);
   submit(submission("web", "a", {5}));
-  EXPECT_EQ(desk.refusals().at(0).first, Refusal::failed);
+  EXPECT_EQ(recorder.refusals().at(0).first, Refusal::failed);
 }
 
 TEST_F(Sequencers, ReportClockAndJournalHeads) {
   begin_serving();
   submit(submission("web", "a", {1}));
   finish(Result::durable);
-  const Hlc last = desk.accepted().at(0).mark;
+  const Hlc last = recorder.accepted().at(0).mark;
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  put_after({.topic = "web", .mark = mark_of_the_clock}, out);
+  put_after({.topic = "web", .mark = clock_request_hlc}, out);
   sequencer->on_direct_message(start + 60s, unproven, out.written());
-  ASSERT_EQ(desk.answers.size(), 1u);
-  EXPECT_LE(desk.answers[0].size(), out.size());
-  const auto answer = std::get<Events>(*decode_order_message(desk.answers[0]));
+  ASSERT_EQ(recorder.answers.size(), 1u);
+  EXPECT_LE(recorder.answers[0].size(), out.size());
+  const auto answer = std::get<Events>(*decode_order_message(recorder.answers[0]));
   EXPECT_EQ(answer.after, after_start(60s));
   EXPECT_EQ(answer.last, last);
   EXPECT_TRUE(answer.events.empty());

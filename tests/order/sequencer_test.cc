@@ -9,9 +9,9 @@ TEST_F(Sequencers, AcknowledgeOnlyAfterDurableAppend) {
   begin_serving();
   submit(submission("web", "a", {5, 6}));
   EXPECT_TRUE(handle.appending());
-  EXPECT_TRUE(desk.answers.empty());
+  EXPECT_TRUE(recorder.answers.empty());
   finish(Result::durable);
-  const auto accepted = desk.accepted();
+  const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 2u);
   EXPECT_EQ(accepted[0].submitted, Hlc{5});
   EXPECT_EQ(accepted[0].mark, after_start(1s));
@@ -25,32 +25,32 @@ TEST_F(Sequencers, GiveRetriedEventTheSameId) {
   submit(submission("web", "a", {5}));
   submit(submission("web", "a", {5, 6}));  // while the first is being written
   finish(Result::durable);
-  const Hlc first = desk.accepted().at(0).mark;
+  const Hlc first = recorder.accepted().at(0).mark;
   finish(Result::durable);
-  const auto accepted = desk.accepted();
+  const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 2u);
   EXPECT_EQ(accepted[0].mark, first);
   EXPECT_EQ(accepted[1].before, first);
   submit(submission("web", "a", {5, 6}));
   EXPECT_FALSE(handle.appending());
-  EXPECT_EQ(desk.accepted().at(1).mark, accepted[1].mark);
+  EXPECT_EQ(recorder.accepted().at(1).mark, accepted[1].mark);
 
   // A restarted sequencer recognizes them from the journal.
   sequencer.reset();
   restart();
   begin_serving();
   submit(submission("web", "a", {5, 6}));
-  EXPECT_EQ(desk.accepted().at(0).mark, first);
+  EXPECT_EQ(recorder.accepted().at(0).mark, first);
 }
 
 TEST_F(Sequencers, RejectEventOvertakenByLaterOne) {
   begin_serving();
   submit(submission("web", "a", {6}));
   finish(Result::durable);
-  desk.answers.clear();
+  recorder.answers.clear();
   submit(submission("web", "a", {5}));  // abandoned by its sender, and delayed
   EXPECT_FALSE(handle.appending());
-  EXPECT_EQ(desk.refusals().at(0).first, Refusal::forgotten);
+  EXPECT_EQ(recorder.refusals().at(0).first, Refusal::forgotten);
 }
 
 // An impostor could also have used the sender's name with a future timestamp.
@@ -59,7 +59,7 @@ TEST_F(Sequencers, AcceptSenderWhoseClockWasAhead) {
   const std::uint64_t now = to_number(after_start(1s));
   submit(submission("web", "a", {now + 3'600'000'000, UINT64_MAX}));
   finish(Result::durable);
-  EXPECT_EQ(desk.accepted().size(), 2u);
+  EXPECT_EQ(recorder.accepted().size(), 2u);
   // Duplicates within one batch, and next to an old event.
   submit(submission("web", "b", {now}));
   submit(submission("web", "a", {now, now + 1}));
@@ -69,7 +69,7 @@ TEST_F(Sequencers, AcceptSenderWhoseClockWasAhead) {
   finish(Result::durable);
   EXPECT_FALSE(handle.appending());
   std::set<Hlc> marks;
-  for (const AcceptedEvent& event : desk.accepted()) marks.insert(event.mark);
+  for (const AcceptedEvent& event : recorder.accepted()) marks.insert(event.mark);
   EXPECT_EQ(marks.size(), 4u);
   EXPECT_EQ(sequencer->archive().topic("web")->events.size(), 5u);
 }
@@ -82,9 +82,9 @@ TEST_F(Sequencers, BatchSubmissionsThatArriveDuringAWrite) {
   }
   finish(Result::durable);
   finish(Result::durable);
-  EXPECT_EQ(desk.accepted().size(), 257u);
+  EXPECT_EQ(recorder.accepted().size(), 257u);
   finish(Result::durable);
-  EXPECT_EQ(desk.accepted().size(), 44u);
+  EXPECT_EQ(recorder.accepted().size(), 44u);
   EXPECT_FALSE(handle.appending());
   EXPECT_EQ(journal.batches().size(), 3u);
 }
@@ -96,7 +96,7 @@ TEST_F(Sequencers, RejectAsBusyWhenQueueIsFull) {
   for (std::uint64_t sender = 0; sender < 100; ++sender) {
     submit(submission("web", std::to_string(sender), {7}, std::string(500, 'x')));
   }
-  const auto refusals = desk.refusals();
+  const auto refusals = recorder.refusals();
   EXPECT_GT(refusals.size(), 80u);
   EXPECT_EQ(refusals.back().first, Refusal::busy);
 }
@@ -104,16 +104,16 @@ TEST_F(Sequencers, RejectAsBusyWhenQueueIsFull) {
 TEST_F(Sequencers, ResumeAfterFullDisk) {
   begin_serving();
   submit(submission("web", "a", {5}));
-  desk.states.clear();
+  recorder.states.clear();
   for (int i = 0; i < 3; ++i) {
     finish(Result::full);
-    EXPECT_EQ(desk.refusals().at(0).first, Refusal::full);
+    EXPECT_EQ(recorder.refusals().at(0).first, Refusal::full);
     submit(submission("web", "a", {5}));
   }
-  EXPECT_EQ(desk.states.size(), 1u) << "the full disk is reported once";
+  EXPECT_EQ(recorder.states.size(), 1u) << "the full disk is reported once";
   finish(Result::durable);
-  EXPECT_EQ(desk.accepted().size(), 1u);
-  EXPECT_EQ(desk.states.size(), 2u) << "the recovery is reported";
+  EXPECT_EQ(recorder.accepted().size(), 1u);
+  EXPECT_EQ(recorder.states.size(), 2u) << "the recovery is reported";
 }
 
 TEST_F(Sequencers, StepDownWhenAnotherMemberWrites) {
@@ -121,14 +121,14 @@ TEST_F(Sequencers, StepDownWhenAnotherMemberWrites) {
   submit(submission("web", "a", {5}));
   journal.depose();
   sim::MemoryJournal::Handle other(journal, "s1");
-  SequencerFixture other_desk;
-  Sequencer successor({}, other, other_desk, other_desk, keys, start);
+  SequencerFixture other_recorder;
+  Sequencer successor({}, other, other_recorder, other_recorder, keys, start);
   submit(submission("web", "b", {5}));
   finish(Result::durable);  // the journal rejects the append
   EXPECT_EQ(sequencer->state(), Sequencer::State::waiting);
-  EXPECT_EQ(desk.refusals().size(), 2u) << "one in flight and one queued";
+  EXPECT_EQ(recorder.refusals().size(), 2u) << "one in flight and one queued";
   submit(submission("web", "a", {5}));
-  EXPECT_EQ(desk.refusals().at(0), std::pair(Refusal::elsewhere, std::string("s1")));
+  EXPECT_EQ(recorder.refusals().at(0), std::pair(Refusal::elsewhere, std::string("s1")));
   EXPECT_TRUE(journal.batches().empty());
 }
 
@@ -142,7 +142,7 @@ TEST_F(Sequencers, SurviveTemporarilyWrongClock) {
     sequencer->turn(start + 1s, after_start(clock));
     handle.finish(Result::durable);
     sequencer->turn(start + 1s, after_start(clock));
-    const auto accepted = desk.accepted();
+    const auto accepted = recorder.accepted();
     return accepted.size() == 1 ? to_number(accepted[0].mark) : 0;
   };
   std::uint64_t last = 0;
@@ -155,22 +155,22 @@ TEST_F(Sequencers, GossipEventsThatPublisherDidNot) {
   begin_serving();
   submit(submission("web", "a", {5}));
   finish(Result::durable);
-  const Hlc mark = desk.accepted().at(0).mark;
-  desk.everything_arrives = false;
+  const Hlc mark = recorder.accepted().at(0).mark;
+  recorder.everything_arrives = false;
   EXPECT_EQ(sequencer->next_due(), start + 2s);
   turn(1'999ms);
-  EXPECT_TRUE(desk.gossiped.empty());
+  EXPECT_TRUE(recorder.gossiped.empty());
   turn(2s);
-  EXPECT_EQ(desk.gossiped, (Numbers{to_number(mark)}));
+  EXPECT_EQ(recorder.gossiped, (Numbers{to_number(mark)}));
   turn(10s);
-  EXPECT_EQ(desk.gossiped.size(), 1u);
+  EXPECT_EQ(recorder.gossiped.size(), 1u);
 }
 
 TEST_F(Sequencers, SequenceOnlyTheirTopics) {
   restart({.topics = {"billing/", "orders/"}});
   begin_serving();
   submit(submission("web", "a", {5}));
-  EXPECT_EQ(desk.refusals().at(0).first, Refusal::elsewhere);
+  EXPECT_EQ(recorder.refusals().at(0).first, Refusal::elsewhere);
   submit(submission("orders/eu", "a", {5}));
   EXPECT_TRUE(handle.appending());
 }
@@ -183,7 +183,7 @@ class Repairs : public Sequencers {
     for (std::uint64_t i = 0; i < 50; ++i) {
       submit(submission(i % 2 == 0 ? "web" : "db", "a", {5 + i}, std::string(200, 'x')));
       finish(Result::durable);
-      marks.push_back(to_number(desk.accepted().at(0).mark));
+      marks.push_back(to_number(recorder.accepted().at(0).mark));
     }
   }
   struct Answer {
@@ -196,12 +196,12 @@ class Repairs : public Sequencers {
     Writer out(buffer);
     put_after({.topic = "web", .mark = after}, out);
     pad_to(bytes, out);
-    desk.answers.clear();
+    recorder.answers.clear();
     EXPECT_TRUE(sequencer->on_direct_message(start + 1s, asker, out.written()));
     Answer all{.until = after};
     std::size_t came = 0;
-    for (const auto& note : desk.answers) {
-      const auto read = decode_order_message(note);
+    for (const auto& message : recorder.answers) {
+      const auto read = decode_order_message(message);
       const auto& events = std::get<Events>(*read);
       EXPECT_EQ(events.after, all.until);
       for (const StampedEvent& event : events.events) {
@@ -213,7 +213,7 @@ class Repairs : public Sequencers {
       }
       all.until = events.until;
       all.last = events.last;
-      came += note.size();
+      came += message.size();
     }
     EXPECT_TRUE(asker.proven || came <= out.size());
     return all;
@@ -271,7 +271,7 @@ TEST_F(Repairs, DoNotDeclareLostWhatAnotherMayHaveSequenced) {
   EXPECT_EQ(known.until, Hlc{marks[48]});
   EXPECT_EQ(known.last, Hlc{last});
   ask(Hlc{marks[48]});
-  EXPECT_TRUE(desk.answers.empty()) << "the retry goes to another sequencer";
+  EXPECT_TRUE(recorder.answers.empty()) << "the retry goes to another sequencer";
   EXPECT_EQ(ask(Hlc{last}).last, Hlc{last});
   // The append succeeds, so there is no other writer: the disk is a stale copy.
   submit(submission("db", "a", {100}));

@@ -7,14 +7,14 @@
 namespace starling::order {
 namespace {
 
-struct Nobody : HoldbackQueue::Reader {
+struct NullReader : HoldbackQueue::Reader {
   void on_event(const OrderedEvent&) override {}
   void on_gap(const Gap&) override {}
 };
 
 TEST(Stamper, ChainsTheEventsOfEachTopicAndOrder) {
-  Nobody nobody;
-  const HoldbackQueue holdback({}, nobody);
+  NullReader null_reader;
+  const HoldbackQueue holdback({}, null_reader);
   Stamper stamper("a", 3);
   const Hlc now{1'000'000};
   const auto first = stamper.stamp(Order::fifo, "web", now, holdback);
@@ -32,8 +32,8 @@ TEST(Stamper, ChainsTheEventsOfEachTopicAndOrder) {
 }
 
 TEST(Stamper, RollsBackUnsentEvent) {
-  Nobody nobody;
-  const HoldbackQueue holdback({}, nobody);
+  NullReader null_reader;
+  const HoldbackQueue holdback({}, null_reader);
   Stamper stamper("a", 3);
   const auto next = [&] { return *stamper.stamp(Order::fifo, "web", Hlc{1'000}, holdback); };
   const Stamp never = next();
@@ -50,8 +50,8 @@ TEST(Stamper, RollsBackUnsentEvent) {
 }
 
 TEST(Stamper, FallbackEventKeepsItsTimestamp) {
-  Nobody nobody;
-  const HoldbackQueue holdback({}, nobody);
+  NullReader null_reader;
+  const HoldbackQueue holdback({}, null_reader);
   Stamper stamper("a", 3);
   const Hlc first = stamper.mark("web", Hlc{1'000}, holdback);
   const Hlc second = stamper.mark("web", Hlc{1'000}, holdback);
@@ -65,8 +65,8 @@ TEST(Stamper, FallbackEventKeepsItsTimestamp) {
 }
 
 TEST(Stamper, RejectsOverlongTopic) {
-  Nobody nobody;
-  const HoldbackQueue holdback({}, nobody);
+  NullReader null_reader;
+  const HoldbackQueue holdback({}, null_reader);
   Stamper stamper("a", 3);
   const std::string topic(topic_bytes_max + 1, 't');
   EXPECT_EQ(stamper.stamp(Order::fifo, topic, Hlc{5}, holdback).error(),

@@ -107,16 +107,16 @@ TEST(Tokens, AreTheSameInEveryRelease) {
 
 TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
   const SigningKey pair = SigningKey::draw();
-  const SigningKey stranger = SigningKey::draw();
+  const SigningKey other_pair = SigningKey::draw();
   TokenKeys sequencer;
   TokenKeys member;
   EXPECT_FALSE(sequencer.sign_with(Bytes(pair.secret).first(31)));
   ASSERT_TRUE(sequencer.sign_with(pair.secret));
-  const std::array<Bytes, 2> trusted{stranger.open, pair.open};
+  const std::array<Bytes, 2> trusted{other_pair.open, pair.open};
   EXPECT_FALSE(passes(sequencer, member)) << "the member does not expect signatures";
   ASSERT_TRUE(member.trust(trusted));
   EXPECT_TRUE(passes(sequencer, member));
-  const std::array<Bytes, 1> others{stranger.open};
+  const std::array<Bytes, 1> others{other_pair.open};
   ASSERT_TRUE(member.trust(others));
   EXPECT_FALSE(passes(sequencer, member));
   TokenKeys insider;

@@ -11,8 +11,8 @@ namespace {
 struct Outcome {
   std::size_t marked = 0, gaps = 0;
   std::size_t worlds_with_faults = 0;
-  std::size_t worlds_told_wrong = 0;  // deliveries violated the rules
-  std::string first;                  // the first violation and its seed
+  std::size_t worlds_with_violations = 0;  // deliveries violated the rules
+  std::string first;                       // the first violation and its seed
 };
 
 // Runs many seeds, each with its own fault rates.
@@ -29,12 +29,12 @@ Outcome run_seeds(std::uint64_t count, const TotalOrderWorld::Faults& worst) {
     world.run();
     all.marked += world.marked();
     all.gaps += world.gaps();
-    all.worlds_told_wrong += world.told_wrong().empty() ? 0 : 1;
-    if (world.broken().empty() && world.told_wrong().empty()) continue;
+    all.worlds_with_violations += world.violations().empty() ? 0 : 1;
+    if (world.broken().empty() && world.violations().empty()) continue;
     if (all.worlds_with_faults++ > 0) continue;
     all.first = "seed " + std::to_string(seed) + ": ";
     for (const std::string& rule : world.broken()) all.first += "not true: " + rule + "; ";
-    for (const std::string& sentence : world.told_wrong()) all.first += sentence + "; ";
+    for (const std::string& sentence : world.violations()) all.first += sentence + "; ";
   }
   return all;
 }
@@ -78,19 +78,19 @@ TEST(TotalOrder, HoldsWithAnOldCopyOfTheDisk) {
 // Ids are released before they are durable.
 TEST(TotalOrder, BreaksWithoutADurableJournal) {
   EXPECT_GT(run_seeds(20, {.kills = 0.05, .lies = 0.1}).worlds_with_faults, 15u);
-  EXPECT_GT(run_seeds(100, {.loss = 0.5, .kills = 0.05, .lies = 0.1}).worlds_told_wrong, 10u);
+  EXPECT_GT(run_seeds(100, {.loss = 0.5, .kills = 0.05, .lies = 0.1}).worlds_with_violations, 10u);
 }
 
 TEST(TotalOrder, BreaksWithoutRecoveryAfterStaleDisk) {
   TotalOrderWorld::Faults alone = old_disk;
-  alone.nobody_asked = true;
-  EXPECT_GT(run_seeds(50, alone).worlds_told_wrong, 25u);
+  alone.skip_recovery = true;
+  EXPECT_GT(run_seeds(50, alone).worlds_with_violations, 25u);
 }
 
 TEST(TotalOrder, BreaksWithoutRecheckAfterPartition) {
   TotalOrderWorld::Faults sure = everything;
-  sure.nobody_doubts = true;
-  EXPECT_GT(run_seeds(20, sure).worlds_told_wrong, 15u);
+  sure.skip_recheck = true;
+  EXPECT_GT(run_seeds(20, sure).worlds_with_violations, 15u);
 }
 
 // No event is lost, but members report gaps.

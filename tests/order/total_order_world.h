@@ -38,8 +38,8 @@ class TotalOrderWorld {
     bool forgetful = false;         // small journal and archive retention
     bool old_copy = false;          // the journal is replaced once by a stale copy
     // Safeguards of docs/decisions/order.md that can be disabled:
-    bool nobody_asked = false;   // a new sequencer does not query peers' heads
-    bool nobody_doubts = false;  // a partitioned member does not recheck
+    bool skip_recovery = false;  // a new sequencer does not query peers' heads
+    bool skip_recheck = false;   // a partitioned member does not recheck
     bool hasty = false;          // members treat a partial response as complete
   };
 
@@ -75,7 +75,7 @@ class TotalOrderWorld {
       step_on();
     }
     step_until([&] { return comes_to_rest(); });
-    if (!faults.nobody_doubts) {
+    if (!faults.skip_recheck) {
       for (const auto& member : members_) member->follower.doubt();
     }
     step_until([&] { return comes_to_rest(); });
@@ -87,7 +87,7 @@ class TotalOrderWorld {
   std::size_t gaps() const { return checker_.gaps(); }
   // Rules violated by the journal and by deliveries.
   const std::set<std::string>& broken() const { return broken_; }
-  const std::vector<std::string>& told_wrong() const { return told_wrong_; }
+  const std::vector<std::string>& violations() const { return violations_; }
 
  private:
   static constexpr std::size_t sequencers = 2, publishers = 3, members = sequencers + publishers;
@@ -121,14 +121,14 @@ class TotalOrderWorld {
           number(self),
           follower(name_of(self), all.keys_, all.checker_, all.faults_.hasty) {}
 
-    void send(std::string_view member, Bytes note) override {
-      world->send(number, static_cast<std::size_t>(member[0] - '0'), note);
+    void send(std::string_view member, Bytes message) override {
+      world->send(number, static_cast<std::size_t>(member[0] - '0'), message);
     }
-    void send_to_anybody(Bytes note) override {
-      world->send(number, (number + 1 + world->rng_.below(members - 1)) % members, note);
+    void send_to_random_peer(Bytes message) override {
+      world->send(number, (number + 1 + world->rng_.below(members - 1)) % members, message);
     }
-    void answer(const ReplyTo& asker, Bytes note) override {
-      world->send(number, number_of(asker), note);
+    void answer(const ReplyTo& asker, Bytes message) override {
+      world->send(number, number_of(asker), message);
     }
     std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
       return attempt % 2 == 0 ? "0" : "1";
@@ -177,7 +177,7 @@ class TotalOrderWorld {
   Faults calm() const {
     return {.forgetful = faults_.forgetful,
             .old_copy = faults_.old_copy,
-            .nobody_asked = faults_.nobody_asked};
+            .skip_recovery = faults_.skip_recovery};
   }
 
   // ---- scenario ---------------------------------------------------------------------------------
@@ -197,7 +197,7 @@ class TotalOrderWorld {
     Sequencer::Options options{.asked = 2, .recovering = std::chrono::milliseconds(50)};
     if (faults_.old_copy) {
       // Query all peers, because a single one may have seen the highest id.
-      options.asked = faults_.nobody_asked ? 0 : static_cast<std::uint32_t>(members - 1);
+      options.asked = faults_.skip_recovery ? 0 : static_cast<std::uint32_t>(members - 1);
       options.recovering = std::chrono::seconds(10);
     }
     if (faults_.forgetful) options.archive.bytes_max = 4'000;
@@ -265,7 +265,7 @@ class TotalOrderWorld {
                           .payload = std::to_string(published_.size()),
                           .at = now_,
                           .submitted = mark,
-                          .known_before = told_});
+                          .known_before = acknowledged_});
     const auto taken = at.publisher->publish(now_, {.token = published_.size() - 1,
                                                     .topic = name,
                                                     .name = "e",
@@ -315,7 +315,7 @@ class TotalOrderWorld {
       } else if (chance < faults_.full + faults_.failed) {
         at.handle->finish(Journal::Result::failed, rng_.chance(0.5));
       } else if (chance > 1 - faults_.lies) {
-        at.handle->lie();
+        at.handle->fake_durable();
       } else {
         at.handle->finish(Journal::Result::durable);
       }
@@ -386,7 +386,7 @@ class TotalOrderWorld {
     if (!stamp) return;
     end(token, Fate::marked);
     published_[token].mark = stamp->mark;
-    told_ = std::max(told_, stamp->mark);
+    acknowledged_ = std::max(acknowledged_, stamp->mark);
     ++sequenced_count_;
     gossip(publisher, event);
   }
@@ -448,7 +448,7 @@ class TotalOrderWorld {
                                                                    : Outcome::unknown,
                           .id = to_number(event.mark)});
     }
-    told_wrong_ = checker_.broken();
+    violations_ = checker_.broken();
   }
 
   Rng rng_;
@@ -463,9 +463,9 @@ class TotalOrderWorld {
 
   std::vector<Published> published_;
   std::size_t sequenced_count_ = 0;
-  Hlc told_{};
+  Hlc acknowledged_{};
   std::set<std::string> broken_;
-  std::vector<std::string> told_wrong_;
+  std::vector<std::string> violations_;
   Archive all_{{.bytes_max = SIZE_MAX}};  // the journal's complete history
   std::size_t history_ = 0;               // batches added to all_
   std::optional<std::size_t> cut_off_;    // the partitioned member

@@ -21,16 +21,16 @@ class ApiCheckerTest : public testing::Test {
   ApiChecker checker_{ApplicationLimits::of(options_), 4, violations_};
   Instant now_{std::chrono::seconds(5)};
   Stats stats_{};
-  ExpectedNumbers expected_;
+  ExpectedCounts expected_;
 };
 
 TEST_F(ApiCheckerTest, AcceptsConsistentStats) {
   checker_.on_start(a);
   checker_.on_command(a, 7);
-  EXPECT_EQ(checker_.unanswered(a, 7), 1U);
-  EXPECT_EQ(checker_.unanswered(a, 6), 0U);
-  checker_.on_answer(now_, a, 7);
-  EXPECT_EQ(checker_.unanswered(a, 7), 0U);
+  EXPECT_EQ(checker_.incomplete(a, 7), 1U);
+  EXPECT_EQ(checker_.incomplete(a, 6), 0U);
+  checker_.on_completion(now_, a, 7);
+  EXPECT_EQ(checker_.incomplete(a, 7), 0U);
   stats_.nodes = expected_.nodes = 4;
   stats_.members = expected_.members = 4;
   stats_.membership_queue = 5;
@@ -41,11 +41,11 @@ TEST_F(ApiCheckerTest, AcceptsConsistentStats) {
 }
 
 TEST_F(ApiCheckerTest, ReportsDuplicateOrUnrequestedCompletion) {
-  checker_.on_answer(now_, a, 1);
-  expect_only(Rule::answer_unasked);
+  checker_.on_completion(now_, a, 1);
+  expect_only(Rule::unexpected_completion);
   checker_.on_command(a, 2);
-  checker_.on_answer(now_, a, 2);
-  checker_.on_answer(now_, a, 2);
+  checker_.on_completion(now_, a, 2);
+  checker_.on_completion(now_, a, 2);
   EXPECT_EQ(violations_.count(), 2U);
 }
 
@@ -54,7 +54,7 @@ TEST_F(ApiCheckerTest, ReportsDecreasingClock) {
   stats();
   stats_.event_time = 8;
   stats();
-  expect_only(Rule::clock_fell);
+  expect_only(Rule::clock_decreased);
 }
 
 TEST_F(ApiCheckerTest, ReportsDecreasingLocalIncarnation) {
@@ -62,7 +62,7 @@ TEST_F(ApiCheckerTest, ReportsDecreasingLocalIncarnation) {
   stats();
   stats_.incarnation = 2;
   stats();
-  expect_only(Rule::incarnation_fell);
+  expect_only(Rule::incarnation_decreased);
   checker_.on_start(a);  // a restart resets the incarnation
   stats_.incarnation = 1;
   stats();
@@ -82,7 +82,7 @@ TEST_F(ApiCheckerTest, ReportsQueueOverLimit) {
 TEST_F(ApiCheckerTest, ReportsCountsThatDisagreeWithEvents) {
   stats_.suspicions = 1;
   stats();
-  expect_only(Rule::numbers_disagree);
+  expect_only(Rule::counts_disagree);
 }
 
 TEST_F(ApiCheckerTest, ReportsLostTraces) {

@@ -33,7 +33,7 @@ TEST(Campaign, SeedsSelectDifferentClusters) {
   std::set<std::size_t> sizes;
   std::set<bool> encrypted;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
-    const WorldOptions options = draw_world(seed, {});
+    const WorldOptions options = sample_world(seed, {});
     sizes.insert(options.nodes);
     encrypted.insert(options.encrypted);
     EXPECT_GE(options.nodes, 3U);

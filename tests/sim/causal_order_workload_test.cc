@@ -23,17 +23,17 @@ TEST(CausalOrderWorkload, ReportsEventLostInPartition) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);
-  CausalOrderWorkload talk(world, random);
+  CausalOrderWorkload workload(world, random);
   world.run_until(world.now() + seconds(20));
-  talk.talk_for(seconds(5));
+  workload.schedule_for(seconds(5));
   world.run_until(world.now() + seconds(5));
-  talk.expect_all();
+  workload.expect_all();
   EXPECT_EQ(world.checkers().violations().count(), 0U);
 
   world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
-  talk.talk_for(seconds(5));
+  workload.schedule_for(seconds(5));
   world.run_until(world.now() + seconds(5));
-  talk.expect_all();
+  workload.expect_all();
   ASSERT_EQ(world.checkers().violations().count(), 1U);
   EXPECT_EQ(world.checkers().violations().kept().at(0).rule, Rule::event_lost);
 }

@@ -27,17 +27,17 @@ class EventGossip : public testing::Test {
   }
   // Returns the counters summed over all nodes.
   Counters counters() {
-    std::vector<Counters> told(world_->options().nodes);
+    std::vector<Counters> received(world_->options().nodes);
     world_->set_event_hook([&](Instant, NodeId node, const Event& event) {
       const auto* answer = event.as<events::Stats>();
-      if (answer != nullptr) told[index_of(node)] = answer->stats.counters;
+      if (answer != nullptr) received[index_of(node)] = answer->stats.counters;
     });
     for (const NodeId node : world_->all_nodes()) world_->command(node, commands::Stats{});
     // Allow time to collect the stats from several shards, and for slow applications.
     world_->run_until(world_->now() + milliseconds(20));
     world_->set_event_hook({});
     Counters sum;
-    for (const Counters& one : told) {
+    for (const Counters& one : received) {
       EXPECT_GT(one.packets_in, 0u) << "the node returned no stats";
       sum.serf_messages_out += one.serf_messages_out;
       sum.event_ids_out += one.event_ids_out;
@@ -51,19 +51,19 @@ class EventGossip : public testing::Test {
   // Sends one event, runs until every node has delivered it, and returns the elapsed time.
   Duration spread(NodeId from, StopRule rule) {
     const Instant begin = world_->now();
-    std::size_t told = 0;
+    std::size_t received = 0;
     world_->set_event_hook([&](Instant, NodeId, const Event& event) {
-      told += event.as<events::User>() != nullptr ? 1u : 0u;
+      received += event.as<events::User>() != nullptr ? 1u : 0u;
     });
     world_->send_user_event(from, "event-" + std::to_string(sent_++), "payload", rule);
-    EXPECT_TRUE(
-        world_->run_until(begin + seconds(30), [&] { return told == world_->options().nodes; }));
+    EXPECT_TRUE(world_->run_until(begin + seconds(30),
+                                  [&] { return received == world_->options().nodes; }));
     world_->set_event_hook({});
     return world_->now() - begin;
   }
 
   // Checks the cost of ten events, and their latency compared with the rule `count`.
-  void expect_once_and_at_once(const WorldOptions& options) {
+  void expect_single_copy_and_low_latency(const WorldOptions& options) {
     World& world = start(options);
     constexpr int events = 10;
     const auto nodes = static_cast<double>(options.nodes);
@@ -103,9 +103,9 @@ class EventGossip : public testing::Test {
     const double begin = sent();
     world.run_until(world.now() + stretch);
     const double idle = sent();
-    std::size_t told = 0;
+    std::size_t received = 0;
     world.set_event_hook([&](Instant, NodeId, const Event& event) {
-      told += event.as<events::User>() != nullptr ? 1u : 0u;
+      received += event.as<events::User>() != nullptr ? 1u : 0u;
     });
     const Instant end = world.now() + stretch;
     for (int i = 0; i < events; ++i) {
@@ -114,7 +114,7 @@ class EventGossip : public testing::Test {
       world.run_until(world.now() + milliseconds(10));
     }
     world.run_until(end);
-    EXPECT_EQ(told, events * options.nodes);
+    EXPECT_EQ(received, events * options.nodes);
     return (sent() - idle - (idle - begin)) / events / static_cast<double>(options.nodes);
   }
 
@@ -135,7 +135,7 @@ TEST_F(EventGossip, SendsOneCopyPerMemberWithoutWaitingForTick) {
   clusters.push_back({"eight shards", probed_world({.nodes = 16, .shards = 8}, 1)});
   for (const Cluster& cluster : clusters) {
     SCOPED_TRACE(cluster.name);
-    expect_once_and_at_once(cluster.options);
+    expect_single_copy_and_low_latency(cluster.options);
   }
 }
 
@@ -187,11 +187,11 @@ TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
       EXPECT_TRUE(delivery_report.has);
       EXPECT_GE(delivery_report.came + delivery_report.within + milliseconds(1), begin);
       EXPECT_LE(delivery_report.came - delivery_report.within - milliseconds(1), begin + took);
-      answers += delivery_report.account.answers;
-      if (delivery_report.account.source == EventSource::local) {
+      answers += delivery_report.delivery_stats.answers;
+      if (delivery_report.delivery_stats.source == EventSource::local) {
         ++senders;
       } else {
-        copies += delivery_report.account.copies;
+        copies += delivery_report.delivery_stats.copies;
       }
     }
     EXPECT_EQ(senders, 1);
@@ -230,9 +230,9 @@ TEST_F(EventGossip, RepairsEventsAfterPartitionWithoutStreams) {
   std::vector<std::uint8_t> half(nodes);
   std::fill(half.begin() + nodes / 2, half.end(), std::uint8_t{1});
   world.links().split(1, half);
-  std::array<int, nodes> told{};
+  std::array<int, nodes> received{};
   world.set_event_hook([&](Instant, NodeId node, const Event& event) {
-    if (event.as<events::User>() != nullptr) ++told[index_of(node)];
+    if (event.as<events::User>() != nullptr) ++received[index_of(node)];
   });
   for (int i = 0; i < events; ++i) {
     world.send_user_event(NodeId{static_cast<std::uint16_t>(i % nodes)},
@@ -242,7 +242,7 @@ TEST_F(EventGossip, RepairsEventsAfterPartitionWithoutStreams) {
   world.links().heal(1);
   const Instant healed = world.now();
   EXPECT_TRUE(world.run_until(healed + seconds(10), [&] {
-    return std::ranges::all_of(told, [](int count) { return count == events; });
+    return std::ranges::all_of(received, [](int count) { return count == events; });
   }));
   EXPECT_LE(world.now() - healed, 3 * options.swim.probe_interval);
   EXPECT_EQ(counters().streams_dialled, streams);

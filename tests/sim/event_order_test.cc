@@ -26,17 +26,18 @@ TEST_P(EventOrder, BusySendersEventsAreDeliveredInOrder) {
   for (const NodeId node : world.all_nodes()) world.start(node);
   world.run_until(world.now() + seconds(20));
 
-  std::map<NodeId, std::vector<std::uint64_t>> told;
+  std::map<NodeId, std::vector<std::uint64_t>> delivered;
   world.set_event_hook([&](Instant, NodeId node, const Event& event) {
-    if (const auto* user = event.as<events::User>()) told[node].push_back(to_number(user->time));
+    if (const auto* user = event.as<events::User>())
+      delivered[node].push_back(to_number(user->time));
   });
   for (std::uint64_t i = 0; i < events; ++i) {
     ASSERT_TRUE(world.send_user_event(NodeId{1}, "e" + std::to_string(i), "x"));
     world.run_until(world.now() + milliseconds(50));
   }
   world.run_until(world.now() + seconds(40));
-  EXPECT_EQ(told.size(), options.nodes);
-  for (const auto& [node, times] : told) {
+  EXPECT_EQ(delivered.size(), options.nodes);
+  for (const auto& [node, times] : delivered) {
     EXPECT_EQ(times.size(), events) << name_of(node);
     EXPECT_TRUE(std::ranges::is_sorted(times)) << name_of(node);
   }

@@ -10,8 +10,8 @@ namespace {
 using std::chrono::seconds;
 
 TEST(FaultPlan, SameSeedSamePlan) {
-  const FaultPlan a = draw_plan(Random(7), 8, seconds(60), {});
-  const FaultPlan b = draw_plan(Random(7), 8, seconds(60), {});
+  const FaultPlan a = sample_plan(Random(7), 8, seconds(60), {});
+  const FaultPlan b = sample_plan(Random(7), 8, seconds(60), {});
   ASSERT_EQ(a.faults.size(), b.faults.size());
   for (std::size_t i = 0; i < a.faults.size(); ++i) {
     EXPECT_EQ(to_text(a.faults[i]), to_text(b.faults[i]));
@@ -20,11 +20,11 @@ TEST(FaultPlan, SameSeedSamePlan) {
 
 TEST(FaultPlan, DisablingKindKeepsOtherFaults) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    const FaultPlan whole = draw_plan(Random(seed), 8, seconds(60), {});
+    const FaultPlan whole = sample_plan(Random(seed), 8, seconds(60), {});
     FaultMask without;
     without.set(static_cast<std::size_t>(FaultKind::partition));
     without.set(static_cast<std::size_t>(FaultKind::loss));
-    const FaultPlan part = draw_plan(Random(seed), 8, seconds(60), without);
+    const FaultPlan part = sample_plan(Random(seed), 8, seconds(60), without);
     std::vector<std::string> expected;
     for (const Fault& fault : whole.faults) {
       if (fault.kind == FaultKind::partition || fault.kind == FaultKind::loss) continue;
@@ -42,7 +42,7 @@ TEST(FaultPlan, StaysInBoundsAndVariesKindsBySeed) {
   std::set<std::size_t> sizes;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     std::set<FaultKind> here;
-    for (const Fault& fault : draw_plan(Random(seed), 5, seconds(60), {}).faults) {
+    for (const Fault& fault : sample_plan(Random(seed), 5, seconds(60), {}).faults) {
       here.insert(fault.kind);
       EXPECT_LE(fault.begin, fault.end);
       EXPECT_LE(fault.end, seconds(60));
@@ -58,7 +58,7 @@ TEST(FaultPlan, StaysInBoundsAndVariesKindsBySeed) {
 }
 
 TEST(FaultPlan, ChangesAreSortedByTime) {
-  const FaultPlan plan = draw_plan(Random(3), 6, seconds(90), {});
+  const FaultPlan plan = sample_plan(Random(3), 6, seconds(90), {});
   const std::vector<FaultPlan::Change> changes = plan.changes();
   ASSERT_FALSE(changes.empty());
   for (std::size_t i = 1; i < changes.size(); ++i) EXPECT_LE(changes[i - 1].at, changes[i].at);

@@ -40,8 +40,8 @@ class ForgerTest : public testing::TestWithParam<bool> {
 
 TEST_P(ForgerTest, InvalidMessagesAreDecodedAndRejected) {
   const std::uint64_t before = stats(b).counters.packets_dropped;
-  for (std::uint64_t draw = 0; draw < Forger::odd_kinds; ++draw) {
-    world_.send_odd_message(a, b, draw);
+  for (std::uint64_t choice = 0; choice < Forger::invalid_kinds; ++choice) {
+    world_.send_invalid_message(a, b, choice);
     world_.run_until(world_.now() + seconds(1));
   }
   EXPECT_EQ(stats(b).counters.packets_dropped, before) << "the envelope must be valid";
@@ -69,10 +69,10 @@ TEST_P(ForgerTest, ForgedAddressRaisesConflictAtNamedMember) {
 TEST_P(ForgerTest, NoForgedAddressIsSentToPausedNode) {
   world_.pause(c);
   world_.claim(a, c, b);
-  EXPECT_EQ(world_.report()[Count::false_claims], 0u);
+  EXPECT_EQ(world_.report()[Count::name_conflicts], 0u);
   world_.resume(c);
   world_.claim(a, c, b);
-  EXPECT_EQ(world_.report()[Count::false_claims], 1u);
+  EXPECT_EQ(world_.report()[Count::name_conflicts], 1u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Plain, ForgerTest, testing::Bool());

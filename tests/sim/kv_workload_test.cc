@@ -17,8 +17,8 @@ TEST(KvWorkload, RunsWhenEverythingIsEnabled) {
   options.everything = true;
   const RunResult result = run_seed(1, options);
   EXPECT_TRUE(result.ok()) << result.kept.at(0).text;
-  EXPECT_GT(result.report[Count::map_entries_learnt], 0U);
-  EXPECT_GT(result.report[Count::maps_compared], 0U);
+  EXPECT_GT(result.report[Count::kv_entries_received], 0U);
+  EXPECT_GT(result.report[Count::kv_replicas_compared], 0U);
 }
 
 TEST(KvWorkload, ReportsDivergedReplicasInPartition) {
@@ -26,14 +26,14 @@ TEST(KvWorkload, ReportsDivergedReplicasInPartition) {
     World world(probed_world({.nodes = 4}, 1));
     Random random(1);
     settle(world, random);
-    KvWorkload talk(world, random);
+    KvWorkload workload(world, random);
     world.run_until(world.now() + seconds(20));
     if (split) world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
-    talk.talk_for(seconds(5));
+    workload.schedule_for(seconds(5));
     world.run_until(world.now() + seconds(10));
-    talk.expect_equal();
+    workload.expect_equal();
     const std::vector<Violation>& found = world.checkers().violations().kept();
-    EXPECT_EQ(std::ranges::count(found, Rule::maps_differ, &Violation::rule) > 0, split);
+    EXPECT_EQ(std::ranges::count(found, Rule::replicas_differ, &Violation::rule) > 0, split);
     EXPECT_EQ(std::ranges::count(found, Rule::write_lost, &Violation::rule) > 0, split);
     EXPECT_EQ(found.empty(), !split);
   }
@@ -43,7 +43,7 @@ TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);
-  KvWorkload talk(world, random);
+  KvWorkload workload(world, random);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   order::begin_kv_message(DirectMessageKind::map_entries, false, out);
@@ -51,7 +51,7 @@ TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   world.command(NodeId{0},
                 commands::DirectMessage{.to = "n001", .at = {}, .content = out.written()});
   world.run_until(world.now() + seconds(1));
-  EXPECT_EQ(world.checkers().violations().kept().at(0).rule, Rule::foreign_entry);
+  EXPECT_EQ(world.checkers().violations().kept().at(0).rule, Rule::unexpected_entry);
 }
 
 }  // namespace

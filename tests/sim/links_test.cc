@@ -37,12 +37,12 @@ TEST(Links, OneWayNestsAndKeepsTheOtherDirection) {
 
 TEST(Links, PoweredOffMachineNeitherSendsNorReceives) {
   Links links(3, {}, 1);
-  links.set_dark(b, true);
+  links.set_powered_off(b, true);
   EXPECT_FALSE(links.open(a, b));
   EXPECT_FALSE(links.open(b, a));
   links.heal_all();
   EXPECT_FALSE(links.open(a, b)) << "healing the network must not power machines on";
-  links.set_dark(b, false);
+  links.set_powered_off(b, false);
   EXPECT_TRUE(links.open(a, b));
 }
 

@@ -9,7 +9,7 @@ namespace {
 
 const Instant start{std::chrono::hours(1)};
 
-class Recorder : public HostOutlet {
+class Recorder : public MachineOutput {
  public:
   void on_packet(NodeId, const Endpoint& to, Bytes bytes) override {
     packets.push_back({to, std::string(as_text(bytes))});
@@ -26,7 +26,7 @@ class Recorder : public HostOutlet {
   std::size_t events = 0;
 };
 
-class HostTest : public testing::Test {
+class MachineTest : public testing::Test {
  protected:
   EngineOptions options() const {
     EngineOptions options;
@@ -47,77 +47,77 @@ class HostTest : public testing::Test {
   }
 
   Recorder recorder_;
-  Machine host_{a, EngineOptions{}.tx_buffer_bytes(), recorder_};
+  Machine machine_{a, EngineOptions{}.tx_buffer_bytes(), recorder_};
   Links links_{2, {}, 1};
   Report report_;
   Network network_{links_, Random(1), true, report_};
   Random random_{3};
 };
 
-TEST_F(HostTest, SendsAckForPingToOutput) {
-  host_.start(options(), start);
-  EXPECT_TRUE(host_.ready(start));
-  EXPECT_LT(host_.poll(start, random_, network_, 100), 100U);
+TEST_F(MachineTest, SendsAckForPingToOutput) {
+  machine_.start(options(), start);
+  EXPECT_TRUE(machine_.ready(start));
+  EXPECT_LT(machine_.poll(start, random_, network_, 100), 100U);
   EXPECT_GT(recorder_.events, 0U);
-  EXPECT_FALSE(host_.ready(start));
-  host_.put(ping(), network_);
-  EXPECT_TRUE(host_.ready(start));
-  host_.poll(start, random_, network_, 100);
+  EXPECT_FALSE(machine_.ready(start));
+  machine_.put(ping(), network_);
+  EXPECT_TRUE(machine_.ready(start));
+  machine_.poll(start, random_, network_, 100);
   ASSERT_EQ(recorder_.packets.size(), 1U);
   EXPECT_EQ(recorder_.packets[0].first, endpoint_of(b))
       << "a ping without a source is acked to its sender";
 }
 
-TEST_F(HostTest, StallHoldsMessagesWhileTimersRun) {
-  host_.start(options(), start);
-  host_.poll(start, random_, network_, 100);
-  host_.put(ping(), network_);
-  host_.stall();
-  host_.stall();
-  EXPECT_FALSE(host_.ready(start)) << "input must be held back";
-  EXPECT_LT(host_.next_due(), start + std::chrono::seconds(2)) << "timers must still be due";
-  host_.go_on();
-  EXPECT_TRUE(host_.stalled()) << "nested";
-  host_.go_on();
-  EXPECT_TRUE(host_.ready(start));
-  host_.poll(start, random_, network_, 100);
+TEST_F(MachineTest, StallHoldsMessagesWhileTimersRun) {
+  machine_.start(options(), start);
+  machine_.poll(start, random_, network_, 100);
+  machine_.put(ping(), network_);
+  machine_.stall();
+  machine_.stall();
+  EXPECT_FALSE(machine_.ready(start)) << "input must be held back";
+  EXPECT_LT(machine_.next_due(), start + std::chrono::seconds(2)) << "timers must still be due";
+  machine_.go_on();
+  EXPECT_TRUE(machine_.stalled()) << "nested";
+  machine_.go_on();
+  EXPECT_TRUE(machine_.ready(start));
+  machine_.poll(start, random_, network_, 100);
   ASSERT_EQ(recorder_.packets.size(), 1U);
   // Outgoing datagrams are held back too.
-  host_.stall();
+  machine_.stall();
   const Command event{.what = commands::UserEvent{.name = "late", .payload = {}}};
-  ASSERT_TRUE(host_.send(event));
+  ASSERT_TRUE(machine_.send(event));
   Datagram again = ping();
-  host_.put(std::move(again), network_);
-  host_.poll(start, random_, network_, 100);
+  machine_.put(std::move(again), network_);
+  machine_.poll(start, random_, network_, 100);
   EXPECT_EQ(recorder_.packets.size(), 1U);
-  host_.go_on();
-  host_.poll(start, random_, network_, 100);
+  machine_.go_on();
+  machine_.poll(start, random_, network_, 100);
   EXPECT_EQ(recorder_.packets.size(), 2U);
 }
 
-TEST_F(HostTest, PausedProcessIsNotPolledAndKeepsDatagrams) {
-  host_.start(options(), start);
-  host_.poll(start, random_, network_, 100);
-  EXPECT_TRUE(host_.pause());
-  EXPECT_FALSE(host_.pause()) << "nested: no change";
-  host_.put(ping(), network_);
-  EXPECT_FALSE(host_.ready(start + std::chrono::hours(1)));
-  EXPECT_FALSE(host_.resume());
-  EXPECT_TRUE(host_.resume());
-  host_.poll(start + std::chrono::seconds(1), random_, network_, 100);
+TEST_F(MachineTest, PausedProcessIsNotPolledAndKeepsDatagrams) {
+  machine_.start(options(), start);
+  machine_.poll(start, random_, network_, 100);
+  EXPECT_TRUE(machine_.pause());
+  EXPECT_FALSE(machine_.pause()) << "nested: no change";
+  machine_.put(ping(), network_);
+  EXPECT_FALSE(machine_.ready(start + std::chrono::hours(1)));
+  EXPECT_FALSE(machine_.resume());
+  EXPECT_TRUE(machine_.resume());
+  machine_.poll(start + std::chrono::seconds(1), random_, network_, 100);
   EXPECT_EQ(recorder_.packets.size(), 1U);
 }
 
-TEST_F(HostTest, IgnoresCallsWithoutProcess) {
-  host_.put(ping(), network_);
-  EXPECT_FALSE(host_.ready(start));
-  EXPECT_EQ(host_.next_due(), Instant::max());
-  EXPECT_FALSE(host_.send({}));
-  EXPECT_FALSE(host_.pause());
-  host_.start(options(), start);
-  host_.put(ping(), network_);
-  host_.stop();
-  EXPECT_EQ(host_.next_due(), Instant::max());
+TEST_F(MachineTest, IgnoresCallsWithoutProcess) {
+  machine_.put(ping(), network_);
+  EXPECT_FALSE(machine_.ready(start));
+  EXPECT_EQ(machine_.next_due(), Instant::max());
+  EXPECT_FALSE(machine_.send({}));
+  EXPECT_FALSE(machine_.pause());
+  machine_.start(options(), start);
+  machine_.put(ping(), network_);
+  machine_.stop();
+  EXPECT_EQ(machine_.next_due(), Instant::max());
 }
 
 }  // namespace

@@ -12,8 +12,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 struct Cost {
-  double bytes = 0;  // per change and member, excluding background traffic
-  Duration usual{};  // median time to reach all nodes; as in Serf, gossip occasionally misses one
+  double bytes = 0;   // per change and member, excluding background traffic
+  Duration median{};  // median time to reach all nodes; as in Serf, gossip occasionally misses one
 };
 
 // Changes the tags of one node after another, and waits until each change has reached all nodes.
@@ -26,32 +26,33 @@ Cost cost_of_changes(WorldOptions options, std::size_t changes) {
       [&](NodeId, const Endpoint&, Bytes packet) { bytes += static_cast<double>(packet.size()); });
   constexpr Duration quiet = seconds(10);
   world.run_until(world.now() + quiet);
-  const double idle_a_second = bytes / 10;
+  const double idle_per_second = bytes / 10;
 
-  std::size_t told = 0;
+  std::size_t received = 0;
   world.set_event_hook([&](Instant, NodeId node, const Event& event) {
     const auto* member = event.as<events::Member>();
-    told += member != nullptr && member->change == MemberEventKind::update &&
-                    member->name != name_of(node)
-                ? 1u
-                : 0u;
+    received += member != nullptr && member->change == MemberEventKind::update &&
+                        member->name != name_of(node)
+                    ? 1u
+                    : 0u;
   });
   bytes = 0;
   const Instant begin = world.now();
   std::vector<Duration> times;
   for (std::size_t i = 0; i < changes; ++i) {
     const Instant changed = world.now();
-    told = 0;
+    received = 0;
     EXPECT_TRUE(world.set_meta(NodeId{static_cast<std::uint16_t>(i)}));
-    EXPECT_TRUE(world.run_until(changed + seconds(30), [&] { return told + 1 >= options.nodes; }));
+    EXPECT_TRUE(
+        world.run_until(changed + seconds(30), [&] { return received + 1 >= options.nodes; }));
     times.push_back(world.now() - changed);
     world.run_until(changed + seconds(5));
   }
-  const double idle = idle_a_second * std::chrono::duration<double>(world.now() - begin).count();
+  const double idle = idle_per_second * std::chrono::duration<double>(world.now() - begin).count();
   EXPECT_EQ(world.checkers().violations().count(), 0u);
   std::ranges::sort(times);
   return {.bytes = (bytes - idle) / static_cast<double>(changes * options.nodes),
-          .usual = times[times.size() / 2]};
+          .median = times[times.size() / 2]};
 }
 
 TEST(MemberGossip, CostsHalfOfSerfAndSpreadsFaster) {
@@ -61,7 +62,7 @@ TEST(MemberGossip, CostsHalfOfSerfAndSpreadsFaster) {
   options.serf_share = 1;
   const Cost serfs = cost_of_changes(options, 20);
   EXPECT_LT(ours.bytes, serfs.bytes * 0.5);
-  EXPECT_LT(ours.usual, serfs.usual * 0.7);
+  EXPECT_LT(ours.median, serfs.median * 0.7);
 }
 
 TEST(MemberGossip, ReachesAllNodesDespiteLoss) {
@@ -71,16 +72,16 @@ TEST(MemberGossip, ReachesAllNodesDespiteLoss) {
   Random random = Random(options.seed).fork("test");
   settle(world, random);
   world.network().conditions().loss = 0.2;
-  std::size_t told = 0;
+  std::size_t received = 0;
   world.set_event_hook([&](Instant, NodeId node, const Event& event) {
     const auto* member = event.as<events::Member>();
     const bool update = member != nullptr && member->change == MemberEventKind::update;
-    told += update && member->name != name_of(node) ? 1u : 0u;
+    received += update && member->name != name_of(node) ? 1u : 0u;
   });
   for (std::uint16_t i = 0; i < 10; ++i) {
-    told = 0;
+    received = 0;
     ASSERT_TRUE(world.set_meta(NodeId{i}));
-    EXPECT_TRUE(world.run_until(world.now() + seconds(30), [&] { return told >= 47; })) << i;
+    EXPECT_TRUE(world.run_until(world.now() + seconds(30), [&] { return received >= 47; })) << i;
   }
 }
 

@@ -42,7 +42,7 @@ class NetworkTest : public testing::Test {
 
 TEST_F(NetworkTest, DeliversWithLatency) {
   Network network(links_, Random(1), true, report_);
-  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("hello")), Fate::sent);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("hello")), SendResult::sent);
   const std::vector<Arrived> arrived = drain(network);
   ASSERT_EQ(arrived.size(), 1U);
   EXPECT_EQ(arrived[0].text, "hello");
@@ -113,8 +113,8 @@ TEST_F(NetworkTest, PartitionDropsNewAndInFlightDatagrams) {
   Network network(links_, Random(5), true, report_);
   network.send(now_, a, endpoint_of(b), as_bytes("under way"));
   links_.split(1, {0, 1, 0});
-  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("too late")), Fate::blocked);
-  EXPECT_EQ(network.send(now_, a, endpoint_of(c), as_bytes("same side")), Fate::sent);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("too late")), SendResult::blocked);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(c), as_bytes("same side")), SendResult::sent);
   EXPECT_EQ(texts(network), std::vector<std::string>{"same side"});
   EXPECT_EQ(report_[Count::partition_drops], 2U);
 }
@@ -122,8 +122,8 @@ TEST_F(NetworkTest, PartitionDropsNewAndInFlightDatagrams) {
 TEST_F(NetworkTest, OneWayBlockKeepsReverseDirection) {
   Network network(links_, Random(6), true, report_);
   links_.close(a, b);
-  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("no")), Fate::blocked);
-  EXPECT_EQ(network.send(now_, b, endpoint_of(a), as_bytes("yes")), Fate::sent);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("no")), SendResult::blocked);
+  EXPECT_EQ(network.send(now_, b, endpoint_of(a), as_bytes("yes")), SendResult::sent);
   EXPECT_EQ(texts(network), std::vector<std::string>{"yes"});
 }
 
@@ -144,13 +144,14 @@ TEST_F(NetworkTest, DisablingOneFaultDoesNotAffectOthers) {
 
 TEST_F(NetworkTest, RejectsOverflowAndUnknownAddresses) {
   Network network(links_, Random(8), true, report_, 2);
-  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("1")), Fate::sent);
-  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("2")), Fate::sent);
-  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("3")), Fate::overflow);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("1")), SendResult::sent);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("2")), SendResult::sent);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("3")), SendResult::overflow);
   EXPECT_EQ(network.in_flight(), 2U);
   EXPECT_EQ(network.send(now_, a, {IpAddress::v4(192, 168, 0, 1), 7946}, as_bytes("4")),
-            Fate::misaddressed);
-  EXPECT_EQ(network.send(now_, a, {endpoint_of(b).address, 1}, as_bytes("5")), Fate::misaddressed);
+            SendResult::misaddressed);
+  EXPECT_EQ(network.send(now_, a, {endpoint_of(b).address, 1}, as_bytes("5")),
+            SendResult::misaddressed);
 }
 
 }  // namespace

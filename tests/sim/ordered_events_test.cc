@@ -43,7 +43,7 @@ class OrderedNode : public HoldbackQueue::Reader {
     EXPECT_LT(last, found->mark) << name << " reordered events from " << found->sender;
     last = found->mark;
     for (const std::size_t earlier : found->seen) {
-      EXPECT_TRUE(delivered.contains(earlier) || delivered_optimistic > 0)
+      EXPECT_TRUE(delivered.contains(earlier) || delivered_unstamped > 0)
           << name << " delivered an event before its causal predecessor";
     }
   }
@@ -55,7 +55,7 @@ class OrderedNode : public HoldbackQueue::Reader {
   std::set<std::size_t> delivered;
   std::map<std::pair<std::string, Order>, Hlc> last_of;
   std::uint64_t gaps = 0;
-  std::size_t delivered_optimistic = 0;  // delivered as plain events before their stamps arrived
+  std::size_t delivered_unstamped = 0;  // delivered as plain events before their stamps arrived
 
  private:
   std::vector<StampedEvent>& sent_;
@@ -94,19 +94,19 @@ TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
   }
   // Serf peers neither publish nor order these events. A push/pull with a Serf peer transfers
   // events without their stamps.
-  const auto stranger = [&](std::size_t node) {
+  const auto runs_serf = [&](std::size_t node) {
     return Random(cluster.seed).fork("stranger", node).chance(cluster.serf_share);
   };
   std::size_t unstamped = 0;
   world.set_event_hook([&](Instant now, NodeId node, const Event& event) {
     const auto* const user = event.as<events::User>();
-    if (user == nullptr || stranger(index_of(node))) return;
+    if (user == nullptr || runs_serf(index_of(node))) return;
     const auto stamp = decode_stamp(user->stamp);
     if (!stamp) {
       ++unstamped;
       return;
     }
-    nodes[index_of(node)]->delivered_optimistic += user->repeated;
+    nodes[index_of(node)]->delivered_unstamped += user->repeated;
     nodes[index_of(node)]->holdback.take(now, clock(world),
                                          {.raw_stamp = user->stamp,
                                           .stamp = *stamp,
@@ -152,7 +152,7 @@ TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
     if (i == 100) world.links().heal(1);
     std::size_t sender = 0;
     do sender = static_cast<std::size_t>(random.below(cluster.nodes));
-    while (stranger(sender));
+    while (runs_serf(sender));
     publish(sender);
     pass(milliseconds(50 + static_cast<int>(random.below(100))));
   }
@@ -160,9 +160,9 @@ TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
   pass(seconds(20));
 
   for (std::size_t i = 0; i < cluster.nodes; ++i) {
-    if (stranger(i)) continue;
+    if (runs_serf(i)) continue;
     EXPECT_EQ(nodes[i]->gaps, 0u) << nodes[i]->name;
-    EXPECT_EQ(nodes[i]->delivered.size() + nodes[i]->delivered_optimistic, sent.size())
+    EXPECT_EQ(nodes[i]->delivered.size() + nodes[i]->delivered_unstamped, sent.size())
         << nodes[i]->name;
   }
   EXPECT_TRUE(cluster.serf_share > 0 || unstamped == 0) << unstamped;

@@ -22,9 +22,9 @@ TEST(Process, EngineReportsLocalMemberAsAlive) {
   Process process(options_of(NodeId{3}), start);
   std::vector<std::byte> buffer(options_of(NodeId{3}).tx_buffer_bytes());
   TxPacket tx_buffer{.to = {}, .buffer = buffer};
-  const PollResult turn = process.engine().shard().poll(start, {}, {&tx_buffer, 1});
-  EXPECT_EQ(turn.tx_count, 0U) << "a node without peers must send nothing";
-  EXPECT_GT(turn.next_due, start);
+  const PollResult result = process.engine().shard().poll(start, {}, {&tx_buffer, 1});
+  EXPECT_EQ(result.tx_count, 0U) << "a node without peers must send nothing";
+  EXPECT_GT(result.next_due, start);
   bool knows_itself = false;
   process.engine().events().drain(100, [&](const Event& event) {
     const auto* const member = event.as<events::Member>();
@@ -36,7 +36,7 @@ TEST(Process, EngineReportsLocalMemberAsAlive) {
 
 TEST(Process, NewProcessStartsFromZeroedMemory) {
   const Instant start{std::chrono::hours(1)};
-  for (int life = 0; life < 3; ++life) {
+  for (int run = 0; run < 3; ++run) {
     auto process = std::make_unique<Process>(options_of(NodeId{1}), start);
     std::size_t events = 0;
     process->engine().events().drain(100, [&](const Event&) { ++events; });

@@ -17,14 +17,14 @@ class QueryCheckerTest : public testing::Test {
     for (const NodeId node : {a, b, c}) checker_.on_start(node);
   }
   // Sends the test's only query from node a, with request id 7 and a timeout of two seconds.
-  void ask(Question question = {}) {
+  void send_query(QuerySpec question = {}) {
     question.name = "q";
     question.payload = "p";
     question.timeout = seconds(2);
-    checker_.on_asked(now_, a, 7, question);
+    checker_.on_sent(now_, a, 7, question);
     checker_.on_command_done(now_, a, {.request_id = 7});
   }
-  void hear(NodeId observer, std::string_view payload = "p", std::uint32_t filters = 0) {
+  void receive(NodeId observer, std::string_view payload = "p", std::uint32_t filters = 0) {
     events::Query event;
     event.name = "q";
     event.payload = as_bytes(payload);
@@ -53,192 +53,192 @@ class QueryCheckerTest : public testing::Test {
 };
 
 TEST_F(QueryCheckerTest, AcceptsValidQuery) {
-  ask();
+  send_query();
   ack(a);  // the sender acks before it reports the query
-  for (const NodeId node : {a, b, c}) hear(node);
+  for (const NodeId node : {a, b, c}) receive(node);
   ack(b);
-  checker_.on_answered(now_, b, "q", "yes");
+  checker_.on_responded(now_, b, "q", "yes");
   respond(b, "yes");
   now_ += seconds(2);
   EXPECT_EQ(checker_.unfinished(now_ + seconds(2), a, seconds(1)), 1U);
   end();
-  checker_.expect_answers(now_, "q", seconds(3));
+  checker_.expect_replies(now_, "q", seconds(3));
   EXPECT_EQ(checker_.unfinished(now_ + seconds(2), a, seconds(1)), 0U);
   EXPECT_TRUE(checker_.is_over("q"));
-  EXPECT_EQ(checker_.heard_by("q"), 3U);
+  EXPECT_EQ(checker_.received_by("q"), 3U);
   EXPECT_EQ(checker_.responses("q"), 1U);
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(QueryCheckerTest, ReportsQueryThatWasNeverSent) {
-  hear(b);
-  expect_only(Rule::foreign_query);
+  receive(b);
+  expect_only(Rule::unexpected_query);
 }
 
 TEST_F(QueryCheckerTest, ReportsQueryWithWrongPayload) {
-  ask();
-  hear(b, "other");
-  expect_only(Rule::foreign_query);
+  send_query();
+  receive(b, "other");
+  expect_only(Rule::unexpected_query);
 }
 
 TEST_F(QueryCheckerTest, ReportsQueryAtFilteredOutNode) {
-  ask({.nodes = {a, c}});
-  hear(c);
+  send_query({.nodes = {a, c}});
+  receive(c);
   EXPECT_EQ(violations_.count(), 0U);
-  hear(b);
-  expect_only(Rule::foreign_query);
+  receive(b);
+  expect_only(Rule::unexpected_query);
 }
 
 TEST_F(QueryCheckerTest, RequiresTagFilterToReachApplication) {
-  ask({.tagged = b});
-  hear(b, "p", 1);
-  hear(c, "p", 1);
+  send_query({.tagged = b});
+  receive(b, "p", 1);
+  receive(c, "p", 1);
   EXPECT_EQ(violations_.count(), 0U);
-  hear(a);  // as if the filter had been lost
-  expect_only(Rule::foreign_query);
+  receive(a);  // as if the filter had been lost
+  expect_only(Rule::unexpected_query);
 }
 
 TEST_F(QueryCheckerTest, ReportsQueryDeliveredTwiceToOneProcess) {
-  ask();
-  hear(b);
+  send_query();
+  receive(b);
   checker_.on_start(b);
-  hear(b);  // another process
+  receive(b);  // another process
   EXPECT_EQ(violations_.count(), 0U);
-  hear(b);
+  receive(b);
   expect_only(Rule::query_twice);
 }
 
 TEST_F(QueryCheckerTest, ReportsAckThatWasNeverSent) {
-  ask();
+  send_query();
   ack(b);
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsUnrequestedAck) {
-  ask({.want_acks = false});
-  hear(b);
+  send_query({.want_acks = false});
+  receive(b);
   ack(b);
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, AcceptsAckForTagFilterOnlyFromApplication) {
-  ask({.tagged = b});
-  hear(b, "p", 1);
+  send_query({.tagged = b});
+  receive(b, "p", 1);
   checker_.on_acknowledged(now_, b, "q");
   ack(b);
   EXPECT_EQ(violations_.count(), 0U);
   ack(c);
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsResponseThatWasNeverSent) {
-  ask();
-  hear(b);
-  checker_.on_answered(now_, b, "q", "yes");
+  send_query();
+  receive(b);
+  checker_.on_responded(now_, b, "q", "yes");
   respond(b, "no");
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsResponseToRestartedSender) {
-  ask();
-  hear(b);
-  checker_.on_answered(now_, b, "q", "yes");
+  send_query();
+  receive(b);
+  checker_.on_responded(now_, b, "q", "yes");
   checker_.on_start(a);
   respond(b, "yes");
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsResponseToUnknownQuery) {
   request_id_ = 8;
   respond(b, "yes");
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsResponseFromUnknownMember) {
-  ask();
+  send_query();
   checker_.on_response(now_, a, std::nullopt, {.request_id = request_id_});
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsDuplicateResponse) {
-  ask();
-  hear(b);
-  checker_.on_answered(now_, b, "q", "yes");
+  send_query();
+  receive(b);
+  checker_.on_responded(now_, b, "q", "yes");
   respond(b, "yes");
   respond(b, "yes");
-  expect_only(Rule::answer_twice);
+  expect_only(Rule::reply_twice);
 }
 
 TEST_F(QueryCheckerTest, ReportsDuplicateAck) {
-  ask();
-  hear(b);
+  send_query();
+  receive(b);
   ack(b);
   ack(b);
-  expect_only(Rule::answer_twice);
+  expect_only(Rule::reply_twice);
 }
 
 TEST_F(QueryCheckerTest, ReportsResponseAfterDeadline) {
-  ask();
-  hear(b);
+  send_query();
+  receive(b);
   now_ += seconds(2);
   ack(b);
   EXPECT_EQ(violations_.count(), 0U);
   now_ += Duration(1);
-  checker_.on_answered(now_, b, "q", "yes");
+  checker_.on_responded(now_, b, "q", "yes");
   respond(b, "yes");
   expect_only(Rule::query_end);
 }
 
 TEST_F(QueryCheckerTest, ReportsAckAfterQueryDone) {
-  ask();
-  hear(b);
+  send_query();
+  receive(b);
   now_ += seconds(2);
   end();
   ack(b);
-  expect_only(Rule::foreign_answer);
+  expect_only(Rule::unexpected_reply);
 }
 
 TEST_F(QueryCheckerTest, ReportsAcceptedInvalidResponse) {
-  ask();
-  checker_.on_bad_answer(8, "q");
-  checker_.on_bad_answer(9, "q");
+  send_query();
+  checker_.on_invalid_response(8, "q");
+  checker_.on_invalid_response(9, "q");
   checker_.on_command_done(now_, b, {.request_id = 8, .result = CommandResult::too_late});
   EXPECT_EQ(violations_.count(), 0U);
   checker_.on_command_done(now_, b, {.request_id = 9, .result = CommandResult::ok});
-  expect_only(Rule::bad_answer_taken);
+  expect_only(Rule::invalid_response_accepted);
 }
 
 TEST_F(QueryCheckerTest, ReportsEndBeforeTimeout) {
-  ask();
+  send_query();
   now_ += seconds(1);
   end();
   expect_only(Rule::query_end);
 }
 
 TEST_F(QueryCheckerTest, DoesNotRequireResponseSentNearDeadline) {
-  ask();
-  hear(b);
+  send_query();
+  receive(b);
   ack(b);
   now_ += milliseconds(1'900);
-  checker_.on_answered(now_, b, "q", "yes");
+  checker_.on_responded(now_, b, "q", "yes");
   now_ += milliseconds(300);  // the end is reported shortly after the deadline
   end();
-  checker_.expect_answers(now_, "q", milliseconds(150));
+  checker_.expect_replies(now_, "q", milliseconds(150));
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(QueryCheckerTest, ReportsLostAckAndResponse) {
-  ask();
-  hear(b);
-  checker_.on_answered(now_, b, "q", "yes");
+  send_query();
+  receive(b);
+  checker_.on_responded(now_, b, "q", "yes");
   now_ += seconds(2);
   end();
-  checker_.expect_answers(now_, "q", seconds(3));  // sent too late to be required
+  checker_.expect_replies(now_, "q", seconds(3));  // sent too late to be required
   EXPECT_EQ(violations_.count(), 0U);
-  checker_.expect_answers(now_, "q", seconds(1));
+  checker_.expect_replies(now_, "q", seconds(1));
   ASSERT_EQ(violations_.count(), 2U);  // the ack and the response
-  EXPECT_EQ(violations_.kept()[0].rule, Rule::answer_lost);
-  EXPECT_EQ(violations_.kept()[1].rule, Rule::answer_lost);
+  EXPECT_EQ(violations_.kept()[0].rule, Rule::reply_lost);
+  EXPECT_EQ(violations_.kept()[1].rule, Rule::reply_lost);
 }
 
 }  // namespace

@@ -9,45 +9,45 @@ namespace {
 
 using std::chrono::seconds;
 
-class QuestionsTest : public testing::Test {
+class QueryWorkloadTest : public testing::Test {
  protected:
-  QuestionsTest() {
+  QueryWorkloadTest() {
     for (const NodeId node : world_.all_nodes()) world_.start(node);
     world_.run_until(world_.now() + seconds(20));
   }
   // Sends a query and runs past its timeout.
-  void ask(const Question& question) {
-    ASSERT_TRUE(questions_.ask(a, question));
+  void ask(const QuerySpec& question) {
+    ASSERT_TRUE(workload_.ask(a, question));
     world_.run_until(world_.now() + seconds(20));
     EXPECT_TRUE(queries_.is_over(question.name));
     EXPECT_EQ(world_.checkers().violations().count(), 0U);
   }
 
   World world_{{.seed = 4, .nodes = 4, .swim = {}, .serf = {}, .label = {}}};
-  QueryWorkload questions_{world_, Random(9)};
+  QueryWorkload workload_{world_, Random(9)};
   const QueryChecker& queries_ = world_.checkers().queries();
 };
 
-TEST_F(QuestionsTest, AllNodesReceiveQueryAndMostRespond) {
-  std::size_t answers = 0;
+TEST_F(QueryWorkloadTest, AllNodesReceiveQueryAndMostRespond) {
+  std::size_t responses = 0;
   for (int i = 0; i < 10; ++i) {
     const std::string name = "q" + std::to_string(i);
     ask({.name = name, .payload = "p", .timeout = seconds(3), .relay_factor = 2});
-    EXPECT_EQ(queries_.heard_by(name), 4U) << name;
-    answers += queries_.responses(name);
+    EXPECT_EQ(queries_.received_by(name), 4U) << name;
+    responses += queries_.responses(name);
   }
   // One response in ten is oversized. One in five is delayed and may miss the deadline.
-  EXPECT_GT(answers, 20U);
-  EXPECT_LT(answers, 40U);
-  EXPECT_GT(world_.report()[Count::answers_refused], 0U);
+  EXPECT_GT(responses, 20U);
+  EXPECT_LT(responses, 40U);
+  EXPECT_GT(world_.report()[Count::responses_rejected], 0U);
 }
 
-TEST_F(QuestionsTest, NodeFilterReachesOnlyNamedNodes) {
+TEST_F(QueryWorkloadTest, NodeFilterReachesOnlyNamedNodes) {
   ask({.name = "q", .payload = "p", .nodes = {b, c}, .timeout = seconds(3)});
-  EXPECT_EQ(queries_.heard_by("q"), 2U);
+  EXPECT_EQ(queries_.received_by("q"), 2U);
 }
 
-TEST_F(QuestionsTest, TagFilterGetsRepliesOnlyFromMatchingNode) {
+TEST_F(QueryWorkloadTest, TagFilterGetsRepliesOnlyFromMatchingNode) {
   std::uint64_t acks = 0;
   for (int i = 0; i < 5; ++i) {
     const std::string name = "q" + std::to_string(i);
@@ -57,9 +57,9 @@ TEST_F(QuestionsTest, TagFilterGetsRepliesOnlyFromMatchingNode) {
   }
 }
 
-TEST_F(QuestionsTest, StoppedNodeCannotSendQuery) {
+TEST_F(QueryWorkloadTest, StoppedNodeCannotSendQuery) {
   world_.stop(a, false);
-  EXPECT_FALSE(questions_.ask(a, {.name = "q"}));
+  EXPECT_FALSE(workload_.ask(a, {.name = "q"}));
   EXPECT_EQ(queries_.question("q"), nullptr);
 }
 

@@ -14,8 +14,8 @@ class SerfCheckerTest : public testing::Test {
     checker_.on_start(a, "meta-a");
     checker_.on_start(b, "meta-b");
   }
-  void say(NodeId observer, NodeId subject, std::optional<MemberEventKind> change,
-           MemberStatus status) {
+  void report(NodeId observer, NodeId subject, std::optional<MemberEventKind> change,
+              MemberStatus status) {
     events::Member event;
     event.change = change;
     event.status = status;
@@ -23,7 +23,8 @@ class SerfCheckerTest : public testing::Test {
     event.meta = as_bytes(meta_);
     checker_.on_member(now_, observer, subject, event);
   }
-  void hear(NodeId observer, std::string_view name, std::string_view payload, std::uint64_t time) {
+  void deliver(NodeId observer, std::string_view name, std::string_view payload,
+               std::uint64_t time) {
     events::User event;
     event.name = name;
     event.payload = as_bytes(payload);
@@ -44,32 +45,32 @@ class SerfCheckerTest : public testing::Test {
 
 TEST_F(SerfCheckerTest, AcceptsValidLifecycle) {
   using enum MemberStatus;
-  say(a, b, MemberEventKind::join, alive);
-  say(a, b, MemberEventKind::failed, failed);
-  say(a, b, MemberEventKind::join, alive);
-  say(a, b, std::nullopt, leaving);
-  say(a, b, MemberEventKind::leave, left);
-  say(a, b, MemberEventKind::join, alive);
+  report(a, b, MemberEventKind::join, alive);
+  report(a, b, MemberEventKind::failed, failed);
+  report(a, b, MemberEventKind::join, alive);
+  report(a, b, std::nullopt, leaving);
+  report(a, b, MemberEventKind::leave, left);
+  report(a, b, MemberEventKind::join, alive);
   checker_.on_meta(b, "newer");
   meta_ = "newer";
-  say(a, b, MemberEventKind::update, alive);
+  report(a, b, MemberEventKind::update, alive);
   EXPECT_EQ(checker_.row(a, b).meta, "newer");
-  say(a, b, MemberEventKind::failed, failed);
-  say(a, b, MemberEventKind::leave, left);
+  report(a, b, MemberEventKind::failed, failed);
+  report(a, b, MemberEventKind::leave, left);
   EXPECT_EQ(checker_.rows(a, left), 1U);
-  say(a, b, MemberEventKind::reap, left);
+  report(a, b, MemberEventKind::reap, left);
   EXPECT_EQ(checker_.rows(a), 0U);
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(SerfCheckerTest, ReportsImpossibleTransitions) {
   using enum MemberStatus;
-  say(a, b, MemberEventKind::failed, failed);  // never joined
-  say(a, b, MemberEventKind::failed, failed);  // twice
-  say(a, b, MemberEventKind::join, alive);
-  say(a, b, MemberEventKind::join, alive);    // twice
-  say(a, b, MemberEventKind::leave, left);    // without leaving or failing
-  say(a, b, MemberEventKind::update, alive);  // valid: an update keeps the status
+  report(a, b, MemberEventKind::failed, failed);  // never joined
+  report(a, b, MemberEventKind::failed, failed);  // twice
+  report(a, b, MemberEventKind::join, alive);
+  report(a, b, MemberEventKind::join, alive);    // twice
+  report(a, b, MemberEventKind::leave, left);    // without leaving or failing
+  report(a, b, MemberEventKind::update, alive);  // valid: an update keeps the status
   EXPECT_EQ(violations_.count(), 5U);
   for (const Violation& each : violations_.kept()) {
     EXPECT_EQ(each.rule, Rule::impossible_status);
@@ -77,38 +78,38 @@ TEST_F(SerfCheckerTest, ReportsImpossibleTransitions) {
 }
 
 TEST_F(SerfCheckerTest, ReportsLocalMemberLeavingWithoutLeave) {
-  say(b, b, MemberEventKind::join, MemberStatus::alive);
-  say(b, b, std::nullopt, MemberStatus::leaving);
+  report(b, b, MemberEventKind::join, MemberStatus::alive);
+  report(b, b, std::nullopt, MemberStatus::leaving);
   expect_only(Rule::self_not_alive);
   checker_.on_leave(b);
-  say(b, b, std::nullopt, MemberStatus::leaving);
+  report(b, b, std::nullopt, MemberStatus::leaving);
   EXPECT_EQ(violations_.count(), 1U);
 }
 
 TEST_F(SerfCheckerTest, ReportsUnknownEndpoint) {
   endpoint_ = endpoint_of(a);
-  say(a, b, MemberEventKind::join, MemberStatus::alive);
-  expect_only(Rule::foreign_endpoint);
+  report(a, b, MemberEventKind::join, MemberStatus::alive);
+  expect_only(Rule::unexpected_endpoint);
 }
 
 TEST_F(SerfCheckerTest, ReportsUnknownMetadata) {
   meta_ = "meta-a";
-  say(a, b, MemberEventKind::join, MemberStatus::alive);
-  expect_only(Rule::foreign_meta);
+  report(a, b, MemberEventKind::join, MemberStatus::alive);
+  expect_only(Rule::unexpected_meta);
 }
 
 TEST_F(SerfCheckerTest, ReportsDuplicateAndUnsentUserEvents) {
   checker_.on_user_event_sent("deploy", "v1");
-  hear(a, "deploy", "v1", 3);
-  hear(b, "deploy", "v1", 3);
+  deliver(a, "deploy", "v1", 3);
+  deliver(b, "deploy", "v1", 3);
   EXPECT_EQ(violations_.count(), 0U);
   EXPECT_EQ(checker_.deliveries(a, "deploy"), 1U);
-  hear(a, "deploy", "v1", 3);
+  deliver(a, "deploy", "v1", 3);
   expect_only(Rule::event_twice);
-  hear(a, "deploy", "v2", 3);
-  EXPECT_EQ(violations_.kept().back().rule, Rule::foreign_event);
+  deliver(a, "deploy", "v2", 3);
+  EXPECT_EQ(violations_.kept().back().rule, Rule::unexpected_event);
   checker_.on_start(a, "meta-a");
-  hear(a, "deploy", "v1", 3);  // a new process may deliver it again
+  deliver(a, "deploy", "v1", 3);  // a new process may deliver it again
   EXPECT_EQ(violations_.count(), 2U);
 }
 

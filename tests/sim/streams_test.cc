@@ -13,10 +13,10 @@ using Kind = StreamEvent::Kind;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr StreamId dialled{5};
+constexpr StreamId dialed{5};
 
 // A stream event that one side received.
-struct Heard {
+struct SeenStreamEvent {
   Instant at;
   NodeId node;
   Kind kind;
@@ -32,7 +32,7 @@ class StreamsTest : public testing::Test {
   }
   void op(NodeId node, StreamOp op) { streams_.submit(now_, node, {&op, 1}); }
   void connect(NodeId from, NodeId to) {
-    op(from, {StreamOp::Kind::connect, dialled, endpoint_of(to), {}});
+    op(from, {StreamOp::Kind::connect, dialed, endpoint_of(to), {}});
   }
   void write(NodeId node, StreamId id, std::string_view text) {
     op(node, {StreamOp::Kind::write, id, {}, as_bytes(text)});
@@ -46,8 +46,8 @@ class StreamsTest : public testing::Test {
     while (streams_.next_due() <= end) {
       now_ = std::max(now_, streams_.next_due());
       while (std::optional<StreamDelivery> each = streams_.pop_due(now_)) {
-        heard_.push_back({now_, each->node, each->event.kind, each->event.stream,
-                          each->event.error_number, each->event.bytes.size()});
+        seen_.push_back({now_, each->node, each->event.kind, each->event.stream,
+                         each->event.error_number, each->event.bytes.size()});
         if (each->event.kind == Kind::accepted) accepted_ = each->event.stream;
         if (each->event.kind == Kind::readable) {
           read_[index_of(each->node)] += as_text(each->event.bytes);
@@ -57,12 +57,12 @@ class StreamsTest : public testing::Test {
     now_ = end;
   }
   std::size_t count(NodeId node, Kind kind) const {
-    return static_cast<std::size_t>(
-        std::count_if(heard_.begin(), heard_.end(),
-                      [&](const Heard& each) { return each.node == node && each.kind == kind; }));
+    return static_cast<std::size_t>(std::count_if(
+        seen_.begin(), seen_.end(),
+        [&](const SeenStreamEvent& each) { return each.node == node && each.kind == kind; }));
   }
-  const Heard* first(NodeId node, Kind kind) const {
-    for (const Heard& each : heard_) {
+  const SeenStreamEvent* first(NodeId node, Kind kind) const {
+    for (const SeenStreamEvent& each : seen_) {
       if (each.node == node && each.kind == kind) return &each;
     }
     return nullptr;
@@ -72,7 +72,7 @@ class StreamsTest : public testing::Test {
   Report report_;
   Streams streams_{links_, Random(11), report_};
   Instant now_{seconds(1)};
-  std::vector<Heard> heard_;
+  std::vector<SeenStreamEvent> seen_;
   std::string read_[3];
   StreamId accepted_{};
 };
@@ -86,7 +86,7 @@ TEST_F(StreamsTest, ConnectsAndCarriesBothWaysInOrder) {
 
   std::string request;
   for (int i = 0; i < 3000; ++i) request += std::to_string(i) + ",";
-  write(a, dialled, request);
+  write(a, dialed, request);
   run(seconds(1));
   EXPECT_EQ(read_[1], request);
   EXPECT_EQ(count(a, Kind::written), 1U);
@@ -105,8 +105,8 @@ TEST_F(StreamsTest, FinishDuringWriteDeliversAllBytes) {
   connect(a, b);
   run(milliseconds(50));
   const std::string big(300'000, 'x');  // several windows
-  write(a, dialled, big);
-  finish(a, dialled);
+  write(a, dialed, big);
+  finish(a, dialed);
   run(seconds(5));
   EXPECT_EQ(read_[1].size(), big.size());
   EXPECT_EQ(count(a, Kind::written), 1U);
@@ -124,14 +124,14 @@ TEST_F(StreamsTest, ConnectWithoutListenerIsRefused) {
 }
 
 TEST_F(StreamsTest, UnknownAddressIsUnreachable) {
-  op(a, {StreamOp::Kind::connect, dialled, {IpAddress::v4(192, 168, 1, 1), 1}, {}});
+  op(a, {StreamOp::Kind::connect, dialed, {IpAddress::v4(192, 168, 1, 1), 1}, {}});
   run();
   ASSERT_NE(first(a, Kind::failed), nullptr);
   EXPECT_EQ(first(a, Kind::failed)->error_number, EHOSTUNREACH);
 }
 
 TEST_F(StreamsTest, ConnectToPoweredOffMachineTimesOut) {
-  links_.set_dark(b, true);
+  links_.set_powered_off(b, true);
   streams_.set_running(now_, b, false);
   connect(a, b);
   run(seconds(20));
@@ -153,7 +153,7 @@ TEST_F(StreamsTest, ConnectSurvivesShortPartition) {
 
 TEST_F(StreamsTest, CloseCancelsPendingConnect) {
   connect(a, b);
-  close(a, dialled);
+  close(a, dialed);
   run();
   EXPECT_EQ(count(a, Kind::connected), 0U);
   EXPECT_EQ(count(b, Kind::accepted), 0U);
@@ -177,7 +177,7 @@ TEST_F(StreamsTest, CrashResetsPeerAndFreesStreamId) {
 TEST_F(StreamsTest, WriteToClosedPeerEndsStream) {
   connect(a, b);
   run(milliseconds(50));
-  write(a, dialled, "discarded");
+  write(a, dialed, "discarded");
   close(b, accepted_);
   run(milliseconds(50));
   EXPECT_EQ(read_[1], "");
@@ -189,7 +189,7 @@ TEST_F(StreamsTest, PausedReaderClosesWindow) {
   run(milliseconds(50));
   streams_.set_paused(now_, b, true);
   const std::string big(200'000, 'y');
-  write(a, dialled, big);
+  write(a, dialed, big);
   run(seconds(30));
   EXPECT_EQ(read_[1], "");
   EXPECT_EQ(count(a, Kind::written), 0U) << "a write larger than the window must block";
@@ -215,13 +215,13 @@ TEST_F(StreamsTest, BandwidthLimitDelaysDelivery) {
   run(milliseconds(50));
   streams_.conditions().bytes_per_s = 1000;
   const Instant start = now_;
-  write(a, dialled, std::string_view("0123456789"));
+  write(a, dialed, std::string_view("0123456789"));
   const std::string two_kilobytes(2000, 'z');
   run(seconds(1));
-  write(a, dialled, two_kilobytes);
+  write(a, dialed, two_kilobytes);
   run(seconds(30));
   EXPECT_EQ(read_[1].size(), 2010U);
-  EXPECT_GE(heard_.back().at - start, seconds(2));
+  EXPECT_GE(seen_.back().at - start, seconds(2));
 }
 
 TEST_F(StreamsTest, LossDelaysButKeepsOrder) {
@@ -230,7 +230,7 @@ TEST_F(StreamsTest, LossDelaysButKeepsOrder) {
   streams_.conditions().loss = 0.3;
   std::string text;
   for (int i = 0; i < 5000; ++i) text += std::to_string(i) + ";";
-  write(a, dialled, text);
+  write(a, dialed, text);
   run(seconds(60));
   EXPECT_EQ(read_[1], text);
 }
@@ -244,7 +244,7 @@ TEST_F(StreamsTest, PartitionResetsSomeStreamsAndStallsOthers) {
     write(a, id, "before");
     links_.split(1, {0, 1, 1});
     streams_.on_partition(now_);
-    heard_.clear();
+    seen_.clear();
     run(seconds(2));
     links_.heal(1);
     const bool failed = count(a, Kind::failed) == 1;

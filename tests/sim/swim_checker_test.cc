@@ -17,8 +17,8 @@ class SwimCheckerTest : public testing::Test {
   SwimCheckerTest() {
     for (const NodeId node : {a, b, c}) checker_.on_start(node);
   }
-  void say(NodeId observer, TraceKind kind, NodeId subject, std::uint32_t incarnation,
-           std::string_view from = {}) {
+  void report(NodeId observer, TraceKind kind, NodeId subject, std::uint32_t incarnation,
+              std::string_view from = {}) {
     events::Trace event;
     event.kind = kind;
     event.number = incarnation;
@@ -28,10 +28,10 @@ class SwimCheckerTest : public testing::Test {
   void after(Duration time) { now_ += time; }
   // Reports a regular failure: the suspicion starts and expires, and the member is declared dead.
   void die(NodeId observer, NodeId subject, std::uint32_t incarnation, Duration suspicion) {
-    say(observer, TraceKind::suspect_started, subject, incarnation, name_of(observer));
+    report(observer, TraceKind::suspect_started, subject, incarnation, name_of(observer));
     after(suspicion);
-    say(observer, TraceKind::suspect_timed_out, subject, 0);
-    say(observer, TraceKind::member_dead, subject, incarnation, name_of(observer));
+    report(observer, TraceKind::suspect_timed_out, subject, 0);
+    report(observer, TraceKind::member_dead, subject, incarnation, name_of(observer));
   }
   std::vector<Rule> rules() const {
     std::vector<Rule> all;
@@ -49,174 +49,174 @@ class SwimCheckerTest : public testing::Test {
 };
 
 TEST_F(SwimCheckerTest, AcceptsValidLifecycle) {
-  say(a, TraceKind::member_alive, a, 1);
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::suspect_started, b, 1, "n002");
-  say(a, TraceKind::suspect_confirmed, b, 1, "n000");
-  say(b, TraceKind::refuted, b, 2);
-  say(a, TraceKind::member_alive, b, 2);
+  report(a, TraceKind::member_alive, a, 1);
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::suspect_started, b, 1, "n002");
+  report(a, TraceKind::suspect_confirmed, b, 1, "n000");
+  report(b, TraceKind::refuted, b, 2);
+  report(a, TraceKind::member_alive, b, 2);
   EXPECT_EQ(checker_.listed(a), 2U);
   die(a, b, 2, seconds(5));
-  say(c, TraceKind::member_alive, b, 2);
-  say(c, TraceKind::member_dead, b, 2, "n000");
+  report(c, TraceKind::member_alive, b, 2);
+  report(c, TraceKind::member_dead, b, 2, "n000");
   after(seconds(31));
-  say(a, TraceKind::member_reaped, b, 0);
+  report(a, TraceKind::member_reaped, b, 0);
   EXPECT_EQ(checker_.listed(a), 1U);
-  say(a, TraceKind::member_alive, b, 1);  // reaped, so any incarnation is valid
+  report(a, TraceKind::member_alive, b, 1);  // reaped, so any incarnation is valid
   checker_.on_leave(b);
-  say(b, TraceKind::member_alive, b, 1);
-  say(b, TraceKind::member_left, b, 1, "n001");
-  say(a, TraceKind::member_left, b, 1, "n001");
+  report(b, TraceKind::member_alive, b, 1);
+  report(b, TraceKind::member_left, b, 1, "n001");
+  report(a, TraceKind::member_left, b, 1, "n001");
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(SwimCheckerTest, ReportsDecreasingIncarnation) {
-  say(a, TraceKind::member_alive, b, 5);
-  say(a, TraceKind::suspect_started, b, 4, "n002");
-  expect_only(Rule::incarnation_fell);
+  report(a, TraceKind::member_alive, b, 5);
+  report(a, TraceKind::suspect_started, b, 4, "n002");
+  expect_only(Rule::incarnation_decreased);
 }
 
 TEST_F(SwimCheckerTest, ReportsResurrectionAfterDeath) {
-  say(a, TraceKind::member_alive, b, 5);
+  report(a, TraceKind::member_alive, b, 5);
   die(a, b, 5, seconds(5));
-  say(a, TraceKind::member_alive, b, 5);
+  report(a, TraceKind::member_alive, b, 5);
   expect_only(Rule::resurrection);
 }
 
 TEST_F(SwimCheckerTest, ReportsResurrectionAfterLeave) {
   checker_.on_leave(b);
-  say(a, TraceKind::member_alive, b, 5);
-  say(a, TraceKind::member_left, b, 5, "n001");
-  say(a, TraceKind::member_alive, b, 5);
+  report(a, TraceKind::member_alive, b, 5);
+  report(a, TraceKind::member_left, b, 5, "n001");
+  report(a, TraceKind::member_alive, b, 5);
   expect_only(Rule::resurrection);
 }
 
 TEST_F(SwimCheckerTest, ReportsNodeThatSuspectsItself) {
-  say(a, TraceKind::member_alive, a, 1);
-  say(a, TraceKind::suspect_started, a, 1, "n001");
+  report(a, TraceKind::member_alive, a, 1);
+  report(a, TraceKind::suspect_started, a, 1, "n001");
   expect_only(Rule::self_not_alive);
 }
 
 TEST_F(SwimCheckerTest, ReportsLocalMemberLeftWithoutLeave) {
-  say(a, TraceKind::member_alive, a, 1);
+  report(a, TraceKind::member_alive, a, 1);
   checker_.on_leave(a);
   checker_.on_start(a);  // only the previous process received a leave command
-  say(a, TraceKind::member_alive, a, 1);
-  say(a, TraceKind::member_left, a, 1, "n000");
+  report(a, TraceKind::member_alive, a, 1);
+  report(a, TraceKind::member_left, a, 1, "n000");
   expect_only(Rule::self_not_alive);
 }
 
 TEST_F(SwimCheckerTest, ReportsImpossibleTransitions) {
-  say(a, TraceKind::suspect_confirmed, b, 1, "n002");
+  report(a, TraceKind::suspect_confirmed, b, 1, "n002");
   expect_only(Rule::impossible_state);
-  say(a, TraceKind::member_reaped, b, 0);
+  report(a, TraceKind::member_reaped, b, 0);
   EXPECT_EQ(violations_.count(), 2U);
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::member_alive, b, 2);
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_alive, b, 2);
   EXPECT_EQ(violations_.count(), 3U);
-  say(a, TraceKind::suspect_started, c, 1, "n001");
+  report(a, TraceKind::suspect_started, c, 1, "n001");
   EXPECT_EQ(violations_.count(), 4U);
   for (const Rule rule : rules()) EXPECT_EQ(rule, Rule::impossible_state);
 }
 
 TEST_F(SwimCheckerTest, ReportsDeathWithoutSuspicion) {
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::member_dead, b, 1, "n000");
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_dead, b, 1, "n000");
   expect_only(Rule::dead_without_suspicion);
 }
 
 TEST_F(SwimCheckerTest, ReportsDeathLongAfterSuspicionExpired) {
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::suspect_started, b, 1, "n000");
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::suspect_started, b, 1, "n000");
   after(seconds(5));
-  say(a, TraceKind::suspect_timed_out, b, 0);
+  report(a, TraceKind::suspect_timed_out, b, 0);
   after(seconds(1));
-  say(a, TraceKind::member_dead, b, 1, "n000");
+  report(a, TraceKind::member_dead, b, 1, "n000");
   expect_only(Rule::dead_without_suspicion);
 }
 
 TEST_F(SwimCheckerTest, AcceptsOwnEarlierDeadMessage) {
-  say(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_alive, b, 1);
   die(a, b, 1, seconds(5));
   after(seconds(31));
-  say(a, TraceKind::member_reaped, b, 0);
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::member_dead, b, 1, "n000");
+  report(a, TraceKind::member_reaped, b, 0);
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_dead, b, 1, "n000");
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(SwimCheckerTest, ReportsDeathThatAccuserNeverDeclared) {
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::member_dead, b, 1, "n002");
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_dead, b, 1, "n002");
   expect_only(Rule::dead_without_accuser);
 }
 
 TEST_F(SwimCheckerTest, ReportsDeathDeclaredForOtherIncarnation) {
-  say(c, TraceKind::member_alive, b, 1);
+  report(c, TraceKind::member_alive, b, 1);
   die(c, b, 1, seconds(5));
-  say(a, TraceKind::member_alive, b, 2);
-  say(a, TraceKind::member_dead, b, 2, "n002");
+  report(a, TraceKind::member_alive, b, 2);
+  report(a, TraceKind::member_dead, b, 2, "n002");
   expect_only(Rule::dead_without_accuser);
 }
 
 TEST_F(SwimCheckerTest, ReportsLeftWithoutLeaveCommand) {
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::member_left, b, 1, "n001");
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_left, b, 1, "n001");
   expect_only(Rule::left_without_leaving);
 }
 
 TEST_F(SwimCheckerTest, ReportsSuspicionTooShortOrTooLong) {
-  say(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_alive, b, 1);
   die(a, b, 1, seconds(3));
   expect_only(Rule::suspicion_too_short);
-  say(a, TraceKind::member_alive, c, 1);
+  report(a, TraceKind::member_alive, c, 1);
   die(a, c, 1, seconds(25));
   EXPECT_EQ(rules().back(), Rule::suspicion_too_long);
   EXPECT_EQ(violations_.count(), 2U);
 }
 
 TEST_F(SwimCheckerTest, AcceptsLateTimeoutAfterPause) {
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::suspect_started, b, 1, "n000");
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::suspect_started, b, 1, "n000");
   after(seconds(60));
   checker_.on_late(now_, a);
-  say(a, TraceKind::suspect_timed_out, b, 0);
-  say(a, TraceKind::member_dead, b, 1, "n000");
+  report(a, TraceKind::suspect_timed_out, b, 0);
+  report(a, TraceKind::member_dead, b, 1, "n000");
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(SwimCheckerTest, ReportsEarlyReap) {
-  say(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_alive, b, 1);
   die(a, b, 1, seconds(5));
   after(seconds(29));
-  say(a, TraceKind::member_reaped, b, 0);
+  report(a, TraceKind::member_reaped, b, 0);
   expect_only(Rule::reaped_too_early);
 }
 
 TEST_F(SwimCheckerTest, ReportsRefutationWithoutHigherIncarnation) {
-  say(a, TraceKind::refuted, a, 3);
-  say(a, TraceKind::refuted, a, 3);
-  expect_only(Rule::refutation_fell);
+  report(a, TraceKind::refuted, a, 3);
+  report(a, TraceKind::refuted, a, 3);
+  expect_only(Rule::refutation_stale);
 }
 
 TEST_F(SwimCheckerTest, AcceptsDeadMessageDeclaredWhileTracesWereLost) {
   checker_.on_slow_application(a);
   die(a, b, 1, seconds(5));
   checker_.on_start(a);
-  say(a, TraceKind::member_alive, b, 1);
-  say(a, TraceKind::member_dead, b, 1, "n000");
+  report(a, TraceKind::member_alive, b, 1);
+  report(a, TraceKind::member_dead, b, 1, "n000");
   EXPECT_EQ(violations_.count(), 0U);
 }
 
 TEST_F(SwimCheckerTest, AcceptsRefutationFromPreviousNodeOfHostedMember) {
   checker_.on_hosted(c, a);
-  say(a, TraceKind::refuted, c, 2);
+  report(a, TraceKind::refuted, c, 2);
   checker_.on_hosted(c, b);
-  say(b, TraceKind::refuted, c, 4);
-  say(a, TraceKind::refuted, c, 3);
+  report(b, TraceKind::refuted, c, 4);
+  report(a, TraceKind::refuted, c, 3);
   EXPECT_EQ(violations_.count(), 0U);
-  say(b, TraceKind::refuted, c, 4);
-  expect_only(Rule::refutation_fell);
+  report(b, TraceKind::refuted, c, 4);
+  expect_only(Rule::refutation_stale);
 }
 
 }  // namespace

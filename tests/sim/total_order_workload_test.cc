@@ -17,7 +17,7 @@ TEST(TotalOrderWorkload, RunsWhenEverythingIsEnabled) {
   const RunResult result = run_seed(1, options);
   EXPECT_TRUE(result.ok()) << result.kept.at(0).text;
   EXPECT_GT(result.report[Count::total_acknowledged], 0U);
-  EXPECT_GT(result.report[Count::total_told], 0U);
+  EXPECT_GT(result.report[Count::total_delivered], 0U);
 }
 
 TEST(TotalOrderWorkload, ReportsEventsLostInPartition) {
@@ -25,12 +25,12 @@ TEST(TotalOrderWorkload, ReportsEventsLostInPartition) {
     World world(probed_world({.nodes = 4}, 1));
     Random random(1);
     settle(world, random);
-    TotalOrderWorkload talk(world, random);
+    TotalOrderWorkload workload(world, random);
     world.run_until(world.now() + seconds(20));
     if (split) world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
-    talk.talk_for(seconds(5));
+    workload.schedule_for(seconds(5));
     world.run_until(world.now() + seconds(10));
-    talk.expect_all();
+    workload.expect_all();
     const std::vector<Violation>& found = world.checkers().violations().kept();
     EXPECT_EQ(std::ranges::count(found, Rule::total_order_broken, &Violation::rule) > 0, split);
     EXPECT_EQ(found.empty(), !split);
@@ -42,19 +42,19 @@ TEST(TotalOrderWorkload, EventsOfIsolatedSequencerSpreadAfterItsRestart) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);
-  TotalOrderWorkload talk(world, random);
+  TotalOrderWorkload workload(world, random);
   world.run_until(world.now() + seconds(20));
   std::vector<std::uint8_t> groups(4);
-  groups[index_of(talk.sequencer())] = 1;
+  groups[index_of(workload.sequencer())] = 1;
   world.links().split(1, groups);
-  talk.talk_for(seconds(1));
+  workload.schedule_for(seconds(1));
   world.run_until(world.now() + seconds(40));  // the next process would gossip newer events again
   ASSERT_GT(world.report()[Count::total_acknowledged], 0U);
-  world.stop(talk.sequencer(), false);
-  world.start(talk.sequencer());
+  world.stop(workload.sequencer(), false);
+  world.start(workload.sequencer());
   world.links().heal(1);
   world.run_until(world.now() + seconds(10));
-  talk.expect_all();
+  workload.expect_all();
   EXPECT_TRUE(world.checkers().violations().kept().empty());
 }
 
@@ -62,9 +62,9 @@ TEST(TotalOrderWorkload, ReportsEventThatIsNeverSequenced) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
   settle(world, random);
-  TotalOrderWorkload talk(world, random);
+  TotalOrderWorkload workload(world, random);
   for (const NodeId node : world.all_nodes()) world.stall(node);
-  talk.expect_all();
+  workload.expect_all();
   const std::vector<Violation>& found = world.checkers().violations().kept();
   EXPECT_EQ(std::ranges::count(found, Rule::never_sequenced, &Violation::rule), 1);
 }

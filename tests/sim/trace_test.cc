@@ -25,9 +25,9 @@ TEST(Trace, LinesShowTimeNodeAndActivity) {
   Writer ack(buffer);
   encode(Ack{.sequence = SequenceNumber{9}, .payload = {}}, ack);
   trace.sent(trace_start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(),
-             Fate::sent);
+             SendResult::sent);
   trace.sent(trace_start + std::chrono::milliseconds(1500), a, endpoint_of(b), ack.written(),
-             Fate::lost);
+             SendResult::lost);
   trace.event(trace_start + std::chrono::seconds(2), a, dead(3));
   trace.note(trace_start + std::chrono::seconds(3), "calm");
   ASSERT_EQ(lines.size(), 4U);
@@ -38,9 +38,9 @@ TEST(Trace, LinesShowTimeNodeAndActivity) {
 }
 
 TEST(Trace, HashDependsOnEventsButNotOnSink) {
-  const auto hash = [](TraceSink sink, std::uint64_t incarnation, Duration when, NodeId who) {
+  const auto hash = [](TraceSink sink, std::uint64_t incarnation, Duration when, NodeId node) {
     Trace trace(trace_start, std::move(sink), EngineOptions{});
-    trace.event(trace_start + when, who, dead(incarnation));
+    trace.event(trace_start + when, node, dead(incarnation));
     trace.note(trace_start + when, "x");
     return trace.hash();
   };

@@ -11,7 +11,7 @@ TEST(Violation, EveryRuleHasUniqueName) {
   std::set<std::string_view> names;
   for (std::size_t i = 0; i < rule_count; ++i) names.insert(to_text(static_cast<Rule>(i)));
   EXPECT_EQ(names.size(), rule_count);
-  EXPECT_EQ(to_text(Rule::incarnation_fell), "incarnation_decreased");
+  EXPECT_EQ(to_text(Rule::incarnation_decreased), "incarnation_decreased");
   EXPECT_EQ(to_text(Rule::not_converged), "not_converged");
 }
 

@@ -12,7 +12,7 @@ TEST(WeakLinks, LossyMemberStaysFailed) {
       run_weak_links({.nodes = 40, .length = seconds(120), .within = {.within = seconds(1)}});
   EXPECT_GE(reports.weak_shown_failed, 0.8);
   // The member refutes twice, then flap damping finds that it is barely reachable.
-  EXPECT_LE(reports.changes_a_minute, 5);
+  EXPECT_LE(reports.changes_per_minute, 5);
   EXPECT_EQ(reports.healthy_failed, 0U);
 }
 
@@ -26,7 +26,7 @@ TEST(WeakLinks, IntermittentMemberIsReportedWithoutExtraFlaps) {
   EXPECT_LE(reports.weak_shown_failed, 0.65);
   // There are three real changes per minute. The member must not rejoin over a stream while it
   // receives no datagrams.
-  EXPECT_LE(reports.changes_a_minute, 3);
+  EXPECT_LE(reports.changes_per_minute, 3);
   EXPECT_EQ(reports.healthy_failed, 0U);
 }
 

@@ -30,7 +30,7 @@ bool converge(World& world) {
   return world.run_until(world.now() + convergence(world.options().swim, world.options().serf, 4),
                          [&] { return !disagreement(world).has_value(); });
 }
-void expect_sound(World& world) {
+void expect_no_violations(World& world) {
   for (const Violation& each : world.checkers().violations().kept()) {
     ADD_FAILURE() << to_text(each.rule) << " at " << name_of(each.observer) << ": " << each.text;
   }
@@ -44,7 +44,7 @@ TEST(World, FourNodesConverge) {
   for (const NodeId node : world.all_nodes()) {
     EXPECT_EQ(world.checkers().serf().rows(node, MemberStatus::alive), 4U);
   }
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 TEST(World, SameSeedSameHashDifferentSeedDifferentHash) {
@@ -72,7 +72,7 @@ TEST(World, DetectsCrashAndAcceptsRestart) {
   world.start(victim);
   EXPECT_EQ(world.life(victim), 2U);
   EXPECT_TRUE(converge(world));
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 TEST(World, PausedNodeIsSuspectedAndRefutes) {
@@ -86,7 +86,7 @@ TEST(World, PausedNodeIsSuspectedAndRefutes) {
   EXPECT_GT(world.report()[Count::suspicions], 0U);
   EXPECT_GT(world.report()[Count::refutations], 0U);
   EXPECT_FALSE(disagreement(world).has_value());
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 // Stats requests during the pause would fill the event ring.
@@ -100,7 +100,7 @@ TEST(World, NoReportIsLostAfterALongPause) {
   world.run_until(world.now() + seconds(300));
   world.resume(NodeId{1});
   world.run_until(world.now() + seconds(10));
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 // Three nodes move and find each other, while the other two keep trying the old addresses.
@@ -120,9 +120,9 @@ TEST(World, GroupsSeparatedByMovesMerge) {
   world.run_until(world.now() + seconds(60));
   EXPECT_EQ(world.checkers().serf().rows(NodeId{0}, MemberStatus::alive), 3U);
   EXPECT_EQ(world.checkers().serf().rows(NodeId{4}, MemberStatus::alive), 2U);
-  world.run_until(world.now() + options.look_round_interval);
+  world.run_until(world.now() + options.partition_check_interval);
   EXPECT_TRUE(converge(world)) << disagreement(world).value_or("");
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 TEST(World, GracefulLeaveIsReportedAsLeft) {
@@ -132,7 +132,7 @@ TEST(World, GracefulLeaveIsReportedAsLeft) {
   EXPECT_TRUE(world.leave(NodeId{2}));
   EXPECT_TRUE(world.run_until(world.now() + seconds(60),
                               [&] { return all_show(world, NodeId{2}, MemberStatus::left); }));
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 TEST(World, UserEventReachesEveryNodeOnce) {
@@ -144,7 +144,7 @@ TEST(World, UserEventReachesEveryNodeOnce) {
   for (const NodeId node : world.all_nodes()) {
     EXPECT_EQ(world.checkers().serf().deliveries(node, "deploy"), 1U) << name_of(node);
   }
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 // Kills six members with high incarnations, then restarts them together while two survivors still
@@ -155,9 +155,9 @@ std::uint64_t mass_restart(bool remember) {
   options.remember_incarnations = remember;
   World world(options);
   const auto all_agree = [&] { return !disagreement(world).has_value(); };
-  const Duration patience = convergence(options.swim, options.serf, options.nodes);
+  const Duration timeout = convergence(options.swim, options.serf, options.nodes);
   start_all(world);
-  EXPECT_TRUE(world.run_until(world.now() + patience, all_agree));
+  EXPECT_TRUE(world.run_until(world.now() + timeout, all_agree));
   const auto victims = [&](auto&& act) {
     for (std::uint16_t i = 2; i < 8; ++i) act(NodeId{i});
   };
@@ -165,7 +165,7 @@ std::uint64_t mass_restart(bool remember) {
     victims([&](NodeId node) { EXPECT_TRUE(world.set_meta(node)); });
     world.run_until(world.now() + seconds(3));
   }
-  EXPECT_TRUE(world.run_until(world.now() + patience, all_agree));
+  EXPECT_TRUE(world.run_until(world.now() + timeout, all_agree));
   victims([&](NodeId node) { world.stop(node, true); });
   const auto all_failed = [&] {
     for (std::uint16_t i = 2; i < 8; ++i) {
@@ -179,11 +179,11 @@ std::uint64_t mass_restart(bool remember) {
   EXPECT_TRUE(world.run_until(world.now() + 2 * detection(options.swim, 8), all_failed));
   const std::uint64_t refuted = world.report()[Count::refutations];
   victims([&](NodeId node) { world.start(node); });
-  EXPECT_TRUE(world.run_until(world.now() + patience, all_agree));
+  EXPECT_TRUE(world.run_until(world.now() + timeout, all_agree));
   for (const NodeId node : world.all_nodes()) {
     EXPECT_EQ(world.checkers().serf().rows(node, MemberStatus::alive), 8U) << name_of(node);
   }
-  expect_sound(world);
+  expect_no_violations(world);
   return world.report()[Count::refutations] - refuted;
 }
 
@@ -234,7 +234,7 @@ TEST(World, CoordinatesEstimateRoundTrips) {
   std::ranges::sort(errors);
   EXPECT_LT(errors[errors.size() / 2], 0.05);
   EXPECT_LT(errors[errors.size() * 9 / 10], 0.15);
-  expect_sound(world);
+  expect_no_violations(world);
 }
 
 TEST(World, ScheduledActionsRunInOrder) {

@@ -12,16 +12,16 @@ namespace starling::test {
 struct Table {
   ArenaBlock block;
   DigestTable digest;
-  explicit Table(std::uint32_t cells = 100, const DigestKey& key = DigestKey())
-      : block(DigestTable::footprint(cells) + cache_line_bytes),
-        digest(block.arena(), key, cells) {}
+  explicit Table(std::uint32_t coded_symbols = 100, const DigestKey& key = DigestKey())
+      : block(DigestTable::footprint(coded_symbols) + cache_line_bytes),
+        digest(block.arena(), key, coded_symbols) {}
 };
 
-inline std::vector<DigestTerm> random_marks(std::size_t count, std::uint64_t seed) {
+inline std::vector<DigestTerm> random_terms(std::size_t count, std::uint64_t seed) {
   Rng rng(seed);
-  std::vector<DigestTerm> marks(count);
-  for (DigestTerm& mark : marks) mark = {Symbol{rng.next()}, rng.next()};
-  return marks;
+  std::vector<DigestTerm> terms(count);
+  for (DigestTerm& term : terms) term = {Symbol{rng.next()}, rng.next()};
+  return terms;
 }
 
 }  // namespace starling::test

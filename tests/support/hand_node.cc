@@ -33,7 +33,7 @@ PollResult HandNode::poll(std::size_t shard, std::span<const Bytes> datagrams,
   return result;
 }
 
-void HandNode::turn_all(int rounds) {
+void HandNode::poll_all(int rounds) {
   for (int round = 0; round < rounds; ++round) {
     now_ += std::chrono::milliseconds(1);
     for (std::size_t shard = 0; shard < options_.shards; ++shard) poll(shard);
@@ -47,9 +47,9 @@ std::size_t HandNode::drain() {
 
 Stats HandNode::stats() {
   constexpr std::uint64_t request_id = 0x7374'6174;
-  while (!command({.request_id = request_id, .what = commands::Stats{}})) turn_all();
+  while (!command({.request_id = request_id, .what = commands::Stats{}})) poll_all();
   for (int round = 0; round < 100'000; ++round) {
-    turn_all();
+    poll_all();
     const std::size_t before = events_.size();
     drain();
     for (std::size_t i = before; i < events_.size(); ++i) {

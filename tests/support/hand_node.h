@@ -24,7 +24,7 @@ class HandNode {
   PollResult poll(std::size_t shard = 0, std::span<const Bytes> datagrams = {},
                   std::size_t tx_buffers = 256);
   // Polls all shards in order, `rounds` times, 1 ms apart.
-  void turn_all(int rounds = 1);
+  void poll_all(int rounds = 1);
   void receive(std::size_t shard, Bytes datagram) { poll(shard, std::span(&datagram, 1)); }
 
   bool command(const Command& command) { return engine_->commands().send(command); }
@@ -35,11 +35,11 @@ class HandNode {
   Stats stats();
 
   // Returns all events drained so far.
-  const std::vector<KeptEvent>& events() const { return events_; }
+  const std::vector<CapturedEvent>& events() const { return events_; }
   template <class Kind>
   std::size_t count() const {
     return static_cast<std::size_t>(
-        std::ranges::count_if(events_, [](const KeptEvent& kept) { return kept.is<Kind>(); }));
+        std::ranges::count_if(events_, [](const CapturedEvent& kept) { return kept.is<Kind>(); }));
   }
   // Returns the number of stream operations of this kind so far.
   std::size_t stream_ops(StreamOp::Kind kind) const;
@@ -51,7 +51,7 @@ class HandNode {
   ArenaBlock memory_;
   std::vector<std::byte> buffers_;
   Instant now_{std::chrono::seconds(1000)};
-  std::vector<KeptEvent> events_;
+  std::vector<CapturedEvent> events_;
   std::map<StreamOp::Kind, std::size_t> ops_;
   std::size_t packets_ = 0;
   std::optional<Engine> engine_;

@@ -31,14 +31,14 @@ EngineOptions LoneNode::options_named(std::string name) {
   return options;
 }
 
-KeptEvent::KeptEvent(const Event& event) {
+CapturedEvent::CapturedEvent(const Event& event) {
   ByteVector record(EventRecords::bytes(event.what));
   EventRecords::write(record, event.at, event.what);
   record_ = std::make_shared<const ByteVector>(std::move(record));
   event_ = decode_event(*record_);
 }
 
-ByteVector KeptEvent::payload() const {
+ByteVector CapturedEvent::payload() const {
   return std::visit(
       [](const auto& kind) {
         if constexpr (requires { kind.payload; }) return to_vector(kind.payload);
@@ -113,10 +113,10 @@ void LoneNode::collect(const PollResult& result, std::span<TxPacket> tx) {
     const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
     SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .messages = {}};
     EnvelopeDecoder envelope_decoder({}, workspace_);
-    const EnvelopeDecoder::Result peeled =
+    const EnvelopeDecoder::Result decoded =
         envelope_decoder.decode_envelope(bytes, policy_, cipher_, parts_);
-    CHECK(!peeled.faulty);
-    for (std::size_t i = 0; i < peeled.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
+    CHECK(!decoded.faulty);
+    for (std::size_t i = 0; i < decoded.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
     packets_.push_back(std::move(sent));
   }
   for (const StreamOp& op : engine_->shard().take_stream_ops()) ops_.push_back(op);
@@ -128,13 +128,13 @@ std::vector<SentPacket> LoneNode::take_packets() {
 }
 
 std::vector<ByteVector> LoneNode::take_messages(MessageType type) {
-  std::vector<ByteVector> wanted;
+  std::vector<ByteVector> matching;
   for (const SentPacket& packet : take_packets()) {
     for (const ByteVector& message : packet.messages) {
-      if (message.front() == static_cast<std::byte>(type)) wanted.push_back(message);
+      if (message.front() == static_cast<std::byte>(type)) matching.push_back(message);
     }
   }
-  return wanted;
+  return matching;
 }
 
 std::vector<StreamOp> LoneNode::take_stream_ops() {
@@ -147,16 +147,16 @@ std::size_t LoneNode::take_idle_bytes() {
   return bytes;
 }
 
-std::vector<KeptEvent> LoneNode::take_events() {
+std::vector<CapturedEvent> LoneNode::take_events() {
   return std::exchange(events_, {});
 }
 
 Stats LoneNode::stats() {
-  std::vector<KeptEvent> before = take_events();
+  std::vector<CapturedEvent> before = take_events();
   command({.request_id = 77, .what = commands::Stats{}});
-  std::vector<KeptEvent> after = take_events();
+  std::vector<CapturedEvent> after = take_events();
   events_ = std::move(before);
-  for (const KeptEvent& kept : after) {
+  for (const CapturedEvent& kept : after) {
     if (kept.is<events::Stats>()) return kept.stats();
   }
   CHECK(false && "no response to the stats command");

@@ -26,9 +26,9 @@ struct SentPacket {
 //
 // Each accessor returns the field of that name, or an empty value if the event's kind has no such
 // field.
-class KeptEvent {
+class CapturedEvent {
  public:
-  explicit KeptEvent(const Event& event);
+  explicit CapturedEvent(const Event& event);
 
   template <class Kind>
   const Kind* as() const {
@@ -109,7 +109,7 @@ class LoneNode {
   // Takes all packets sent since the last take, and returns their messages of the given type.
   std::vector<ByteVector> take_messages(MessageType type);
   std::vector<StreamOp> take_stream_ops();
-  std::vector<KeptEvent> take_events();
+  std::vector<CapturedEvent> take_events();
   // Returns the number of bytes that the node has released since the last call.
   std::size_t take_idle_bytes();
   // Returns the current stats.
@@ -127,7 +127,7 @@ class LoneNode {
   std::vector<Bytes> parts_;
   std::vector<SentPacket> packets_;
   std::vector<StreamOp> ops_;
-  std::vector<KeptEvent> events_;
+  std::vector<CapturedEvent> events_;
   std::optional<Engine> engine_;
   // For decoding sent packets.
   EnvelopePolicy policy_;

@@ -9,16 +9,17 @@ namespace starling::test {
 
 namespace {
 
-std::optional<DigestTerm> mark_if_digested(const DigestKey& key, const MemberRecord& record) {
+std::optional<DigestTerm> term_if_digested(const DigestKey& key, const MemberRecord& record) {
   if (!is_digested(record.state)) return std::nullopt;
-  return mark_of(key, record);
+  return digest_term_of(key, record);
 }
 
 }  // namespace
 
 MemberBag::MemberBag(const Options& options)
-    : block_(DigestTable::footprint(options.cells) + cache_line_bytes),
-      digest_(std::make_unique<DigestTable>(block_.arena(), DigestKey(options.key), options.cells)),
+    : block_(DigestTable::footprint(options.coded_symbols) + cache_line_bytes),
+      digest_(std::make_unique<DigestTable>(block_.arena(), DigestKey(options.key),
+                                            options.coded_symbols)),
       buckets_(bucket_count) {}
 
 MemberRecord MemberBag::view(const BagRow& row) const {
@@ -54,15 +55,15 @@ std::uint16_t MemberBag::meta_of(Bytes meta) {
 
 void MemberBag::changed(const std::optional<DigestTerm>& before, const BagRow* after) {
   if (filling) return;
-  const auto mark = after ? mark_if_digested(digest_->key(), view(*after)) : std::nullopt;
-  if (before && mark) return digest_->replace(*before, *mark);
+  const auto term = after ? term_if_digested(digest_->key(), view(*after)) : std::nullopt;
+  if (before && term) return digest_->replace(*before, *term);
   if (before) return digest_->remove(*before);
-  if (mark) digest_->add(*mark);
+  if (term) digest_->add(*term);
 }
 
 void MemberBag::put(const MemberRecord& record) {
   BagRow* row = row_of(record.hash, record.name);
-  const auto before = row && !filling ? mark_if_digested(digest_->key(), view(*row)) : std::nullopt;
+  const auto before = row && !filling ? term_if_digested(digest_->key(), view(*row)) : std::nullopt;
   if (!row) row = &buckets_[to_number(bucket_of(record.hash))].emplace_back();
   CHECK(record.name.size() <= row->name.size());
   std::ranges::copy(record.name, row->name.begin());
@@ -80,7 +81,7 @@ void MemberBag::erase(std::string_view name) {
   const NameHash hash = hash_name(name);
   BagRow* const row = row_of(hash, name);
   CHECK(row != nullptr);
-  const auto before = mark_if_digested(digest_->key(), view(*row));
+  const auto before = term_if_digested(digest_->key(), view(*row));
   std::vector<BagRow>& rows = buckets_[to_number(bucket_of(hash))];
   rows.erase(rows.begin() + (row - rows.data()));
   changed(before, nullptr);
@@ -88,13 +89,13 @@ void MemberBag::erase(std::string_view name) {
 
 void MemberBag::rebuild() {
   digest_->clear();
-  std::vector<DigestTerm> marks;
+  std::vector<DigestTerm> terms;
   for (const std::vector<BagRow>& rows : buckets_) {
-    marks.clear();
+    terms.clear();
     for (const BagRow& row : rows) {
-      if (is_digested(row.state)) marks.push_back(mark_of(digest_->key(), view(row)));
+      if (is_digested(row.state)) terms.push_back(digest_term_of(digest_->key(), view(row)));
     }
-    digest_->add_all(marks);
+    digest_->add_all(terms);
   }
 }
 
@@ -148,7 +149,7 @@ void MemberBag::apply(const MemberRecord& record, const Endpoint&) {
   put(merged);
 }
 
-MemberRecord made_up_record(std::uint32_t number, bool plain_names, std::string& name) {
+MemberRecord synthetic_record(std::uint32_t number, bool plain_names, std::string& name) {
   std::array<char, 24> text;
   const int size = plain_names
                        ? std::snprintf(text.data(), text.size(), "node-%011u", number)

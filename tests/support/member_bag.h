@@ -30,7 +30,7 @@ class MemberBag : public RecordSource {
  public:
   using Send = std::function<void(const Endpoint& to, Bytes message)>;
   struct Options {
-    std::uint32_t cells = 4096;
+    std::uint32_t coded_symbols = 4096;
     Bytes key;
   };
   explicit MemberBag(const Options& options);
@@ -48,7 +48,7 @@ class MemberBag : public RecordSource {
   std::uint64_t applied() const { return applied_; }
 
   const DigestSum& digest() const override { return sum_; }
-  std::span<const CodedSymbol> cells() const { return digest_->cells(); }
+  std::span<const CodedSymbol> coded_symbols() const { return digest_->coded_symbols(); }
   void for_each_in_buckets(Bucket first, std::uint32_t buckets,
                            const RecordVisitor& visit) const override;
   std::optional<MemberRecord> find(NameHash hash, std::string_view name) const override;
@@ -78,6 +78,6 @@ class MemberBag : public RecordSource {
 
 // Returns row `number` of a synthetic cluster. Names look like node-00000000123 if `plain_names` is
 // set, and are 16 random hexadecimal digits otherwise. `name` provides the storage for the name.
-MemberRecord made_up_record(std::uint32_t number, bool plain_names, std::string& name);
+MemberRecord synthetic_record(std::uint32_t number, bool plain_names, std::string& name);
 
 }  // namespace starling::test

@@ -175,11 +175,11 @@ json describe_compound(Bytes body, Carrier carrier) {
 
 json describe_compress(Bytes message, Carrier carrier) {
   Scratch scratch;
-  const auto envelope_encoder = decode_compressed(message.subspan(1), scratch);
-  if (!envelope_encoder) return fault(envelope_encoder.error());
+  const auto compressed = decode_compressed(message.subspan(1), scratch);
+  if (!compressed) return fault(compressed.error());
   return {{"type", "compress"},
-          {"Algo", envelope_encoder->algorithm},
-          {"compressed_len", envelope_encoder->data.size()},
+          {"Algo", compressed->algorithm},
+          {"compressed_len", compressed->data.size()},
           {"inner", describe(inflate(message), carrier)}};
 }
 
@@ -371,12 +371,12 @@ ByteVector encode_again(Bytes message, Carrier carrier, SignedStyle style) {
 
 ByteVector inflate(Bytes message) {
   Scratch scratch;
-  const auto envelope_encoder = decode_compressed(message.subspan(1), scratch);
-  if (!envelope_encoder || envelope_encoder->algorithm != Compressed::lzw) return {};
+  const auto compressed = decode_compressed(message.subspan(1), scratch);
+  if (!compressed || compressed->algorithm != Compressed::lzw) return {};
   static const auto decoder = std::make_unique<LzwDecoder>();
   ByteVector buffer(4096);
   for (;;) {
-    const auto size = lzw_decode(*decoder, envelope_encoder->data, buffer);
+    const auto size = lzw_decode(*decoder, compressed->data, buffer);
     if (size) {
       buffer.resize(*size);
       return buffer;

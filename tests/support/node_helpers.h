@@ -28,7 +28,7 @@ inline std::uint32_t gossiped_incarnation(LoneNode& node, std::string_view name)
 
 inline std::size_t member_events(LoneNode& node, MemberEventKind kind, std::string_view name) {
   std::size_t count = 0;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is(kind) && kept.name() == name) {
       ++count;
     }
@@ -76,7 +76,7 @@ struct Done {
 
 inline std::vector<Done> finished(LoneNode& node) {
   std::vector<Done> done;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Done>()) continue;
     done.push_back({kept.request_id(), kept.result(), kept.text()});
   }
@@ -85,7 +85,7 @@ inline std::vector<Done> finished(LoneNode& node) {
 
 inline std::vector<std::string> member_changes(LoneNode& node, std::string_view name) {
   std::vector<std::string> changes;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Member>() || kept.name() != name) continue;
     changes.emplace_back(kept.change() ? to_text(*kept.change()) : "status");
   }

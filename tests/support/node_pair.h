@@ -22,7 +22,7 @@ class NodePair {
     double loss = 0;
     std::uint64_t seed = 5;
     // Packets to the members from add_members() are delivered to the other node.
-    bool strangers_answer = false;
+    bool added_members_respond = false;
     // Packets that contain a Serf leave intent are dropped.
     bool intents_lost = false;
     // Both nodes advertise their IPv4 address in 16 bytes, like an agent bound to the wildcard
@@ -40,7 +40,7 @@ class NodePair {
       : a(options_for("a", 1, options), options.shards_a),
         b(options_for("b", 2, options), options.shards_b),
         loss_(options.loss),
-        strangers_answer_(options.strangers_answer),
+        added_members_respond_(options.added_members_respond),
         intents_lost_(options.intents_lost),
         translated_(options.translated),
         with_streams_(options.streams),
@@ -80,12 +80,12 @@ class NodePair {
     return one.digest_root == other.digest_root && one.digest_count == other.digest_count;
   }
   // Adds `count` members, numbered from `first`, to the table of one node only.
-  static void teach(ShardedNode& node, std::size_t first, std::size_t count,
-                    std::uint32_t incarnation = 1) {
+  static void add_members(ShardedNode& node, std::size_t first, std::size_t count,
+                          std::uint32_t incarnation = 1) {
     for (std::size_t i = first; i < first + count; ++i) {
       const std::string name = "member-" + std::to_string(i);
-      node.receive_message(
-          0, Peer{.name = name, .address = strangers}.alive(incarnation, as_bytes("shared tags")));
+      node.receive_message(0, Peer{.name = name, .address = added_members_address}.alive(
+                                  incarnation, as_bytes("shared tags")));
     }
     node.take_events();
   }
@@ -106,25 +106,26 @@ class NodePair {
   }
   // All members from add_members() share one address.
   bool leads_to(const Endpoint& to, std::uint8_t host) const {
-    return unmapped(to.address) == address(host) || (strangers_answer_ && to.address == strangers);
+    return unmapped(to.address) == address(host) ||
+           (added_members_respond_ && to.address == added_members_address);
   }
   void carry(ShardedNode& from, std::uint8_t from_host, ShardedNode& to, std::uint8_t to_host) {
     from.take_events();
     const std::size_t shard = to.options().shards - 1;
     for (const SentPacket& packet : from.take_packets()) {
-      const bool to_stranger = packet.to.address == strangers;
-      const bool as_stranger = packet.to.address == who_asked_strangers;
-      const bool there = leads_to(packet.to, to_host) || as_stranger;
+      const bool to_added_member = packet.to.address == added_members_address;
+      const bool from_added_member = packet.to.address == proxy_address;
+      const bool there = leads_to(packet.to, to_host) || from_added_member;
       if (!there) continue;
       ++datagrams;
       bytes += packet.bytes.size();
       if (rng_.below(1000) < loss_ * 1000) continue;
       if (intents_lost_ && std::ranges::any_of(packet.messages, is_leave_intent)) continue;
-      const IpAddress sender = to_stranger                     ? who_asked_strangers
-                               : as_stranger                   ? strangers
-                               : translated_ && from_host == 1 ? translation
+      const IpAddress sender = to_added_member                 ? proxy_address
+                               : from_added_member             ? added_members_address
+                               : translated_ && from_host == 1 ? nat_address
                                                                : address(from_host);
-      if (to_stranger && packet.messages.at(0).front() == std::byte{0}) {
+      if (to_added_member && packet.messages.at(0).front() == std::byte{0}) {
         receive_ping(to, shard, packet.messages[0], {sender, 7946});
       } else {
         to.receive(shard, packet.bytes, {sender, 7946});
@@ -145,13 +146,13 @@ class NodePair {
     node.receive(shard, out.written(), from);
   }
 
-  static inline const IpAddress strangers = IpAddress::v4(10, 0, 0, 9);
-  static inline const IpAddress who_asked_strangers = IpAddress::v4(10, 0, 0, 8);
+  static inline const IpAddress added_members_address = IpAddress::v4(10, 0, 0, 9);
+  static inline const IpAddress proxy_address = IpAddress::v4(10, 0, 0, 8);
 
-  static inline const IpAddress translation = IpAddress::v4(10, 0, 0, 7);
+  static inline const IpAddress nat_address = IpAddress::v4(10, 0, 0, 7);
 
   double loss_;
-  bool strangers_answer_;
+  bool added_members_respond_;
   bool intents_lost_;
   bool translated_;
   bool with_streams_;

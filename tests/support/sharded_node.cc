@@ -20,13 +20,13 @@ ShardedNode::ShardedNode(EngineOptions options, std::uint32_t shards)
   if (!engine) CHECK(false && "Engine::create rejected the test's options");
   engine_.emplace(std::move(*engine));
   due_.assign(shards, now_);
-  turn_all();
+  poll_all();
 }
 
 void ShardedNode::receive(std::size_t shard, Bytes datagram, const Endpoint& from) {
   const RxPacket packet{.from = from, .bytes = datagram, .user_data = 0};
   poll(shard, std::span(&packet, 1));
-  turn_all();
+  poll_all();
 }
 
 void ShardedNode::advance(Duration duration) {
@@ -36,25 +36,25 @@ void ShardedNode::advance(Duration duration) {
     if (next > end) break;
     // Guarantees progress, even if a shard requests the same deadline again.
     now_ = std::max(now_ + std::chrono::microseconds(1), next);
-    turn_all();
+    poll_all();
   }
   now_ = std::max(now_, end);
-  turn_all();
+  poll_all();
 }
 
 void ShardedNode::command(const Command& command) {
   CHECK(engine_->commands().send(command));
   poll(0, {});
-  turn_all();
+  poll_all();
 }
 
 void ShardedNode::stream_event(const StreamEvent& event) {
   engine_->shard().on_stream(now_, event);
   poll(0, {});
-  turn_all();
+  poll_all();
 }
 
-void ShardedNode::turn_all() {
+void ShardedNode::poll_all() {
   for (int rounds = 0; rounds < 1000; ++rounds) {
     bool worked = false;
     for (std::size_t shard = 0; shard < due_.size(); ++shard) {
@@ -79,10 +79,10 @@ bool ShardedNode::poll(std::size_t shard, std::span<const RxPacket> rx) {
     const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
     SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .messages = {}};
     EnvelopeDecoder envelope_decoder({}, workspace_);
-    const EnvelopeDecoder::Result peeled =
+    const EnvelopeDecoder::Result decoded =
         envelope_decoder.decode_envelope(bytes, policy, *cipher_, parts_);
-    CHECK(!peeled.faulty);
-    for (std::size_t i = 0; i < peeled.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
+    CHECK(!decoded.faulty);
+    for (std::size_t i = 0; i < decoded.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
     packets_.push_back(std::move(sent));
   }
   for (const StreamOp& op : engine_->shards()[shard].take_stream_ops()) ops_.push_back(op);
@@ -91,21 +91,21 @@ bool ShardedNode::poll(std::size_t shard, std::span<const RxPacket> rx) {
 }
 
 std::vector<ByteVector> ShardedNode::take_messages(MessageType type) {
-  std::vector<ByteVector> wanted;
+  std::vector<ByteVector> matching;
   for (const SentPacket& packet : take_packets()) {
     for (const ByteVector& message : packet.messages) {
-      if (message.front() == static_cast<std::byte>(type)) wanted.push_back(message);
+      if (message.front() == static_cast<std::byte>(type)) matching.push_back(message);
     }
   }
-  return wanted;
+  return matching;
 }
 
 Stats ShardedNode::stats() {
-  std::vector<KeptEvent> before = take_events();
+  std::vector<CapturedEvent> before = take_events();
   command({.request_id = 77, .what = commands::Stats{}});
-  std::vector<KeptEvent> after = take_events();
+  std::vector<CapturedEvent> after = take_events();
   events_ = std::move(before);
-  for (const KeptEvent& kept : after) {
+  for (const CapturedEvent& kept : after) {
     if (kept.is<events::Stats>()) return kept.stats();
   }
   CHECK(false && "no response to the stats command");

@@ -35,11 +35,11 @@ class ShardedNode {
   std::vector<SentPacket> take_packets() { return std::exchange(packets_, {}); }
   std::vector<ByteVector> take_messages(MessageType type);
   std::vector<StreamOp> take_stream_ops() { return std::exchange(ops_, {}); }
-  std::vector<KeptEvent> take_events() { return std::exchange(events_, {}); }
+  std::vector<CapturedEvent> take_events() { return std::exchange(events_, {}); }
   Stats stats();
 
  private:
-  void turn_all();
+  void poll_all();
   bool poll(std::size_t shard, std::span<const RxPacket> rx);
 
   EngineOptions options_;
@@ -51,7 +51,7 @@ class ShardedNode {
   std::optional<Cipher> cipher_;
   std::vector<SentPacket> packets_;
   std::vector<StreamOp> ops_;
-  std::vector<KeptEvent> events_;
+  std::vector<CapturedEvent> events_;
   std::optional<Engine> engine_;
 };
 

@@ -16,8 +16,8 @@ namespace starling::test {
 class StreamCable {
  public:
   // Returns whether dialing `to` reaches the node.
-  using Leads = std::function<bool(const Endpoint& to)>;
-  StreamCable(ShardedNode& a, Leads to_a, ShardedNode& b, Leads to_b)
+  using Reaches = std::function<bool(const Endpoint& to)>;
+  StreamCable(ShardedNode& a, Reaches to_a, ShardedNode& b, Reaches to_b)
       : ends_{{{&a, std::move(to_a)}, {&b, std::move(to_b)}}} {}
 
   // Forwards stream operations until neither node has any left.
@@ -27,7 +27,7 @@ class StreamCable {
       for (std::size_t i = 0; i < 2; ++i) {
         for (const StreamOp& op : ends_[i].node->take_stream_ops()) {
           more = true;
-          take(i, op);
+          forward_op(i, op);
         }
       }
     }
@@ -39,18 +39,18 @@ class StreamCable {
  private:
   struct End {
     ShardedNode* node;
-    Leads leads_here;
+    Reaches reachable_at;
   };
   struct Stream {
     std::array<std::optional<StreamId>, 2> ids;  // empty once that side has closed the stream
   };
 
-  void take(std::size_t side, const StreamOp& op) {
+  void forward_op(std::size_t side, const StreamOp& op) {
     const std::size_t other = 1 - side;
     ShardedNode& near = *ends_[side].node;
     ShardedNode& far = *ends_[other].node;
     if (op.kind == StreamOp::Kind::connect) {
-      if (!ends_[other].leads_here(op.to)) {
+      if (!ends_[other].reachable_at(op.to)) {
         return near.stream_event({.kind = StreamEvent::Kind::failed,
                                   .stream = op.stream,
                                   .peer = op.to,
@@ -72,19 +72,19 @@ class StreamCable {
     const auto found = std::ranges::find_if(
         streams_, [&](const Stream& stream) { return stream.ids[side] == op.stream; });
     if (found == streams_.end()) return;
-    const std::size_t place = static_cast<std::size_t>(found - streams_.begin());
+    const std::size_t index = static_cast<std::size_t>(found - streams_.begin());
     if (op.kind == StreamOp::Kind::write) {
       bytes_ += op.bytes.size();
-      tell(place, other, StreamEvent::Kind::readable, op.bytes);
-      return tell(place, side, StreamEvent::Kind::written, {});
+      deliver(index, other, StreamEvent::Kind::readable, op.bytes);
+      return deliver(index, side, StreamEvent::Kind::written, {});
     }
     if (op.kind == StreamOp::Kind::keep) return;
-    streams_[place].ids[side].reset();
-    tell(place, other, StreamEvent::Kind::closed, {});
+    streams_[index].ids[side].reset();
+    deliver(index, other, StreamEvent::Kind::closed, {});
   }
 
-  void tell(std::size_t place, std::size_t side, StreamEvent::Kind kind, Bytes bytes) {
-    const std::optional<StreamId> id = streams_[place].ids[side];
+  void deliver(std::size_t index, std::size_t side, StreamEvent::Kind kind, Bytes bytes) {
+    const std::optional<StreamId> id = streams_[index].ids[side];
     if (!id) return;
     ends_[side].node->stream_event({.kind = kind, .stream = *id, .peer = {}, .bytes = bytes});
   }

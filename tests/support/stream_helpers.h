@@ -12,7 +12,7 @@ namespace starling::test {
 
 // The id of an accepted stream, and the address of the peer that dialed it.
 inline const StreamId accepted{stream_accepted_bit | 1};
-inline const Endpoint dialler{IpAddress::v4(127, 0, 0, 9), 40000};
+inline const Endpoint dialer{IpAddress::v4(127, 0, 0, 9), 40000};
 
 // Runs the stream that `from` has dialed: each write of one node becomes a read event of the other.
 inline void exchange(LoneNode& from, LoneNode& to) {
@@ -21,7 +21,7 @@ inline void exchange(LoneNode& from, LoneNode& to) {
   ASSERT_EQ(dialled[0].kind, StreamOp::Kind::connect);
   const StreamId id = dialled[0].stream;
   to.stream_event(
-      {.kind = StreamEvent::Kind::accepted, .stream = accepted, .peer = dialler, .bytes = {}});
+      {.kind = StreamEvent::Kind::accepted, .stream = accepted, .peer = dialer, .bytes = {}});
   from.stream_event(
       {.kind = StreamEvent::Kind::connected, .stream = id, .peer = dialled[0].to, .bytes = {}});
   for (int i = 0; i < 8; ++i) {
@@ -29,7 +29,7 @@ inline void exchange(LoneNode& from, LoneNode& to) {
       if (op.kind != StreamOp::Kind::write) continue;
       to.stream_event({.kind = StreamEvent::Kind::readable,
                        .stream = accepted,
-                       .peer = dialler,
+                       .peer = dialer,
                        .bytes = op.bytes});
       from.stream_event(
           {.kind = StreamEvent::Kind::written, .stream = id, .peer = op.to, .bytes = {}});
@@ -41,7 +41,7 @@ inline void exchange(LoneNode& from, LoneNode& to) {
                          .peer = dialled[0].to,
                          .bytes = op.bytes});
       to.stream_event(
-          {.kind = StreamEvent::Kind::written, .stream = accepted, .peer = dialler, .bytes = {}});
+          {.kind = StreamEvent::Kind::written, .stream = accepted, .peer = dialer, .bytes = {}});
     }
   }
 }

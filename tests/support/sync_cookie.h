@@ -10,9 +10,9 @@
 namespace starling::test {
 
 // The default sender address of LoneNode and ShardedNode.
-inline const Endpoint usual_sender{IpAddress::v4(127, 0, 0, 9), 7946};
+inline const Endpoint default_sender{IpAddress::v4(127, 0, 0, 9), 7946};
 
-inline ByteVector ping_in_kind() {
+inline ByteVector ping_with_digest_summary() {
   DigestSummaryBuffer digest_summary;
   std::array<std::byte, 64> buffer;
   Writer out(buffer);
@@ -32,14 +32,14 @@ inline SyncCookie cookie_in(const std::vector<ByteVector>& acks) {
   return read_digest_summary(ack->digest_summary).value().cookie;
 }
 
-inline SyncCookie cookie_of(LoneNode& node, const Endpoint& from = usual_sender) {
+inline SyncCookie cookie_of(LoneNode& node, const Endpoint& from = default_sender) {
   node.take_packets();
-  node.receive(ping_in_kind(), from);
+  node.receive(ping_with_digest_summary(), from);
   return cookie_in(node.take_messages(MessageType::ack));
 }
 inline SyncCookie cookie_of(ShardedNode& node, std::size_t shard = 0) {
   node.take_packets();
-  node.receive(shard, ping_in_kind());
+  node.receive(shard, ping_with_digest_summary());
   return cookie_in(node.take_messages(MessageType::ack));
 }
 

@@ -41,7 +41,7 @@ void SyncLink::transmit(bool to_responder, Bytes message) {
   for (int i = 0; i < copies; ++i) {
     Duration delay = std::chrono::milliseconds(1);
     if (rng_.chance(faults_.reordering)) delay += std::chrono::microseconds(rng_.below(5000));
-    under_way_.emplace(now_ + delay, Datagram{to_responder, {message.begin(), message.end()}});
+    in_flight_.emplace(now_ + delay, Datagram{to_responder, {message.begin(), message.end()}});
   }
 }
 
@@ -49,7 +49,7 @@ void SyncLink::deliver(const Datagram& datagram) {
   const auto message = decode_sync(Bytes(datagram.bytes).subspan(1));
   CHECK(message.has_value());
   if (datagram.to_responder) {
-    if (liar_ && liar_(*message)) return;
+    if (interceptor_ && interceptor_(*message)) return;
     answer(initiator_endpoint, *message, options_.space, responder_);
   } else {
     exchange_.on_message(now_, *message, datagram.bytes.size(), initiator_);
@@ -62,8 +62,8 @@ const ExchangeOutcome& SyncLink::run() {
   next_id_ += options_.rounds_max;
   while (exchange_.running()) {
     const Instant due = *exchange_.next_due();
-    if (!under_way_.empty() && under_way_.begin()->first <= due) {
-      const auto next = under_way_.extract(under_way_.begin());
+    if (!in_flight_.empty() && in_flight_.begin()->first <= due) {
+      const auto next = in_flight_.extract(in_flight_.begin());
       now_ = next.key();
       deliver(next.mapped());
     } else {

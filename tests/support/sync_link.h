@@ -31,8 +31,8 @@ class SyncLink {
 
   // Sees each message for the responder first, to simulate a malicious peer. If it returns true,
   // the real responder does not get the message.
-  using Liar = std::function<bool(const SyncMessage& message)>;
-  void lie(Liar liar) { liar_ = std::move(liar); }
+  using Interceptor = std::function<bool(const SyncMessage& message)>;
+  void intercept(Interceptor interceptor) { interceptor_ = std::move(interceptor); }
   // Sends a message as if it came from the responder.
   void send_to_initiator(Bytes message);
 
@@ -59,8 +59,8 @@ class SyncLink {
   Rng rng_;
   ArenaBlock block_;
   Exchange exchange_;
-  Liar liar_;
-  std::multimap<Instant, Datagram> under_way_;
+  Interceptor interceptor_;
+  std::multimap<Instant, Datagram> in_flight_;
   Instant now_{};
   Duration took_{};
   std::uint64_t bytes_ = 0;

@@ -10,7 +10,7 @@ namespace {
 TEST(IpsecMbGcm, MatchesPublishedTestVectors) {
   if (!IpsecMbGcm::available()) GTEST_SKIP() << "this CPU has no AES instructions";
   IpsecMbGcm engine;
-  expect_published_answers(engine);
+  expect_published_vectors(engine);
 }
 
 TEST(IpsecMbGcm, EmptyRekeyRemovesAllKeys) {

@@ -9,7 +9,7 @@ namespace {
 
 TEST(OpensslGcm, MatchesPublishedTestVectors) {
   OpensslGcm engine;
-  expect_published_answers(engine);
+  expect_published_vectors(engine);
 }
 
 TEST(OpensslGcm, EmptyRekeyRemovesAllKeys) {

@@ -113,36 +113,36 @@ TEST(Canonical, DeclinesNonCanonicalAndTruncatedStrings) {
 }
 
 // Formats a decoder's result for comparison.
-std::string told(const WireError& error) {
+std::string format_decoded(const WireError& error) {
   return std::string("error ") + error.layer + "." + error.field + " " +
          std::string(to_text(error.fault));
 }
-std::string told(const Ping& ping) {
+std::string format_decoded(const Ping& ping) {
   return std::to_string(to_number(ping.sequence)) + "|" + std::string(ping.node) + "|" +
          test::to_hex(ping.source.address) + "|" + std::to_string(ping.source.port) + "|" +
          std::string(ping.source.node);
 }
-std::string told(const Ack& ack) {
+std::string format_decoded(const Ack& ack) {
   return std::to_string(to_number(ack.sequence)) + "|" + test::to_hex(ack.payload);
 }
-std::string told(const Suspect& suspect) {
+std::string format_decoded(const Suspect& suspect) {
   return std::to_string(to_number(suspect.incarnation)) + "|" + std::string(suspect.node) + "|" +
          std::string(suspect.from);
 }
-std::string told(const Alive& alive) {
+std::string format_decoded(const Alive& alive) {
   return std::to_string(to_number(alive.incarnation)) + "|" + std::string(alive.node) + "|" +
          test::to_hex(alive.address) + "|" + std::to_string(alive.port) + "|" +
          test::to_hex(alive.meta) + "|" + test::to_hex(alive.versions);
 }
-std::string told(const NodeState& node) {
+std::string format_decoded(const NodeState& node) {
   return std::string(node.name) + "|" + test::to_hex(node.address) + "|" +
          std::to_string(node.port) + "|" + test::to_hex(node.meta) + "|" +
          std::to_string(to_number(node.incarnation)) + "|" + std::to_string(node.state) + "|" +
          test::to_hex(node.versions);
 }
 template <class Message>
-std::string told(const Decoded<Message>& decoded) {
-  return decoded ? told(*decoded) : told(decoded.error());
+std::string format_decoded(const Decoded<Message>& decoded) {
+  return decoded ? format_decoded(*decoded) : format_decoded(decoded.error());
 }
 
 Decoded<NodeState> decode_node(Bytes body, Scratch& scratch) {
@@ -156,25 +156,25 @@ template <class Decode>
 void compare(ByteVector body, Decode decode) {
   ASSERT_EQ(std::to_integer<unsigned>(body[0]) & 0xf0U, 0x80U);
   std::mt19937 random(3);
-  const auto differ = [&](const ByteVector& fast) {
+  const auto expect_readers_agree = [&](const ByteVector& fast) {
     ByteVector slow = from_hex("de00");
     slow.push_back(fast[0] & std::byte{0x0f});
     slow.insert(slow.end(), fast.begin() + 1, fast.end());
     Scratch fast_scratch, slow_scratch;
     const auto by_fast = decode(Bytes(fast), fast_scratch);
     const auto by_slow = decode(Bytes(slow), slow_scratch);
-    EXPECT_EQ(told(by_fast), told(by_slow)) << test::to_hex(fast);
+    EXPECT_EQ(format_decoded(by_fast), format_decoded(by_slow)) << test::to_hex(fast);
   };
-  differ(body);
+  expect_readers_agree(body);
   for (std::size_t cut = 1; cut < body.size(); ++cut) {
-    differ(ByteVector(body.begin(), body.begin() + static_cast<std::ptrdiff_t>(cut)));
+    expect_readers_agree(ByteVector(body.begin(), body.begin() + static_cast<std::ptrdiff_t>(cut)));
   }
   for (int round = 0; round < 20'000; ++round) {
     ByteVector damaged = body;
     for (int hits = 1 + round % 3; hits > 0; --hits) {
       damaged[1 + random() % (damaged.size() - 1)] = static_cast<std::byte>(random());
     }
-    differ(damaged);
+    expect_readers_agree(damaged);
   }
 }
 

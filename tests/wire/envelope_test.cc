@@ -21,9 +21,9 @@ using test::RecordedPacket;
 using test::to_hex;
 
 // An EnvelopeDecoder with its workspace and a list for the parts.
-class Opened {
+class DecoderHarness {
  public:
-  explicit Opened(const EnvelopeLimits& limits = {}, std::size_t list = 4096)
+  explicit DecoderHarness(const EnvelopeLimits& limits = {}, std::size_t list = 4096)
       : workspace_(EnvelopeDecoder::workspace_bytes(limits)),
         envelope_decoder_(limits, workspace_),
         list_(list) {}
@@ -78,7 +78,7 @@ Keyring ring_filled_with(std::uint8_t fill) {
 }
 
 TEST(EnvelopeDecoder, DecodesEveryRecordedDatagram) {
-  Opened opened;
+  DecoderHarness opened;
   std::size_t decoded = 0;
   std::size_t rejected = 0;
   for (const RecordedPacket& packet : test::recorded_packets()) {
@@ -195,7 +195,7 @@ TEST(EnvelopeEncoder, SendsPlaintextWhenVerifyOutgoingIsOff) {
 
 TEST(Envelope, EveryCombinationOfLayersRoundTrips) {
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
-  Opened opened;
+  DecoderHarness opened;
   ByteVector out(2000);
   for (unsigned bits = 0; bits < 32; ++bits) {
     EnvelopePolicy policy;
@@ -217,7 +217,7 @@ TEST(Envelope, EveryCombinationOfLayersRoundTrips) {
 }
 
 TEST(EnvelopeDecoder, RejectsPlaintextUnlessVerifyIncomingIsOff) {
-  Opened opened;
+  DecoderHarness opened;
   EnvelopePolicy policy;
   const ByteVector plain = user(60);
   opened.decode_envelope(plain, policy, ring_filled_with(1));
@@ -241,7 +241,7 @@ TEST(EnvelopeDecoder, RejectsPlaintextUnlessVerifyIncomingIsOff) {
 }
 
 TEST(EnvelopeDecoder, EnforcesLabelPolicy) {
-  Opened opened;
+  DecoderHarness opened;
   EnvelopePolicy blue;
   blue.label.label = "blue";
   const auto fault_of = [&](const ByteVector& packet, const EnvelopePolicy& policy) {
@@ -263,7 +263,7 @@ TEST(EnvelopeDecoder, EnforcesLabelPolicy) {
 // --- hostile input (protocol/memberlist section 21) -------------------------------------------
 
 TEST(EnvelopeDecoder, RejectsEmptyMessageInAnyLayer) {
-  Opened opened;
+  DecoderHarness opened;
   opened.decode_envelope({}, {});
   EXPECT_TRUE(opened.result.faulty);
   opened.decode_envelope(from_hex("0c00000000"), {});  // CRC with an empty inner message
@@ -279,7 +279,7 @@ TEST(EnvelopeDecoder, RejectsEmptyMessageInAnyLayer) {
 }
 
 TEST(EnvelopeDecoder, ReturnsOnlyDatagramMessageTypes) {
-  Opened opened;
+  DecoderHarness opened;
   for (unsigned type = 0; type < 256; ++type) {
     const ByteVector packet{static_cast<std::byte>(type), std::byte{0x80}};
     opened.decode_envelope(packet, {});
@@ -293,7 +293,7 @@ TEST(EnvelopeDecoder, ReturnsOnlyDatagramMessageTypes) {
 }
 
 TEST(EnvelopeDecoder, TruncatedCompoundKeepsCompleteParts) {
-  Opened opened;
+  DecoderHarness opened;
   const ByteVector compound = compound_of({user(3), user(5), user(7)});
   const std::size_t table = 2 + 2 * 3;
   for (std::size_t size = 1; size <= compound.size(); ++size) {
@@ -313,7 +313,7 @@ TEST(EnvelopeDecoder, TruncatedCompoundKeepsCompleteParts) {
 }
 
 TEST(EnvelopeDecoder, WrongChecksumDropsPacket) {
-  Opened opened;
+  DecoderHarness opened;
   std::array<std::byte, crc_header_bytes> header;
   const ByteVector message = user(30);
   fill_crc_header(header, message);
@@ -330,17 +330,17 @@ TEST(EnvelopeDecoder, WrongChecksumDropsPacket) {
   }
 }
 
-ByteVector wrapped_times(ByteVector message, int layers) {
+ByteVector compress_repeatedly(ByteVector message, int layers) {
   for (int i = 0; i < layers; ++i) message = test::deflate(message);
   return message;
 }
 
 TEST(EnvelopeDecoder, NestingIsBounded) {
-  Opened opened;
-  opened.decode_envelope(wrapped_times(user(10), 8), {});
+  DecoderHarness opened;
+  opened.decode_envelope(compress_repeatedly(user(10), 8), {});
   EXPECT_EQ(opened.result.parts, 1u);
   EXPECT_FALSE(opened.result.faulty);
-  opened.decode_envelope(wrapped_times(user(10), 9), {});
+  opened.decode_envelope(compress_repeatedly(user(10), 9), {});
   EXPECT_EQ(opened.result.parts, 0u);
   EXPECT_EQ(opened.result.fault.fault, WireFault::too_deep);
 
@@ -354,7 +354,7 @@ TEST(EnvelopeDecoder, NestingIsBounded) {
 TEST(EnvelopeDecoder, DecompressionBombsStopAtLimit) {
   EnvelopeLimits limits;
   limits.inflated_bytes_max = 100'000;
-  Opened opened(limits);
+  DecoderHarness opened(limits);
   opened.decode_envelope(test::deflate(user(100'000)), {});
   EXPECT_EQ(opened.result.parts, 1u) << "exactly at the limit";
   opened.decode_envelope(test::deflate(user(100'001)), {});
@@ -374,12 +374,12 @@ TEST(EnvelopeDecoder, DecompressionBombsStopAtLimit) {
 TEST(EnvelopeDecoder, PartCountIsBounded) {
   EnvelopeLimits limits;
   limits.parts_max = 3;
-  Opened opened(limits);
+  DecoderHarness opened(limits);
   const ByteVector five = compound_of({user(2), user(3), user(4), user(5), user(6)});
   opened.decode_envelope(five, {});
   EXPECT_EQ(opened.result.parts, 3u);
   EXPECT_EQ(opened.result.fault.fault, WireFault::too_large);
-  Opened small({}, 2);
+  DecoderHarness small({}, 2);
   small.decode_envelope(five, {});
   EXPECT_EQ(small.result.parts, 2u);
   EXPECT_TRUE(small.result.faulty);
@@ -412,7 +412,7 @@ TEST(EnvelopeDecoder, SeveralDatagramsShareTheWorkspaceUntilItIsFull) {
 }
 
 TEST(EnvelopeDecoder, RejectsHostileCompressBodies) {
-  Opened opened;
+  DecoderHarness opened;
   for (const char* hex : {
            "09",                                    // no body
            "0980",                                  // no Buf
@@ -431,7 +431,7 @@ TEST(EnvelopeDecoder, RejectsHostileCompressBodies) {
 }
 
 TEST(EnvelopeDecoder, DoesNotAllocate) {
-  Opened opened;
+  DecoderHarness opened;
   Cipher cipher(ring_filled_with(1));
   const auto envelope_encoder = std::make_unique<EnvelopeEncoder>();
   ByteVector out(2000);

@@ -36,12 +36,12 @@ TEST(ExtensionMessages, EncodingMatchesDocumentedLayout) {
             hex("54 01 01020304 1112131415161718 2122232425262728"));
   EXPECT_EQ(encoded(EventChecksum{.sum = 0x0a0b0c0d}), hex("54 03 01020304 0a0b0c0d"));
   EXPECT_EQ(encoded(EventChecksumReply{.equal = true}), hex("54 04 01020304 01"));
-  const ByteVector marks = hex("0005 1112131415161718");
+  const ByteVector refs = hex("0005 1112131415161718");
   EXPECT_EQ(encoded(EventIdList{.from = LamportTime{7},
                                 .to = LamportTime{300},
                                 .oldest = LamportTime{3},
                                 .older = 9,
-                                .marks = EventRefs(marks)}),
+                                .refs = EventRefs(refs)}),
             hex("54 02 01020304 0000000000000007 000000000000012c 0000000000000003 00000009 "
                 "0005 1112131415161718"));
 }
@@ -54,50 +54,50 @@ TEST(ExtensionMessages, MemberIdIsNameHashAndVarintIncarnation) {
   decoded<MemberIHave>(members).ids.for_each([&](const MemberId& id) { read.push_back(id); });
   EXPECT_EQ(read, (std::vector<MemberId>{{0x1112131415161718, Incarnation{7}},
                                          {0x2122232425262728, Incarnation{300}}}));
-  const ByteVector wanted = encoded(MemberIWant{MemberIds(ids)});
-  EXPECT_EQ(wanted[1], std::byte{9});
-  EXPECT_TRUE(is_about_members(members) && is_about_members(wanted));
+  const ByteVector iwant = encoded(MemberIWant{MemberIds(ids)});
+  EXPECT_EQ(iwant[1], std::byte{9});
+  EXPECT_TRUE(is_about_members(members) && is_about_members(iwant));
   EXPECT_FALSE(is_about_members(encoded(EventIHave{})));
   EXPECT_FALSE(decode_extension(hex("08 01020304 1112131415161718"))) << "no incarnation";
   EXPECT_FALSE(decode_extension(hex("08 01020304 1112131415161718 ffffffff7f"))) << "over 32 bits";
 }
 
-const DeliveryStats some_account{
+const DeliveryStats sample_stats{
     .source = EventSource::requested, .hops = 1, .copies = 2, .ids = 3, .answers = 4, .sent = 5};
 
 TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
   const EventId id{0x1112131415161718};
-  const ByteVector question = encoded(TraceRequest{.id = id, .echo = 7});
-  const ByteVector answer =
-      encoded(TraceResponse{.id = id, .echo = 7, .age = 300, .has = true, .account = some_account});
-  EXPECT_EQ(question, hex("54 05 01020304 1112131415161718 0000000000000007"
-                          "000000000000000000000000000000"));
-  EXPECT_EQ(answer, hex("54 06 01020304 1112131415161718 0000000000000007 000000000000012c"
-                        "01 02 01 02 03 04 05"));
-  EXPECT_EQ(answer.size(), question.size());
-  EXPECT_EQ(decoded<TraceRequest>(question).echo, 7u);
-  const auto delivery_report = decoded<TraceResponse>(answer);
-  EXPECT_EQ(delivery_report.id, id);
-  EXPECT_EQ(delivery_report.age, 300u);
-  EXPECT_TRUE(delivery_report.has);
-  EXPECT_EQ(delivery_report.account, some_account);
+  const ByteVector request = encoded(TraceRequest{.id = id, .echo = 7});
+  const ByteVector response = encoded(
+      TraceResponse{.id = id, .echo = 7, .age = 300, .has = true, .delivery_stats = sample_stats});
+  EXPECT_EQ(request, hex("54 05 01020304 1112131415161718 0000000000000007"
+                         "000000000000000000000000000000"));
+  EXPECT_EQ(response, hex("54 06 01020304 1112131415161718 0000000000000007 000000000000012c"
+                          "01 02 01 02 03 04 05"));
+  EXPECT_EQ(response.size(), request.size());
+  EXPECT_EQ(decoded<TraceRequest>(request).echo, 7u);
+  const auto trace = decoded<TraceResponse>(response);
+  EXPECT_EQ(trace.id, id);
+  EXPECT_EQ(trace.age, 300u);
+  EXPECT_TRUE(trace.has);
+  EXPECT_EQ(trace.delivery_stats, sample_stats);
 }
 
 TEST(ExtensionMessages, RoundTrip) {
   const ByteVector ids = hex("1112131415161718 2122232425262728");
-  const ByteVector known = encoded(EventIHave{EventIds(ids)});
-  const auto message = decoded<EventIHave>(known);
+  const ByteVector ihave = encoded(EventIHave{EventIds(ids)});
+  const auto message = decoded<EventIHave>(ihave);
   ASSERT_EQ(message.ids.size(), 2u);
   EXPECT_EQ(message.ids[1], EventId{0x2122232425262728});
-  const ByteVector marks = hex("0005 1112131415161718");
+  const ByteVector refs = hex("0005 1112131415161718");
   const ByteVector list =
-      encoded(EventIdList{.from = LamportTime{7}, .to = LamportTime{9}, .marks = EventRefs(marks)});
-  EXPECT_EQ(decoded<EventIdList>(list).marks[0], (EventRef{5, EventId{0x1112131415161718}}));
+      encoded(EventIdList{.from = LamportTime{7}, .to = LamportTime{9}, .refs = EventRefs(refs)});
+  EXPECT_EQ(decoded<EventIdList>(list).refs[0], (EventRef{5, EventId{0x1112131415161718}}));
   EXPECT_TRUE(decoded<EventChecksumReply>(encoded(EventChecksumReply{.equal = true})).equal);
-  const ByteVector note = encoded(DirectMessageFrame{.shown = SyncCookie{5}, .content = ids});
-  EXPECT_EQ(note, hex("54 07 01020304 00000005 1112131415161718 2122232425262728"));
-  EXPECT_EQ(decoded<DirectMessageFrame>(note).shown, SyncCookie{5});
-  EXPECT_TRUE(equal(decoded<DirectMessageFrame>(note).content, ids));
+  const ByteVector frame = encoded(DirectMessageFrame{.shown = SyncCookie{5}, .content = ids});
+  EXPECT_EQ(frame, hex("54 07 01020304 00000005 1112131415161718 2122232425262728"));
+  EXPECT_EQ(decoded<DirectMessageFrame>(frame).shown, SyncCookie{5});
+  EXPECT_TRUE(equal(decoded<DirectMessageFrame>(frame).content, ids));
 }
 
 // The stamp is long enough to need a multibyte varint length.
@@ -125,9 +125,9 @@ TEST(ExtensionMessages, InvalidInputReportsSpecificFault) {
   const std::string many(2 * event_id_bytes * (announced_ids_max + 1), '0');
   EXPECT_EQ(fault(("00 01020304" + many).c_str()).fault, WireFault::too_large);
   EXPECT_STREQ(fault("04 01020304 02").field, "equal");
-  const std::string short_question = "05 01020304 1112131415161718 0000000000000007";
-  EXPECT_EQ(fault(short_question.c_str()).fault, WireFault::truncated);
-  EXPECT_EQ(fault((short_question + "000000000000000000000000000001").c_str()).fault,
+  const std::string short_request = "05 01020304 1112131415161718 0000000000000007";
+  EXPECT_EQ(fault(short_request.c_str()).fault, WireFault::truncated);
+  EXPECT_EQ(fault((short_request + "000000000000000000000000000001").c_str()).fault,
             WireFault::out_of_range);
 }
 
@@ -142,11 +142,11 @@ TEST(EventParts, FindsPartAmongOtherKinds) {
 TEST(ExtensionMessages, ShortIdsTakeFourBytesUnlessMixedWithFullIds) {
   EventIds::Buffer buffer;
   std::vector ids{short_id(EventId{0x1112131415161718}), EventId{5}};
-  const ByteVector known = encoded(EventIHave{EventIds(ids, buffer)});
-  EXPECT_EQ(known, hex("54 80 01020304 15161718 00000005"));
-  EXPECT_EQ(decoded<EventIHave>(known).ids.size(), 2u);
-  EXPECT_EQ(decoded<EventIHave>(known).ids[1], EventId{5});
-  EXPECT_FALSE(is_about_members(known));
+  const ByteVector ihave = encoded(EventIHave{EventIds(ids, buffer)});
+  EXPECT_EQ(ihave, hex("54 80 01020304 15161718 00000005"));
+  EXPECT_EQ(decoded<EventIHave>(ihave).ids.size(), 2u);
+  EXPECT_EQ(decoded<EventIHave>(ihave).ids[1], EventId{5});
+  EXPECT_FALSE(is_about_members(ihave));
   EXPECT_EQ(encoded(EventIWant{EventIds(ids, buffer)}), hex("54 81 01020304 15161718 00000005"));
   ids[1] = EventId{0x2122232425262728};
   EXPECT_EQ(encoded(EventIHave{EventIds(ids, buffer)}),

@@ -8,7 +8,7 @@
 
 namespace starling {
 
-struct GcmAnswer {
+struct GcmTestVector {
   const char* key;
   const char* nonce;
   const char* associated;
@@ -18,7 +18,7 @@ struct GcmAnswer {
 };
 
 // Test cases 1, 2, 4, 10 and 16: every key size, with and without plaintext and associated data.
-inline constexpr std::array<GcmAnswer, 5> gcm_answers{{
+inline constexpr std::array<GcmTestVector, 5> gcm_test_vectors{{
     {"00000000000000000000000000000000", "000000000000000000000000", "", "", "",
      "58e2fccefa7e3061367f1d57a4e7455a"},
     {"00000000000000000000000000000000", "000000000000000000000000", "",
@@ -48,30 +48,30 @@ inline constexpr std::array<GcmAnswer, 5> gcm_answers{{
 }};
 
 template <class Engine>
-void expect_published_answers(Engine& engine) {
+void expect_published_vectors(Engine& engine) {
   std::vector<AesKey> keys;
-  for (const GcmAnswer& answer : gcm_answers) {
-    keys.push_back(*AesKey::from(test::from_hex(answer.key)));
+  for (const GcmTestVector& test_case : gcm_test_vectors) {
+    keys.push_back(*AesKey::from(test::from_hex(test_case.key)));
   }
   engine.rekey(keys);
   ASSERT_EQ(engine.keys(), keys.size());
-  for (std::size_t i = 0; i < gcm_answers.size(); ++i) {
+  for (std::size_t i = 0; i < gcm_test_vectors.size(); ++i) {
     SCOPED_TRACE(i);
-    const GcmAnswer& answer = gcm_answers[i];
-    const auto plain = test::from_hex(answer.plain);
-    const auto associated = test::from_hex(answer.associated);
+    const GcmTestVector& test_case = gcm_test_vectors[i];
+    const auto plain = test::from_hex(test_case.plain);
+    const auto associated = test::from_hex(test_case.associated);
     Nonce nonce;
-    std::ranges::copy(test::from_hex(answer.nonce), nonce.begin());
+    std::ranges::copy(test::from_hex(test_case.nonce), nonce.begin());
 
     test::ByteVector sealed(plain.size());
     std::array<std::byte, gcm_tag_bytes> tag;
     engine.encrypt(i, nonce, associated, plain, sealed.data(), tag);
-    EXPECT_EQ(test::to_hex(sealed), answer.sealed);
-    EXPECT_EQ(test::to_hex(tag), answer.tag);
+    EXPECT_EQ(test::to_hex(sealed), test_case.sealed);
+    EXPECT_EQ(test::to_hex(tag), test_case.tag);
 
     test::ByteVector opened = sealed;  // in place
     EXPECT_TRUE(engine.decrypt(i, nonce, associated, opened, opened.data(), tag));
-    EXPECT_EQ(test::to_hex(opened), answer.plain);
+    EXPECT_EQ(test::to_hex(opened), test_case.plain);
     tag[15] ^= std::byte{0x80};
     EXPECT_FALSE(engine.decrypt(i, nonce, associated, sealed, opened.data(), tag));
   }

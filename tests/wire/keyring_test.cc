@@ -42,11 +42,11 @@ TEST(AesKey, KeysOfDifferentSizesDiffer) {
 }
 
 TEST(AesKey, DestructorWipesKey) {
-  alignas(AesKey) std::array<std::byte, sizeof(AesKey)> place;
-  AesKey* key = new (place.data()) AesKey(key_of(0xab, 32));
-  EXPECT_EQ(std::ranges::count(place, std::byte{0xab}), 32);
+  alignas(AesKey) std::array<std::byte, sizeof(AesKey)> storage;
+  AesKey* key = new (storage.data()) AesKey(key_of(0xab, 32));
+  EXPECT_EQ(std::ranges::count(storage, std::byte{0xab}), 32);
   key->~AesKey();
-  EXPECT_EQ(std::ranges::count(place, std::byte{0xab}), 0);
+  EXPECT_EQ(std::ranges::count(storage, std::byte{0xab}), 0);
 }
 
 TEST(Keyring, FirstKeyIsPrimaryAndLaterKeysAreAppended) {
@@ -94,9 +94,9 @@ TEST(Keyring, RemovedKeyIsWipedFromTheRing) {
   ASSERT_TRUE(ring.add(key_of(1)));
   ASSERT_TRUE(ring.add(key_of(0xcd)));
   ASSERT_TRUE(ring.remove(key_of(0xcd)));
-  std::array<std::byte, sizeof(Keyring)> image;
-  std::memcpy(image.data(), static_cast<const void*>(&ring), image.size());
-  EXPECT_EQ(std::ranges::count(image, std::byte{0xcd}), 0);
+  std::array<std::byte, sizeof(Keyring)> raw_memory;
+  std::memcpy(raw_memory.data(), static_cast<const void*>(&ring), raw_memory.size());
+  EXPECT_EQ(std::ranges::count(raw_memory, std::byte{0xcd}), 0);
 }
 
 TEST(Keyring, AddFailsWhenFull) {

@@ -68,11 +68,11 @@ TEST(PingPayload, RejectsWrongVersionAndDimensions) {
 }
 
 TEST(PingPayload, PreservesNan) {
-  Coordinate strange;
-  strange.height = std::nan("");
+  Coordinate with_nan;
+  with_nan.height = std::nan("");
   std::array<std::byte, 256> buffer;
   Writer out(buffer);
-  encode_ping_payload(strange, out);
+  encode_ping_payload(with_nan, out);
   const auto again = decode_ping_payload(out.written());
   ASSERT_TRUE(again);
   EXPECT_TRUE(std::isnan(again->height));

@@ -282,22 +282,22 @@ TEST(PushPull, StreamsMillionNodesWithoutAllocating) {
 }
 
 // A sink that records expect_nodes() calls and refuses the first node beyond `nodes_max`.
-struct Expecting {
+struct PrefetchingSink {
   std::int64_t nodes_max = 0;
   std::vector<std::string> expected;
-  std::vector<std::string> given;
+  std::vector<std::string> delivered;
   bool on_header(const PushPullHeader&) { return true; }
   void expect_nodes(std::span<const NodeState> nodes) {
     EXPECT_LE(nodes.size(), nodes_ahead_max);
-    EXPECT_EQ(expected.size(), given.size()) << "the previous batch must be delivered first";
+    EXPECT_EQ(expected.size(), delivered.size()) << "the previous batch must be delivered first";
     for (const NodeState& node : nodes) expected.emplace_back(node.name);
   }
   bool on_node(const NodeState& node) {
-    given.emplace_back(node.name);
+    delivered.emplace_back(node.name);
     // A node that spans chunks is delivered without an expect_nodes() call.
-    if (expected.size() < given.size()) expected.push_back(given.back());
-    EXPECT_EQ(expected.at(given.size() - 1), given.back());
-    return static_cast<std::int64_t>(given.size()) <= nodes_max;
+    if (expected.size() < delivered.size()) expected.push_back(delivered.back());
+    EXPECT_EQ(expected.at(delivered.size() - 1), delivered.back());
+    return static_cast<std::int64_t>(delivered.size()) <= nodes_max;
   }
   bool on_user_state(Bytes) { return true; }
 };
@@ -318,7 +318,7 @@ TEST(PushPull, DeliversNodesInAnnouncedOrderForAnyChunkSize) {
     for (std::size_t piece = 1; piece <= stream.size(); piece += piece < 200 ? 1 : 97) {
       std::array<std::byte, 256> carry;
       PushPullReader reader({}, carry);
-      Expecting sink{.nodes_max = nodes_max, .expected = {}, .given = {}};
+      PrefetchingSink sink{.nodes_max = nodes_max, .expected = {}, .delivered = {}};
       Decoded<PushPullReader::Progress> progress = PushPullReader::Progress::more;
       for (std::size_t at = 0; at < stream.size(); at += piece) {
         progress = reader.feed(stream.subspan(at, std::min(piece, stream.size() - at)), sink);
@@ -327,10 +327,10 @@ TEST(PushPull, DeliversNodesInAnnouncedOrderForAnyChunkSize) {
       const bool refused = nodes_max < nodes;
       EXPECT_EQ(*progress,
                 refused ? PushPullReader::Progress::refused : PushPullReader::Progress::done);
-      EXPECT_EQ(sink.given.size(), static_cast<std::size_t>(refused ? nodes_max + 1 : nodes));
-      EXPECT_EQ(reader.nodes_read(), static_cast<std::int64_t>(sink.given.size()));
+      EXPECT_EQ(sink.delivered.size(), static_cast<std::size_t>(refused ? nodes_max + 1 : nodes));
+      EXPECT_EQ(reader.nodes_read(), static_cast<std::int64_t>(sink.delivered.size()));
       names.resize(nodes);
-      EXPECT_TRUE(std::equal(sink.given.begin(), sink.given.end(), names.begin()));
+      EXPECT_TRUE(std::equal(sink.delivered.begin(), sink.delivered.end(), names.begin()));
     }
   }
 }

@@ -282,7 +282,8 @@ TEST(SerfState, OversizedNameFailsAndOversizedSlotIsSkipped) {
   for (std::size_t size = 100; size < 260; ++size) {
     const auto long_name = state_with(std::string(size, 'n'), 10);
     const Outcome name = read_whole(long_name, carry_size);
-    EXPECT_EQ(name.error.empty(), size + 3 <= carry_size - SerfStateReader::small_bytes) << size;
+    EXPECT_EQ(name.error.empty(), size + 3 <= carry_size - SerfStateReader::time_buffer_bytes)
+        << size;
     expect_same_in_any_pieces(long_name, carry_size);
 
     const auto large_slot = state_with("n", size);

@@ -20,7 +20,7 @@ ByteVector encoded_stamp(const Stamp& stamp) {
   return to_vector(out.written());
 }
 
-Stamp third_of(Order order) {
+Stamp sample_stamp(Order order) {
   return {.order = order,
           .topic = "web",
           .sender = "n1",
@@ -43,16 +43,16 @@ void expect_same_stamp(const Stamp& a, const Stamp& b) {
 }
 
 TEST(Stamps, EncodingMatchesDocumentedLayout) {
-  EXPECT_EQ(encoded_stamp(third_of(Order::fifo)),
+  EXPECT_EQ(encoded_stamp(sample_stamp(Order::fifo)),
             stamp_hex("01 03 776562 02 6e31 0000000000001000 02 8002"));
 
-  Stamp causal = third_of(Order::causal);
+  Stamp causal = sample_stamp(Order::causal);
   causal.named[0] = {ChainId{0x010203040506}, Hlc{0x0fff}};
   causal.named_count = 1;
   EXPECT_EQ(encoded_stamp(causal),
             stamp_hex("02 03 776562 02 6e31 0000000000001000 02 8002 01 010203040506 01"));
 
-  Stamp total = third_of(Order::total);
+  Stamp total = sample_stamp(Order::total);
   const ByteVector token = stamp_hex("a1a2");
   total.first = {};
   total.submitted = Hlc{0x0800};
@@ -64,7 +64,7 @@ TEST(Stamps, EncodingMatchesDocumentedLayout) {
 
 TEST(Stamps, RoundTripInEveryOrder) {
   for (const Order order : {Order::fifo, Order::causal, Order::time, Order::total}) {
-    Stamp stamp = third_of(order);
+    Stamp stamp = sample_stamp(order);
     if (order == Order::total) stamp.first = {};
     if (order == Order::causal) {
       for (std::uint8_t i = 0; i < dependencies_max; ++i) {
@@ -88,7 +88,7 @@ TEST(Stamps, RoundTripInEveryOrder) {
 }
 
 TEST(Stamps, FirstEventOfChainHasNoPredecessor) {
-  Stamp stamp = third_of(Order::fifo);
+  Stamp stamp = sample_stamp(Order::fifo);
   stamp.before = {};
   stamp.first = stamp.mark;
   const ByteVector bytes = encoded_stamp(stamp);

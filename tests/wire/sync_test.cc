@@ -35,11 +35,11 @@ Message read_as(const ByteVector& bytes) {
   return std::get<Message>(message.body);
 }
 
-ByteVector cell_bytes(std::size_t cells) {
-  ByteVector buffer(cells * sync_cell_bytes);
+ByteVector coded_symbol_bytes(std::size_t coded_symbols) {
+  ByteVector buffer(coded_symbols * sync_coded_symbol_bytes);
   Writer out(buffer);
-  for (std::size_t i = 0; i < cells; ++i) {
-    put_cell(
+  for (std::size_t i = 0; i < coded_symbols; ++i) {
+    put_coded_symbol(
         {.sum = 0x0102030405060708 + i, .check = 0xa0b0c0d0, .count = static_cast<std::uint8_t>(i)},
         out);
   }
@@ -61,14 +61,14 @@ TEST(Sync, HeaderRoundTrips) {
 
 TEST(Sync, DigestRoundTrips) {
   const ByteVector sums(100, std::byte{0x5a});
-  const ByteVector cells = cell_bytes(3);
+  const ByteVector coded_symbols = coded_symbol_bytes(3);
   const ByteVector bytes = sync_bytes(SyncDigest{.root = 1ULL << 63,
                                                  .count = 1'000'000,
                                                  .byte = 7,
                                                  .fold_log2 = 9,
                                                  .first_bucket = 412,
                                                  .sums = sums,
-                                                 .cells = SyncCells(cells)});
+                                                 .coded_symbols = SyncCodedSymbols(coded_symbols)});
   const auto message = read_as<SyncDigest>(bytes);
   EXPECT_EQ(message.root, 1ULL << 63);
   EXPECT_EQ(message.count, 1'000'000U);
@@ -76,41 +76,41 @@ TEST(Sync, DigestRoundTrips) {
   EXPECT_EQ(message.fold_log2, 9);
   EXPECT_EQ(message.first_bucket, 412);
   EXPECT_TRUE(equal(message.sums, sums));
-  ASSERT_EQ(message.cells.size(), 3U);
-  EXPECT_EQ(message.cells[2],
-            (SyncCell{.sum = 0x010203040506070a, .check = 0xa0b0c0d0, .count = 2}));
+  ASSERT_EQ(message.coded_symbols.size(), 3U);
+  EXPECT_EQ(message.coded_symbols[2],
+            (SyncCodedSymbol{.sum = 0x010203040506070a, .check = 0xa0b0c0d0, .count = 2}));
 }
 
 TEST(Sync, DifferingRoundTrips) {
   const ByteVector bitmap{std::byte{0b1000'0001}, std::byte{0b0100'0000}};
   const ByteVector bytes = sync_bytes(SyncDiffering{.root = 5,
                                                     .count = 6,
-                                                    .cells_held = 4096,
+                                                    .coded_symbols_held = 4096,
                                                     .fold_log2 = 12,
                                                     .first_bucket = 4086,
                                                     .buckets = 10,
                                                     .bitmap = bitmap});
   const auto message = read_as<SyncDiffering>(bytes);
-  EXPECT_EQ(message.cells_held, 4096U);
+  EXPECT_EQ(message.coded_symbols_held, 4096U);
   EXPECT_EQ(message.first_bucket, 4086);
   ASSERT_EQ(message.buckets, 10);
   for (std::size_t i = 0; i < 10; ++i) EXPECT_EQ(message.differs(i), i == 0 || i == 7 || i == 9);
-  EXPECT_EQ(message.cells.size(), 0U);
+  EXPECT_EQ(message.coded_symbols.size(), 0U);
 }
 
 TEST(Sync, SmallMessagesRoundTrip) {
-  const auto wanted =
-      read_as<SyncCellsWanted>(sync_bytes(SyncCellsWanted{.first = 17, .count = 848}));
-  EXPECT_EQ(wanted.first, 17U);
-  EXPECT_EQ(wanted.count, 848U);
+  const auto request = read_as<SyncCodedSymbolsRequest>(
+      sync_bytes(SyncCodedSymbolsRequest{.first = 17, .count = 848}));
+  EXPECT_EQ(request.first, 17U);
+  EXPECT_EQ(request.count, 848U);
 
-  const ByteVector cells = cell_bytes(1);
-  const ByteVector part_bytes =
-      sync_bytes(SyncCellsPart{.root = 9, .first = 100, .cells = SyncCells(cells)});
-  const auto part = read_as<SyncCellsPart>(part_bytes);
+  const ByteVector coded_symbols = coded_symbol_bytes(1);
+  const ByteVector part_bytes = sync_bytes(SyncCodedSymbolsPart{
+      .root = 9, .first = 100, .coded_symbols = SyncCodedSymbols(coded_symbols)});
+  const auto part = read_as<SyncCodedSymbolsPart>(part_bytes);
   EXPECT_EQ(part.root, 9U);
   EXPECT_EQ(part.first, 100U);
-  EXPECT_EQ(part.cells.size(), 1U);
+  EXPECT_EQ(part.coded_symbols.size(), 1U);
 
   const ByteVector symbols(16, std::byte{0x11});
   for (const bool last : {false, true}) {
@@ -121,8 +121,8 @@ TEST(Sync, SmallMessagesRoundTrip) {
     EXPECT_EQ(want.symbols[1], 0x1111111111111111U);
   }
 
-  const auto range = read_as<SyncRangeWanted>(
-      sync_bytes(SyncRangeWanted{.first_bucket = 4000, .buckets = 96, .page = 3, .sum = 77}));
+  const auto range = read_as<SyncRangeRequest>(
+      sync_bytes(SyncRangeRequest{.first_bucket = 4000, .buckets = 96, .page = 3, .sum = 77}));
   EXPECT_EQ(range.first_bucket, 4000);
   EXPECT_EQ(range.buckets, 96);
   EXPECT_EQ(range.page, 3);
@@ -170,12 +170,15 @@ TEST(Sync, FlagsAndLastPageCanBePatchedAfterEncoding) {
 TEST(Sync, TruncatedMessageFails) {
   const ByteVector some(13, std::byte{0});
   const std::vector<ByteVector> messages{
-      sync_bytes(SyncDigest{.fold_log2 = 12, .sums = some, .cells = SyncCells(some)}),
       sync_bytes(
-          SyncDiffering{.fold_log2 = 12, .buckets = 104, .bitmap = some, .cells = SyncCells(some)}),
-      sync_bytes(SyncCellsWanted{}),
-      sync_bytes(SyncCellsPart{.cells = SyncCells(some)}),
-      sync_bytes(SyncRangeWanted{.buckets = 1}),
+          SyncDigest{.fold_log2 = 12, .sums = some, .coded_symbols = SyncCodedSymbols(some)}),
+      sync_bytes(SyncDiffering{.fold_log2 = 12,
+                               .buckets = 104,
+                               .bitmap = some,
+                               .coded_symbols = SyncCodedSymbols(some)}),
+      sync_bytes(SyncCodedSymbolsRequest{}),
+      sync_bytes(SyncCodedSymbolsPart{.coded_symbols = SyncCodedSymbols(some)}),
+      sync_bytes(SyncRangeRequest{.buckets = 1}),
       sync_bytes(SyncFinished{}),
   };
   for (const ByteVector& message : messages) {
@@ -184,7 +187,7 @@ TEST(Sync, TruncatedMessageFails) {
       const auto decoded = decode_sync(body.first(size));
       // A message is still valid without its only coded symbol.
       const bool whole =
-          body.size() - size == sync_cell_bytes && (body[0] & std::byte{3}) != std::byte{2};
+          body.size() - size == sync_coded_symbol_bytes && (body[0] & std::byte{3}) != std::byte{2};
       if (decoded) {
         EXPECT_TRUE(whole) << size;
       } else {
@@ -211,9 +214,9 @@ TEST(Sync, InvalidInputReportsSpecificFault) {
             WireFault::out_of_range);
   EXPECT_EQ(sync_fault_of(SyncDiffering{.fold_log2 = 12, .first_bucket = 1, .buckets = 4096}).fault,
             WireFault::out_of_range);
-  EXPECT_EQ(sync_fault_of(SyncRangeWanted{.first_bucket = 0, .buckets = 0}).fault,
+  EXPECT_EQ(sync_fault_of(SyncRangeRequest{.first_bucket = 0, .buckets = 0}).fault,
             WireFault::out_of_range);
-  EXPECT_EQ(sync_fault_of(SyncRangeWanted{.first_bucket = 4095, .buckets = 2}).fault,
+  EXPECT_EQ(sync_fault_of(SyncRangeRequest{.first_bucket = 4095, .buckets = 2}).fault,
             WireFault::out_of_range);
   EXPECT_EQ(
       sync_fault_of(SyncRecords{.flags = SyncRecords::flag_range, .range = {.buckets = 0}}).fault,

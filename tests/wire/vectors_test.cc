@@ -112,15 +112,17 @@ TEST(Vectors, EncodeToTheSameBytes) {
     if (has_empty_bytes(recorded.vector.at("decoded"))) continue;
     SCOPED_TRACE(recorded.id);
     ++compared;
-    const std::string wanted = recorded.vector.at("hex");
+    const std::string expected_hex = recorded.vector.at("hex");
     const std::string older = test::to_hex(encode_envelope(recorded, SignedStyle::unsigned_form));
     const std::string newer = test::to_hex(encode_envelope(recorded, SignedStyle::signed_form));
     if (recorded.id.ends_with("@0.2.2")) {
-      EXPECT_EQ(older, wanted);
+      EXPECT_EQ(older, expected_hex);
     } else if (recorded.id.ends_with("@head")) {
-      EXPECT_EQ(newer, wanted);
+      EXPECT_EQ(newer, expected_hex);
     } else {
-      EXPECT_TRUE(older == wanted || newer == wanted) << older << "\n" << newer << "\n" << wanted;
+      EXPECT_TRUE(older == expected_hex || newer == expected_hex) << older << "\n"
+                                                                  << newer << "\n"
+                                                                  << expected_hex;
     }
   }
   EXPECT_GT(compared, 70u);

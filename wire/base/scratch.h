@@ -18,7 +18,7 @@ class Scratch {
   // Allocates `count` bytes. Returns an empty span if fewer are left.
   MutableBytes take(std::size_t count) {
     if (count > left()) return {};
-    const MutableBytes taken = MutableBytes(room_).subspan(used_, count);
+    const MutableBytes taken = MutableBytes(buffer_).subspan(used_, count);
     used_ += count;
     return taken;
   }
@@ -26,7 +26,7 @@ class Scratch {
 
  private:
   // Deliberately uninitialized: clearing it would cost more than decoding a ping.
-  std::array<std::byte, bytes_max> room_;
+  std::array<std::byte, bytes_max> buffer_;
   std::size_t used_ = 0;
 };
 

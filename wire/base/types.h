@@ -41,7 +41,7 @@ constexpr std::uint32_t to_number(Incarnation value) {
 }
 // Returns the next incarnation. Wraps around to 1, because 0 is the incarnation of an unknown
 // member.
-constexpr Incarnation raised(Incarnation value) {
+constexpr Incarnation next_incarnation(Incarnation value) {
   return Incarnation{std::max(static_cast<std::uint32_t>(value) + 1, 1u)};
 }
 constexpr std::uint64_t to_number(LamportTime value) {

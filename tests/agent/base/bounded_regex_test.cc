@@ -6,14 +6,14 @@ namespace starling::agent {
 namespace {
 
 auto compiled(std::string_view text) {
-  return ExpressionBudget(4'096).compile(text);
+  return RegexBudget(4'096).compile(text);
 }
 
 TEST(BoundedRegex, MatchesAnywhereInText) {
   const auto expression = compiled("b+c");
   ASSERT_TRUE(expression);
-  EXPECT_TRUE(expression->is_in("abbcd"));
-  EXPECT_FALSE(expression->is_in("abbd"));
+  EXPECT_TRUE(expression->partial_match("abbcd"));
+  EXPECT_FALSE(expression->partial_match("abbd"));
   EXPECT_GT(expression->size(), 0U);
   EXPECT_LT(expression->size(), 20U);
 }
@@ -42,7 +42,7 @@ TEST(BoundedRegex, RejectsExpensiveExpressionBeforeParsing) {
 TEST(BoundedRegex, RejectsManyOptionalRepetitions) {
   std::string bomb;
   for (int i = 0; i < 8; ++i) bomb += "a{0,1000}";
-  EXPECT_FALSE(ExpressionBudget(16'384).compile(bomb));
+  EXPECT_FALSE(RegexBudget(16'384).compile(bomb));
   EXPECT_FALSE(compiled("a{0,1000}a{0,1000}"));
   EXPECT_TRUE(compiled(R"(^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,3}$)"));
   EXPECT_TRUE(compiled("[a-z]{1,255}-[0-9a-f]{64}"));
@@ -57,7 +57,7 @@ TEST(BoundedRegex, AcceptsListsOfPortsAndNames) {
 
 TEST(BoundedRegex, ExpressionsShareOneBudget) {
   for (const char* const text : {"", "a{999}", R"(\pL)"}) {
-    ExpressionBudget budget(4'096);
+    RegexBudget budget(4'096);
     int taken = 0;
     while (taken < 1'000 && budget.compile(text)) ++taken;
     EXPECT_GE(taken, 2) << text;

@@ -9,37 +9,37 @@ namespace starling::agent {
 namespace {
 
 TEST(CallbackList, CallsCallbackWhileHandleExists) {
-  std::string heard;
+  std::string calls;
   std::optional<CallbackHandle> late;
   {
-    CallbackList<int> listeners;
-    EXPECT_TRUE(listeners.empty());
+    CallbackList<int> callbacks;
+    EXPECT_TRUE(callbacks.empty());
     CallbackHandle first =
-        listeners.add([&](int number) { heard += "a" + std::to_string(number); });
+        callbacks.add([&](int number) { calls += "a" + std::to_string(number); });
     CallbackHandle second =
-        listeners.add([&](int number) { heard += "b" + std::to_string(number); });
-    listeners.notify(1);
+        callbacks.add([&](int number) { calls += "b" + std::to_string(number); });
+    callbacks.notify(1);
     first = CallbackHandle();
-    listeners.notify(2);
+    callbacks.notify(2);
     late = std::move(second);
-    listeners.notify(3);
+    callbacks.notify(3);
   }
   late.reset();  // the list is already destroyed
-  EXPECT_EQ(heard, "a1b1b2b3");
+  EXPECT_EQ(calls, "a1b1b2b3");
 }
 
 TEST(CallbackList, CallbacksMayAddAndRemoveOthers) {
-  CallbackList<> listeners;
-  int heard = 0;
+  CallbackList<> callbacks;
+  int calls = 0;
   std::optional<CallbackHandle> next, added;
-  const CallbackHandle first = listeners.add([&] {
+  const CallbackHandle first = callbacks.add([&] {
     next.reset();
-    if (!added) added = listeners.add([&] { heard += 100; });
-    ++heard;
+    if (!added) added = callbacks.add([&] { calls += 100; });
+    ++calls;
   });
-  next = listeners.add([&] { heard += 10; });
-  listeners.notify();
-  EXPECT_EQ(heard, 101);
+  next = callbacks.add([&] { calls += 10; });
+  callbacks.notify();
+  EXPECT_EQ(calls, 101);
 }
 
 }  // namespace

@@ -92,7 +92,7 @@ TEST(Flags, ErrorsMatchGo) {
             "invalid value \"x\" for flag -count: parse error");
   EXPECT_EQ(e.parse({"-count", "99999999999999999999"}).error().text,
             "invalid value \"99999999999999999999\" for flag -count: value out of range");
-  EXPECT_TRUE(e.parse({"-h"}).error().help_wanted);
+  EXPECT_TRUE(e.parse({"-h"}).error().help_requested);
 }
 
 TEST(Flags, UsageListsFlagsInOrder) {

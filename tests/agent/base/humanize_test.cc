@@ -52,13 +52,13 @@ TEST(Humanize, SparklineScalesToLargestValue) {
 }
 
 TEST(Humanize, TruncationPreservesEscapeSequences) {
-  EXPECT_EQ(fitted("abc", 5), "abc  ");
-  EXPECT_EQ(fitted("abcdef", 3), "abc");
-  EXPECT_EQ(fitted("▁▂▃", 2), "▁▂");
-  EXPECT_EQ(fitted("\x1b[31mabcdef\x1b[0m", 3), "\x1b[31mabc\x1b[0m");
+  EXPECT_EQ(fit_to_width("abc", 5), "abc  ");
+  EXPECT_EQ(fit_to_width("abcdef", 3), "abc");
+  EXPECT_EQ(fit_to_width("▁▂▃", 2), "▁▂");
+  EXPECT_EQ(fit_to_width("\x1b[31mabcdef\x1b[0m", 3), "\x1b[31mabc\x1b[0m");
   EXPECT_EQ(columns_of("\x1b[31mab\x1b[0m"), 2u);
-  EXPECT_EQ(at_right("▁▂", 4), "  ▁▂");
-  EXPECT_EQ(at_right("abc", 2), "abc");
+  EXPECT_EQ(align_right("▁▂", 4), "  ▁▂");
+  EXPECT_EQ(align_right("abc", 2), "abc");
 }
 
 }  // namespace

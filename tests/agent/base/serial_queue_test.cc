@@ -9,44 +9,44 @@ namespace starling::agent {
 namespace {
 
 // Records job starts and ends. A job named "quick" ends inside `begin`.
-struct DirectMessages {
+struct JobRecorder {
   std::vector<std::string> seen;
   SerialQueue<std::string> jobs{[this](const std::string& job) {
     seen.push_back("+" + job);
     if (job == "quick") end();
   }};
-  std::vector<std::string> when_told;  // jobs that the next completion callback adds
+  std::vector<std::string> add_on_completion;  // jobs that the next completion callback adds
   void end() {
     jobs.end([this](const std::string& job) {
-      for (const std::string& more : std::exchange(when_told, {})) jobs.add(more);
+      for (const std::string& more : std::exchange(add_on_completion, {})) jobs.add(more);
       seen.push_back("-" + job);
     });
   }
 };
 
 TEST(SerialQueue, StartsNextJobAfterCurrentEnds) {
-  DirectMessages notes;
-  notes.jobs.add("a");
-  notes.jobs.add("b");
-  EXPECT_EQ(notes.seen, std::vector<std::string>{"+a"});
-  EXPECT_EQ(notes.jobs.current(), "a");
-  EXPECT_EQ(notes.jobs.size(), 2U);
-  notes.end();
-  notes.end();
-  EXPECT_EQ(notes.seen, (std::vector<std::string>{"+a", "-a", "+b", "-b"}));
-  EXPECT_FALSE(notes.jobs.busy());
-  EXPECT_EQ(notes.jobs.size(), 0U);
+  JobRecorder recorder;
+  recorder.jobs.add("a");
+  recorder.jobs.add("b");
+  EXPECT_EQ(recorder.seen, std::vector<std::string>{"+a"});
+  EXPECT_EQ(recorder.jobs.current(), "a");
+  EXPECT_EQ(recorder.jobs.size(), 2U);
+  recorder.end();
+  recorder.end();
+  EXPECT_EQ(recorder.seen, (std::vector<std::string>{"+a", "-a", "+b", "-b"}));
+  EXPECT_FALSE(recorder.jobs.busy());
+  EXPECT_EQ(recorder.jobs.size(), 0U);
 }
 
 TEST(SerialQueue, CompletionCallbackMayAddJobs) {
-  DirectMessages notes;
-  notes.jobs.add("a");
-  notes.when_told = {"b", "quick", "c"};
-  notes.end();
-  EXPECT_EQ(notes.seen, (std::vector<std::string>{"+a", "-a", "+b"}))
+  JobRecorder recorder;
+  recorder.jobs.add("a");
+  recorder.add_on_completion = {"b", "quick", "c"};
+  recorder.end();
+  EXPECT_EQ(recorder.seen, (std::vector<std::string>{"+a", "-a", "+b"}))
       << "no job may start before the completion callback returns";
-  notes.end();
-  EXPECT_EQ(notes.seen,
+  recorder.end();
+  EXPECT_EQ(recorder.seen,
             (std::vector<std::string>{"+a", "-a", "+b", "-b", "+quick", "-quick", "+c"}));
 }
 

@@ -7,11 +7,11 @@
 namespace starling::agent::cli {
 namespace {
 
-std::string format_columns(const std::vector<Row>& rows, bool coloured) {
+std::string format_columns(const std::vector<Row>& rows, bool colored) {
   std::ostringstream out;
   Columns columns;
   for (const Row& row : rows) columns.add(row);
-  columns.print(out, coloured);
+  columns.print(out, colored);
   return out.str();
 }
 
@@ -33,7 +33,7 @@ TEST(Columns, CountsCharactersNotBytes) {
 }
 
 TEST(Columns, ColorCodesDoNotCountTowardWidth) {
-  const std::vector<Row> rows{{{"ok", Colour::green}, {"x"}}, {{"failed", Colour::red}, {"y"}}};
+  const std::vector<Row> rows{{{"ok", Color::green}, {"x"}}, {{"failed", Color::red}, {"y"}}};
   EXPECT_EQ(format_columns(rows, true), "\x1b[32mok\x1b[0m      x\n\x1b[31mfailed\x1b[0m  y");
 }
 

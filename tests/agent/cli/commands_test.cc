@@ -8,13 +8,13 @@
 namespace starling::agent::cli {
 namespace {
 
-struct Ran {
+struct ProgramResult {
   int status;
   std::string out;
   std::string err;
 };
 
-Ran run_with(const std::vector<std::string>& arguments) {
+ProgramResult run_with(const std::vector<std::string>& arguments) {
   std::ostringstream out;
   std::ostringstream err;
   Console console{.out = out, .err = err};
@@ -25,19 +25,20 @@ Ran run_with(const std::vector<std::string>& arguments) {
 TEST(Commands, MissingOrUnknownCommandPrintsUsageAndExits127) {
   for (const std::vector<std::string>& arguments :
        std::vector<std::vector<std::string>>{{}, {"nonsense"}}) {
-    const Ran ran = run_with(arguments);
-    EXPECT_EQ(ran.status, 127);
-    EXPECT_EQ(ran.out, "");
-    EXPECT_TRUE(ran.err.starts_with("Usage: starling [--version] [--help] <command> [<args>]\n"));
-    EXPECT_EQ(ran.err.ends_with("Unknown command \"nonsense\".\n"), !arguments.empty());
+    const ProgramResult result = run_with(arguments);
+    EXPECT_EQ(result.status, 127);
+    EXPECT_EQ(result.out, "");
+    EXPECT_TRUE(
+        result.err.starts_with("Usage: starling [--version] [--help] <command> [<args>]\n"));
+    EXPECT_EQ(result.err.ends_with("Unknown command \"nonsense\".\n"), !arguments.empty());
   }
 }
 
 TEST(Commands, HelpGoesToStderr) {
-  const Ran top = run_with({"--help"});
+  const ProgramResult top = run_with({"--help"});
   EXPECT_EQ(top.status, 0);
   EXPECT_NE(top.err.find("    members "), std::string::npos);
-  const Ran members = run_with({"members", "-name", "x", "-h"});
+  const ProgramResult members = run_with({"members", "-name", "x", "-h"});
   EXPECT_EQ(members.status, 0);
   EXPECT_EQ(members.out, "");
   EXPECT_TRUE(members.err.starts_with("Usage: starling members [options]\n"));
@@ -49,10 +50,10 @@ TEST(Commands, VersionFlagAppliesInAnyPosition) {
 }
 
 TEST(Commands, RejectsFlagsBeforeCommandName) {
-  const Ran ran = run_with({"-x", "members"});
-  EXPECT_EQ(ran.status, 1);
-  EXPECT_EQ(ran.out, "");
-  EXPECT_TRUE(ran.err.starts_with("Flags must follow the command name"));
+  const ProgramResult result = run_with({"-x", "members"});
+  EXPECT_EQ(result.status, 1);
+  EXPECT_EQ(result.out, "");
+  EXPECT_TRUE(result.err.starts_with("Flags must follow the command name"));
 }
 
 TEST(Commands, AreSortedAndHaveHelp) {
@@ -67,22 +68,22 @@ TEST(Commands, AreSortedAndHaveHelp) {
 
 TEST(Commands, KvValueMayLookLikeAFlag) {
   for (const char* const value : {"-v", "-h", "-1"}) {
-    const Ran ran = run_with({"kv", "set", "options", value, "-rpc-addr=127.0.0.1:1"});
-    EXPECT_TRUE(ran.out.contains("dial tcp 127.0.0.1:1:")) << ran.out;
+    const ProgramResult result = run_with({"kv", "set", "options", value, "-rpc-addr=127.0.0.1:1"});
+    EXPECT_TRUE(result.out.contains("dial tcp 127.0.0.1:1:")) << result.out;
   }
   EXPECT_EQ(run_with({"kv", "set", "-h"}).status, 0);
 }
 
 TEST(Commands, KvFlagsAreNotParsedAsKeys) {
-  const Ran ran = run_with({"kv", "-rpc-addr=127.0.0.1:1", "list", "-format=json"});
-  EXPECT_TRUE(ran.out.starts_with("{")) << ran.out;
+  const ProgramResult result = run_with({"kv", "-rpc-addr=127.0.0.1:1", "list", "-format=json"});
+  EXPECT_TRUE(result.out.starts_with("{")) << result.out;
   EXPECT_TRUE(run_with({"kv", "set", "-rpc-addr=127.0.0.1:1", "a"}).out.starts_with("Too few"));
 }
 
 TEST(Commands, LeaveRejectsAName) {
-  const Ran ran = run_with({"leave", "-rpc-addr=127.0.0.1:1", "web-1"});
-  EXPECT_EQ(ran.status, 1);
-  EXPECT_TRUE(ran.out.starts_with("leave takes no name")) << ran.out;
+  const ProgramResult result = run_with({"leave", "-rpc-addr=127.0.0.1:1", "web-1"});
+  EXPECT_EQ(result.status, 1);
+  EXPECT_TRUE(result.out.starts_with("leave takes no name")) << result.out;
 }
 
 }  // namespace

@@ -67,7 +67,7 @@ TEST(CompletionText, CoversEveryCommandAndFlag) {
 }
 
 // Returns bash's completions for the last of `words`.
-std::string proposed(std::string_view words) {
+std::string bash_candidates(std::string_view words) {
   const test::TemporaryDirectory directory;
   const std::string script = directory.path("completion");
   std::ofstream(script) << bash_completion(all_commands());
@@ -84,12 +84,12 @@ std::string proposed(std::string_view words) {
 }
 
 TEST(CompletionText, BashCompletesCommandsFlagsAndValues) {
-  EXPECT_EQ(proposed("starling memb"), "members");
-  EXPECT_EQ(proposed("starling members -wa"), "-watch");
-  EXPECT_EQ(proposed("starling members -format j"), "json");
-  EXPECT_EQ(proposed("starling members -format = j"), "json");
-  EXPECT_EQ(proposed("starling members -format ="), "text json");
-  EXPECT_EQ(proposed("starling members -name x"), "");
+  EXPECT_EQ(bash_candidates("starling memb"), "members");
+  EXPECT_EQ(bash_candidates("starling members -wa"), "-watch");
+  EXPECT_EQ(bash_candidates("starling members -format j"), "json");
+  EXPECT_EQ(bash_candidates("starling members -format = j"), "json");
+  EXPECT_EQ(bash_candidates("starling members -format ="), "text json");
+  EXPECT_EQ(bash_candidates("starling members -name x"), "");
 }
 
 }  // namespace

@@ -4,8 +4,8 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(EventCommand, MatchesRecordedSerfOutput) {
-  expect_same("cli:event", event_command());
-  expect_same("cli:event_nopayload_nocoalesce", event_command());
+  expect_as_recorded("cli:event", event_command());
+  expect_as_recorded("cli:event_nopayload_nocoalesce", event_command());
 }
 
 TEST(EventCommand, RejectsWrongArgumentCount) {

@@ -35,19 +35,19 @@ const Stats suspect{{"member",
                     {"history", {{"01", "9.000 joined"}, {"02", "2.500 suspected by b"}}}};
 
 TEST(ExplainCommand, PrintsDetectionSection) {
-  Stats watched = suspect;
-  watched.erase("suspicion");
-  watched.erase("history");
-  watched["detection"] = {{"time", "1s"},
-                          {"dry_run", "true"},
-                          {"observers", "a, k"},
-                          {"last_ack_ago_s", "0.100"},
-                          {"round_trip_ms", "0.3"},
-                          {"longest_heartbeat_gap_ms", "180"},
-                          {"decided_ago_s", "2.000"},
-                          {"voters_asked", "16"},
-                          {"voters_responded", "15"}};
-  const std::string out = explained(watched, "", {}).out;
+  Stats observed = suspect;
+  observed.erase("suspicion");
+  observed.erase("history");
+  observed["detection"] = {{"time", "1s"},
+                           {"dry_run", "true"},
+                           {"observers", "a, k"},
+                           {"last_ack_ago_s", "0.100"},
+                           {"round_trip_ms", "0.3"},
+                           {"longest_heartbeat_gap_ms", "180"},
+                           {"decided_ago_s", "2.000"},
+                           {"voters_asked", "16"},
+                           {"voters_responded", "15"}};
+  const std::string out = explained(observed, "", {}).out;
   EXPECT_NE(
       out.find("  detection    within 1s (dry run), observers: a, k\n"
                "               last ack 0.100 s ago, RTT 0.3 ms, longest heartbeat gap 180 ms\n"
@@ -75,12 +75,12 @@ TEST(ExplainCommand, FlagsLiveMemberWithoutExtensions) {
   const std::string line =
       "  extensions   not supported: events are sent in full, as to Serf peers\n";
   Stats other = suspect;
-  for (const char* const understands : {"true", "false"}) {
-    other["member"]["supports_extensions"] = understands;
-    const bool told = explained(other, "", {}).out.find(line) != std::string::npos;
-    EXPECT_EQ(told, understands == std::string("false"));
+  for (const char* const supported : {"true", "false"}) {
+    other["member"]["supports_extensions"] = supported;
+    const bool printed = explained(other, "", {}).out.find(line) != std::string::npos;
+    EXPECT_EQ(printed, supported == std::string("false"));
     const auto shown = nlohmann::json::parse(explained(other, "", {"-format=json"}).out);
-    EXPECT_EQ(shown["member"]["supports_extensions"], !told);
+    EXPECT_EQ(shown["member"]["supports_extensions"], !printed);
   }
   other["member"]["status"] = "failed";
   EXPECT_EQ(explained(other, "", {}).out.find(line), std::string::npos)

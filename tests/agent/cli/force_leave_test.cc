@@ -4,7 +4,7 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(ForceLeaveCommand, MatchesSerfRecording) {
-  expect_same("cli:forceleave_unknown", force_leave_command());
+  expect_as_recorded("cli:forceleave_unknown", force_leave_command());
 }
 
 TEST(ForceLeaveCommand, RequiresExactlyOneName) {
@@ -15,7 +15,7 @@ TEST(ForceLeaveCommand, RequiresExactlyOneName) {
 
 // Runs force-leave -strict against a server that responds to the handshake, the member list request
 // and the force-leave request.
-Outcome strictly(const std::string& name, const std::vector<std::string>& members) {
+Outcome force_leave_strict(const std::string& name, const std::vector<std::string>& members) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
   append(bytes, ResponseHeader{.error = "", .sequence = 2});
@@ -29,11 +29,11 @@ Outcome strictly(const std::string& name, const std::vector<std::string>& member
 }
 
 TEST(ForceLeaveCommand, StrictRejectsUnknownMember) {
-  const Outcome unknown = strictly("x", {});
+  const Outcome unknown = force_leave_strict("x", {});
   EXPECT_EQ(unknown.status, 1);
   EXPECT_EQ(unknown.out, "");
   EXPECT_EQ(unknown.err, "Error force leaving: unknown member \"x\"\n");
-  const Outcome known = strictly("x", {"x"});
+  const Outcome known = force_leave_strict("x", {"x"});
   EXPECT_EQ(known.status, 0);
   EXPECT_EQ(known.err, "");
 }

@@ -3,16 +3,16 @@
 namespace starling::agent::cli {
 namespace {
 
-std::string greeting() {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  return answers;
+std::string handshake_response() {
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  return responses;
 }
 
 TEST(HostCommand, SendsNameTagsAndAddress) {
-  for (const std::ptrdiff_t place : {0, 2, 5}) {
-    std::string answers = greeting();
-    append(answers, ResponseHeader{.error = "", .sequence = 2});
+  for (const std::ptrdiff_t position : {0, 2, 5}) {
+    std::string responses = handshake_response();
+    append(responses, ResponseHeader{.error = "", .sequence = 2});
     std::string expected;
     append(expected, RequestHeader{.command = "handshake", .sequence = 1});
     append(expected, HandshakeRequest{.version = 1});
@@ -20,10 +20,10 @@ TEST(HostCommand, SendsNameTagsAndAddress) {
     append(expected,
            HostMemberRequest{
                .name = "gw", .tags = {{"a", "1"}, {"b", "2=3"}}, .advertise = "10.0.0.1:5"});
-    OneShotServer server(answers, expected.size());
+    OneShotServer server(responses, expected.size());
     std::vector<std::string> arguments{"-tag",       "a=1",        "-tag=b=2=3",
                                        "-advertise", "10.0.0.1:5", "-rpc-addr=" + server.address()};
-    arguments.insert(arguments.begin() + place, "gw");
+    arguments.insert(arguments.begin() + position, "gw");
     const Outcome outcome = run_command(host_command(), arguments);
     EXPECT_EQ(outcome.out, "Hosting gw\n");
     EXPECT_EQ(outcome.status, 0);
@@ -32,13 +32,13 @@ TEST(HostCommand, SendsNameTagsAndAddress) {
 }
 
 TEST(HostCommand, SendsProcessId) {
-  std::string answers = greeting(), expected;
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
+  std::string responses = handshake_response(), expected;
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
   append(expected, RequestHeader{.command = "handshake", .sequence = 1});
   append(expected, HandshakeRequest{.version = 1});
   append(expected, RequestHeader{.command = "host-member", .sequence = 2});
   append(expected, HostMemberRequest{.name = "web", .tags = {}, .advertise = "", .pid = 4711});
-  OneShotServer server(answers, expected.size());
+  OneShotServer server(responses, expected.size());
   const Outcome outcome =
       run_command(host_command(), {"web", "-pid", "4711", "-rpc-addr=" + server.address()});
   EXPECT_EQ(outcome.out, "Hosting web\n");
@@ -50,9 +50,9 @@ TEST(HostCommand, SendsProcessId) {
 }
 
 TEST(HostCommand, PrintsAgentError) {
-  std::string answers = greeting();
-  append(answers, ResponseHeader{.error = "member is already hosted", .sequence = 2});
-  OneShotServer server(answers, 1);
+  std::string responses = handshake_response();
+  append(responses, ResponseHeader{.error = "member is already hosted", .sequence = 2});
+  OneShotServer server(responses, 1);
   const Outcome outcome = run_command(host_command(), {"gw", "-rpc-addr=" + server.address()});
   EXPECT_EQ(outcome.out, "Error hosting gw: member is already hosted\n");
   EXPECT_EQ(outcome.status, 1);

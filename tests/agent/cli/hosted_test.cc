@@ -5,19 +5,19 @@ namespace starling::agent::cli {
 namespace {
 
 Outcome hosted(const std::string& error, const std::vector<std::string>& arguments) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = error, .sequence = 2});
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = error, .sequence = 2});
   if (error.empty()) {
     const std::string tags = encode_tags({{"role", "web"}});
-    append_members_header(answers, 1);
-    append(answers, MemberView{.name = "gw",
-                               .endpoint = {IpAddress::v4(127, 0, 0, 1), 7946},
-                               .status = MemberStatus::alive,
-                               .versions = {},
-                               .tags = tags});
+    append_members_header(responses, 1);
+    append(responses, MemberView{.name = "gw",
+                                 .endpoint = {IpAddress::v4(127, 0, 0, 1), 7946},
+                                 .status = MemberStatus::alive,
+                                 .versions = {},
+                                 .tags = tags});
   }
-  OneShotServer server(answers, 60);
+  OneShotServer server(responses, 60);
   std::vector<std::string> all{"-rpc-addr=" + server.address()};
   all.insert(all.end(), arguments.begin(), arguments.end());
   return run_command(hosted_command(), all);

@@ -4,8 +4,8 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(InfoCommand, MatchesSerfRecording) {
-  expect_same("cli:info", info_command());
-  expect_same("cli:info_enc", info_command());
+  expect_as_recorded("cli:info", info_command());
+  expect_as_recorded("cli:info_enc", info_command());
 }
 
 TEST(InfoCommand, PrintsJson) {

@@ -28,7 +28,7 @@ TEST(InterruptDescriptor, SecondSignalTerminatesProgram) {
       {
         const InterruptDescriptor interrupt;
         raise(SIGINT);
-        if (!interrupt.came()) _exit(1);
+        if (!interrupt.interrupted()) _exit(1);
         raise(SIGTERM);
         _exit(2);
       },

@@ -4,10 +4,10 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(JoinCommand, MatchesSerfRecording) {
-  expect_same("cli:join", join_command());
-  expect_same("cli:join_replay", join_command());
-  expect_same("cli:join_fail", join_command());
-  expect_same("cli:join_named", join_command());
+  expect_as_recorded("cli:join", join_command());
+  expect_as_recorded("cli:join_replay", join_command());
+  expect_as_recorded("cli:join_fail", join_command());
+  expect_as_recorded("cli:join_named", join_command());
 }
 
 Outcome replayed_with(std::string_view name, const std::string& flag) {

@@ -3,14 +3,14 @@
 namespace starling::agent::cli {
 namespace {
 
-const KvAnswer two{.entries = {{.key = "web/limit", .value = "20", .writer = "a", .id = 5},
-                               {.key = "web/name", .value = "x\x1b", .writer = "b", .id = 6}},
-                   .total = 20,
-                   .numbers = 1,
-                   .others = 1};
+const KvResponse two{.entries = {{.key = "web/limit", .value = "20", .writer = "a", .id = 5},
+                                 {.key = "web/name", .value = "x\x1b", .writer = "b", .id = 6}},
+                     .total = 20,
+                     .numbers = 1,
+                     .others = 1};
 
 // Runs the command against an agent that sends this response.
-Outcome kv(const KvAnswer& answer, const std::string& error, std::vector<std::string> arguments) {
+Outcome kv(const KvResponse& answer, const std::string& error, std::vector<std::string> arguments) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
   append(bytes, ResponseHeader{.error = error, .sequence = 2});

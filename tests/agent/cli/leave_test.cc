@@ -4,8 +4,8 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(LeaveCommand, MatchesSerfRecording) {
-  expect_same("cli:leave_auth", leave_command());
-  expect_same("cli:auth_none_leave", leave_command());
+  expect_as_recorded("cli:leave_auth", leave_command());
+  expect_as_recorded("cli:auth_none_leave", leave_command());
 }
 
 }  // namespace

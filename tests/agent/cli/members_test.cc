@@ -4,10 +4,10 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(MembersCommand, MatchesSerfRecording) {
-  expect_same("cli:members_role", members_command());
-  expect_same("cli:members_badregex", members_command());
-  expect_same("cli:members_none", members_command());
-  expect_same("cli:auth_ok", members_command());
+  expect_as_recorded("cli:members_role", members_command());
+  expect_as_recorded("cli:members_badregex", members_command());
+  expect_as_recorded("cli:members_none", members_command());
+  expect_as_recorded("cli:auth_ok", members_command());
 }
 
 TEST(MembersCommand, TagsAreSorted) {
@@ -64,37 +64,38 @@ TEST(MembersCommand, ReportsConnectionAndFormatErrors) {
 
 // Runs members -watch. The first list has member a alive, the second has a failed and b alive, and
 // then the agent disconnects.
-Outcome watched(const std::vector<std::string>& flags) {
+Outcome run_members_watch(const std::vector<std::string>& flags) {
   const std::string no_tags(1, '\x80');
-  std::string answers, requests;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
+  std::string responses, requests;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
   append(requests, RequestHeader{.command = "handshake", .sequence = 1});
   append(requests, HandshakeRequest{.version = 1});
   for (const std::uint64_t sequence : {2, 3}) {
     append(requests, RequestHeader{.command = "members-filtered", .sequence = sequence});
     append(requests, MembersFilteredRequest{});
-    append(answers, ResponseHeader{.error = "", .sequence = sequence});
-    append_members_header(answers, sequence - 1);
-    append(answers, MemberView{.name = "a",
-                               .status = sequence == 2 ? MemberStatus::alive : MemberStatus::failed,
-                               .tags = no_tags});
+    append(responses, ResponseHeader{.error = "", .sequence = sequence});
+    append_members_header(responses, sequence - 1);
+    append(responses,
+           MemberView{.name = "a",
+                      .status = sequence == 2 ? MemberStatus::alive : MemberStatus::failed,
+                      .tags = no_tags});
     if (sequence == 3) {
-      append(answers, MemberView{.name = "b", .status = MemberStatus::alive, .tags = no_tags});
+      append(responses, MemberView{.name = "b", .status = MemberStatus::alive, .tags = no_tags});
     }
   }
-  OneShotServer server(answers, requests.size());
+  OneShotServer server(responses, requests.size());
   std::vector<std::string> arguments{"-rpc-addr=" + server.address(), "-watch"};
   arguments.insert(arguments.end(), flags.begin(), flags.end());
   return run_command(members_command(), arguments);
 }
 
 TEST(MembersCommand, IncompleteListExitsWithError) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
-  append_members_header(answers, 2);
-  append(answers, MemberView{.name = "a", .status = MemberStatus::alive, .tags = "\x80"});
-  OneShotServer server(answers, 1);
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
+  append_members_header(responses, 2);
+  append(responses, MemberView{.name = "a", .status = MemberStatus::alive, .tags = "\x80"});
+  OneShotServer server(responses, 1);
   const Outcome outcome =
       run_command(members_command(), {"-rpc-addr=" + server.address(), "-format=json"});
   EXPECT_EQ(outcome.status, 1);
@@ -104,7 +105,7 @@ TEST(MembersCommand, IncompleteListExitsWithError) {
 }
 
 TEST(MembersCommand, WatchPrintsChanges) {
-  const Outcome json = watched({"-format=json", "-strict"});
+  const Outcome json = run_members_watch({"-format=json", "-strict"});
   EXPECT_EQ(json.status, 1);
   EXPECT_TRUE(json.err.starts_with("{\"error\":\"Error retrieving members: ")) << json.err;
   std::istringstream lines(json.out);
@@ -117,7 +118,7 @@ TEST(MembersCommand, WatchPrintsChanges) {
   }
   EXPECT_EQ(changes,
             (std::vector<std::string>{"added a alive", "changed a failed", "added b alive"}));
-  const Outcome text = watched({});
+  const Outcome text = run_members_watch({});
   EXPECT_NE(text.out.find("failed"), std::string::npos) << text.out;
 }
 

@@ -4,10 +4,10 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(QueryCommand, MatchesSerfRecording) {
-  expect_same("cli:query", query_command());
-  expect_same("cli:query_json", query_command());
-  expect_same("cli:query_default", query_command());
-  expect_same("cli:query_internal", query_command());
+  expect_as_recorded("cli:query", query_command());
+  expect_as_recorded("cli:query_json", query_command());
+  expect_as_recorded("cli:query_default", query_command());
+  expect_as_recorded("cli:query_internal", query_command());
 }
 
 TEST(QueryCommand, RejectsInvalidArguments) {
@@ -27,7 +27,7 @@ TEST(QueryCommand, RejectsInvalidArguments) {
 }
 
 // Returns the bytes of an agent that accepts the query and sends these records.
-std::string query_answers(const std::vector<QueryRecord>& records) {
+std::string query_responses(const std::vector<QueryRecord>& records) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
   append(bytes, ResponseHeader{.error = "", .sequence = 2});
@@ -40,7 +40,7 @@ std::string query_answers(const std::vector<QueryRecord>& records) {
 
 Outcome run_with_records(const std::vector<QueryRecord>& records,
                          std::vector<std::string> arguments) {
-  OneShotServer server(query_answers(records), SIZE_MAX);
+  OneShotServer server(query_responses(records), SIZE_MAX);
   arguments.insert(arguments.begin(), "-rpc-addr=" + server.address());
   return run_command(query_command(), arguments);
 }
@@ -75,13 +75,13 @@ TEST(QueryCommand, IgnoresRecordsWithoutSender) {
 }
 
 TEST(QueryCommand, FailsIfAgentDisconnects) {
-  OneShotServer server(query_answers({{"a", "", "ack"}}), 1);
+  OneShotServer server(query_responses({{"a", "", "ack"}}), 1);
   EXPECT_EQ(run_command(query_command(), {"-rpc-addr=" + server.address(), "load"}).status, 1);
 }
 
 TEST(QueryCommand, StrictAndJsonReportLostConnection) {
   const auto lost = [](const std::vector<std::string>& flags) {
-    OneShotServer server(query_answers({{"a", "", "ack"}}), 1);
+    OneShotServer server(query_responses({{"a", "", "ack"}}), 1);
     std::vector<std::string> arguments{"-rpc-addr=" + server.address()};
     arguments.insert(arguments.end(), flags.begin(), flags.end());
     arguments.push_back("load");
@@ -96,7 +96,7 @@ TEST(QueryCommand, StrictAndJsonReportLostConnection) {
 }
 
 TEST(QueryCommand, RejectsUnknownFormatBeforeSendingQuery) {
-  OneShotServer server(query_answers({}), SIZE_MAX);
+  OneShotServer server(query_responses({}), SIZE_MAX);
   const Outcome outcome =
       run_command(query_command(), {"-rpc-addr=" + server.address(), "-format=z", "load"});
   EXPECT_EQ(outcome.status, 1);

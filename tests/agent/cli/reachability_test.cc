@@ -6,7 +6,7 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(ReachabilityCommand, MatchesSerfRecording) {
-  expect_same("cli:reach", reachability_command());
+  expect_as_recorded("cli:reach", reachability_command());
   // The verbose output contains timings, so it cannot be compared exactly.
   const nlohmann::json exchange = rpc_exchange("cli:reach_v");
   const auto start = std::chrono::steady_clock::now();

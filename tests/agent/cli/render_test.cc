@@ -10,22 +10,22 @@ namespace {
 // second those with the role.
 Outcome render(const std::vector<std::vector<MemberView>>& lists,
                std::vector<std::string> arguments) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
   for (std::uint64_t i = 0; i < lists.size(); ++i) {
-    append(answers, ResponseHeader{.error = "", .sequence = i + 2});
-    append_members_header(answers, lists[i].size());
-    for (const MemberView& member : lists[i]) append(answers, member);
+    append(responses, ResponseHeader{.error = "", .sequence = i + 2});
+    append_members_header(responses, lists[i].size());
+    for (const MemberView& member : lists[i]) append(responses, member);
   }
-  OneShotServer server(answers, SIZE_MAX);
+  OneShotServer server(responses, SIZE_MAX);
   arguments.push_back("-rpc-addr=" + server.address());
   return run_command(render_command(), arguments);
 }
 
 TEST(RenderCommand, RendersInstancesThatAreUp) {
   const std::string directory = ::testing::TempDir() + "render-" + std::to_string(getpid());
-  const std::string wanted = directory + ".mustache", made = directory + ".conf";
-  std::ofstream(wanted)
+  const std::string template_path = directory + ".mustache", out_path = directory + ".conf";
+  std::ofstream(template_path)
       << "{{#instances}}{{name}} {{address}}{{#port}}:{{port}}{{/port}};{{/instances}}";
   const std::string up = encode_tags({{"svc.web", "8080"}}),
                     down = encode_tags({{"svc.web", "8080 down"}, {"role", "web"}}),
@@ -36,19 +36,19 @@ TEST(RenderCommand, RendersInstancesThatAreUp) {
                       .status = MemberStatus::alive,
                       .tags = tags};
   };
-  const std::vector<std::string> arguments{"-service=web", "-template=" + wanted, "-out=" + made,
-                                           "-once"};
+  const std::vector<std::string> arguments{"-service=web", "-template=" + template_path,
+                                           "-out=" + out_path, "-once"};
   const Outcome outcome = render({{member("b", up), member("a", up), member("c", down)},
                                   {member("c", down), member("d", role)}},
                                  arguments);
   EXPECT_EQ(outcome.status, 0) << outcome.out << outcome.err;
-  EXPECT_EQ(read_text_file(made), "a 10.0.0.1:8080;b 10.0.0.1:8080;d 10.0.0.1;");
+  EXPECT_EQ(read_text_file(out_path), "a 10.0.0.1:8080;b 10.0.0.1:8080;d 10.0.0.1;");
 
   // Service names are case-insensitive.
   std::vector<std::string> capitals = arguments;
   capitals.front() = "-service=WEB";
   EXPECT_EQ(render({{member("b", up), member("c", down)}, {}}, capitals).status, 0);
-  EXPECT_EQ(read_text_file(made), "b 10.0.0.1:8080;");
+  EXPECT_EQ(read_text_file(out_path), "b 10.0.0.1:8080;");
   std::vector<std::string> more_tags = arguments;
   more_tags.insert(more_tags.end(), {"-service-tag=app", "-service-tag=role"});
   EXPECT_EQ(render({{member("a", up)}, {}, {member("d", role)}}, more_tags).status, 0);
@@ -57,9 +57,9 @@ TEST(RenderCommand, RendersInstancesThatAreUp) {
   const Outcome empty = render({{}, {}}, arguments);
   EXPECT_EQ(empty.status, 1);
   EXPECT_NE(empty.out.find("unchanged (see -allow-empty)"), std::string::npos) << empty.out;
-  EXPECT_EQ(read_text_file(made), "a 10.0.0.1:8080;d 10.0.0.1;");
-  std::remove(wanted.c_str());
-  std::remove(made.c_str());
+  EXPECT_EQ(read_text_file(out_path), "a 10.0.0.1:8080;d 10.0.0.1;");
+  std::remove(template_path.c_str());
+  std::remove(out_path.c_str());
 }
 
 TEST(RenderCommand, RejectsMissingOrInvalidFlags) {

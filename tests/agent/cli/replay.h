@@ -44,20 +44,21 @@ inline nlohmann::json rpc_exchange(std::string_view name) {
 // disconnects.
 class OneShotServer {
  public:
-  OneShotServer(std::string answer, std::size_t expect_bytes)
+  OneShotServer(std::string response, std::size_t expect_bytes)
       : listener_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    sockaddr_in here{};
-    here.sin_family = AF_INET;
-    here.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    EXPECT_EQ(bind(listener_, reinterpret_cast<sockaddr*>(&here), sizeof here), 0);
+    sockaddr_in local_address{};
+    local_address.sin_family = AF_INET;
+    local_address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    EXPECT_EQ(bind(listener_, reinterpret_cast<sockaddr*>(&local_address), sizeof local_address),
+              0);
     EXPECT_EQ(listen(listener_, 1), 0);
-    socklen_t size = sizeof here;
-    getsockname(listener_, reinterpret_cast<sockaddr*>(&here), &size);
-    port_ = ntohs(here.sin_port);
-    thread_ = std::thread([this, answer = std::move(answer), expect_bytes] {
+    socklen_t size = sizeof local_address;
+    getsockname(listener_, reinterpret_cast<sockaddr*>(&local_address), &size);
+    port_ = ntohs(local_address.sin_port);
+    thread_ = std::thread([this, response = std::move(response), expect_bytes] {
       const int client = accept(listener_, nullptr, nullptr);
       if (client < 0) return;
-      static_cast<void>(send(client, answer.data(), answer.size(), MSG_NOSIGNAL));
+      static_cast<void>(send(client, response.data(), response.size(), MSG_NOSIGNAL));
       char buffer[4096];
       while (received_.size() < expect_bytes) {
         const ssize_t count = recv(client, buffer, sizeof buffer, 0);
@@ -123,7 +124,7 @@ inline Outcome replay(const nlohmann::json& exchange, const Command& command) {
 }
 
 // Expects the exit status, the output and the request bytes to match the recording.
-inline void expect_same(std::string_view name, const Command& command) {
+inline void expect_as_recorded(std::string_view name, const Command& command) {
   const nlohmann::json exchange = rpc_exchange(name);
   const Outcome outcome = replay(exchange, command);
   EXPECT_EQ(outcome.status, exchange["exit"].get<int>()) << name;

@@ -4,15 +4,15 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(RpcClient, QueuesRecordsThatArriveBeforeAResponse) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
-  append(answers, LogRecord{"first"});
-  append(answers, ResponseHeader{.error = "", .sequence = 3});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
-  append(answers, LogRecord{"second"});
-  OneShotServer server(answers, 1000);
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
+  append(responses, LogRecord{"first"});
+  append(responses, ResponseHeader{.error = "", .sequence = 3});
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
+  append(responses, LogRecord{"second"});
+  OneShotServer server(responses, 1000);
   auto client = RpcClient::connect(server.address(), "");
   ASSERT_TRUE(client);
   const auto logs = client->monitor({.log_level = "info"});
@@ -27,24 +27,24 @@ TEST(RpcClient, QueuesRecordsThatArriveBeforeAResponse) {
 }
 
 TEST(RpcClient, AuthenticationErrorHasNoBody) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "Authentication required", .sequence = 2});
-  OneShotServer server(answers, 1000);
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = "Authentication required", .sequence = 2});
+  OneShotServer server(responses, 1000);
   auto client = RpcClient::connect(server.address(), "");
   ASSERT_TRUE(client);
   EXPECT_EQ(client->stats().error(), "Authentication required");
 }
 
 TEST(RpcClient, ReturnsHeaderErrorIfAgentThenDisconnects) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "Unsupported command", .sequence = 2});
-  const auto error_of = [&](auto&& ask) {
-    OneShotServer server(answers, 60);  // the server closes after reading 60 bytes
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = "Unsupported command", .sequence = 2});
+  const auto error_of = [&](auto&& call) {
+    OneShotServer server(responses, 60);  // the server closes after reading 60 bytes
     auto client = RpcClient::connect(server.address(), "");
     EXPECT_TRUE(client);
-    return client ? ask(*client).error() : "";
+    return client ? call(*client).error() : "";
   };
   const auto trace = [](RpcClient& client) {
     return client.trace_event({.name = "deploy", .sample = 200});

@@ -4,9 +4,9 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(RttCommand, MatchesSerfRecording) {
-  expect_same("cli:rtt", rtt_command());
-  expect_same("cli:rtt2", rtt_command());
-  expect_same("cli:rtt_unknown", rtt_command());
+  expect_as_recorded("cli:rtt", rtt_command());
+  expect_as_recorded("cli:rtt2", rtt_command());
+  expect_as_recorded("cli:rtt_unknown", rtt_command());
 }
 
 TEST(RttCommand, PrintsJson) {

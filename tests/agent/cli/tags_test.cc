@@ -11,20 +11,20 @@ TEST(TagsCommand, MatchesSerfRecording) {
   // Serf encodes the tags in random order, so compare the decoded value of the last request.
   const std::string last = from_hex(exchange["request"].back()["hex"]);
   ASSERT_GE(outcome.sent.size(), last.size());
-  const std::string ours = outcome.sent.substr(outcome.sent.size() - last.size());
-  EXPECT_EQ(nlohmann::json::from_msgpack(ours), nlohmann::json::from_msgpack(last));
+  const std::string actual = outcome.sent.substr(outcome.sent.size() - last.size());
+  EXPECT_EQ(nlohmann::json::from_msgpack(actual), nlohmann::json::from_msgpack(last));
 }
 
 TEST(TagsCommand, MemberFlagUpdatesHostedMember) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
   std::string expected;
   append(expected, RequestHeader{.command = "handshake", .sequence = 1});
   append(expected, HandshakeRequest{.version = 1});
   append(expected, RequestHeader{.command = "member-tags", .sequence = 2});
   append(expected, MemberTagsRequest{.member = "gw", .tags = {{"a", "1"}}, .delete_tags = {"b"}});
-  OneShotServer server(answers, expected.size());
+  OneShotServer server(responses, expected.size());
   const Outcome outcome = run_command(tags_command(), {"-member", "gw", "-set", "a=1", "-delete",
                                                        "b", "-rpc-addr=" + server.address()});
   EXPECT_EQ(outcome.out, "Successfully updated gw tags\n");

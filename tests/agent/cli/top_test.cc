@@ -4,10 +4,10 @@ namespace starling::agent::cli {
 namespace {
 
 // Encodes a handshake response followed by `samples` stats responses.
-std::string answers(int looks) {
+std::string stats_responses(int samples) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
-  for (int i = 0; i < looks; ++i) {
+  for (int i = 0; i < samples; ++i) {
     append(bytes, ResponseHeader{.error = "", .sequence = static_cast<std::uint64_t>(2 + i)});
     append_stats(bytes, Stats{{"agent", {{"name", "a"}}},
                               {"serf", {{"members", "3"}, {"failed", "1"}, {"left", "0"}}},
@@ -17,7 +17,7 @@ std::string answers(int looks) {
 }
 
 TEST(TopCommand, PrintsOneLinePerSample) {
-  OneShotServer server(answers(2), SIZE_MAX);
+  OneShotServer server(stats_responses(2), SIZE_MAX);
   const Outcome outcome =
       run_command(top_command(), {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2"});
   EXPECT_EQ(outcome.status, 0);
@@ -26,19 +26,19 @@ TEST(TopCommand, PrintsOneLinePerSample) {
 }
 
 TEST(TopCommand, PrintsOneJsonObjectPerSample) {
-  OneShotServer server(answers(2), SIZE_MAX);
+  OneShotServer server(stats_responses(2), SIZE_MAX);
   const Outcome outcome =
       run_command(top_command(),
                   {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2", "-format=json"});
   EXPECT_EQ(outcome.status, 0);
   std::istringstream lines(outcome.out);
   std::string line;
-  std::vector<nlohmann::json> looks;
-  while (std::getline(lines, line)) looks.push_back(nlohmann::json::parse(line));
-  ASSERT_EQ(looks.size(), 2u);
-  EXPECT_EQ(looks[0]["per_second"]["probes"], 0.0);
-  EXPECT_GT(looks[1]["per_second"]["probes"], 0.0);
-  EXPECT_EQ(looks[1]["members"]["alive"], 2);
+  std::vector<nlohmann::json> samples;
+  while (std::getline(lines, line)) samples.push_back(nlohmann::json::parse(line));
+  ASSERT_EQ(samples.size(), 2u);
+  EXPECT_EQ(samples[0]["per_second"]["probes"], 0.0);
+  EXPECT_GT(samples[1]["per_second"]["probes"], 0.0);
+  EXPECT_EQ(samples[1]["members"]["alive"], 2);
 }
 
 TEST(TopCommand, RejectsInvalidArguments) {

@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-Stats answer(int pings, int bytes_out) {
+Stats top_view_sample(int pings, int bytes_out) {
   return {{"agent", {{"name", "a"}}},
           {"serf",
            {{"members", "10"},
@@ -35,8 +35,8 @@ Stats answer(int pings, int bytes_out) {
 }
 
 TEST(TopView, FrameFitsTerminalSize) {
-  const TopStats figures = top_stats(answer(130, 9000), answer(100, 5000), 2s);
-  const auto whole = top_frame(figures, {.columns = 100, .rows = 40}, false);
+  const TopStats top = top_stats(top_view_sample(130, 9000), top_view_sample(100, 5000), 2s);
+  const auto whole = top_frame(top, {.columns = 100, .rows = 40}, false);
   std::string text;
   for (const std::string& line : whole) text += line + "\n";
   EXPECT_NE(text.find("6 alive, 1 leaving, 2 failed, 1 left"), std::string::npos) << text;
@@ -48,15 +48,15 @@ TEST(TopView, FrameFitsTerminalSize) {
             std::string::npos)
       << text;
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
-  for (const bool coloured : {false, true}) {
-    const auto small = top_frame(figures, {.columns = 20, .rows = 6}, coloured);
+  for (const bool colored : {false, true}) {
+    const auto small = top_frame(top, {.columns = 20, .rows = 6}, colored);
     EXPECT_LE(small.size(), 6u);
     for (const std::string& line : small) EXPECT_LE(columns_of(line), 20u) << line;
   }
 }
 
 TEST(TopView, ShowsMissedHeartbeats) {
-  Stats now = answer(130, 9000);
+  Stats now = top_view_sample(130, 9000);
   now["missed_heartbeats"] = {{"web-17", "480 ms, 12.000 s ago"}};
   std::string text;
   for (const std::string& line :
@@ -69,17 +69,17 @@ TEST(TopView, ShowsMissedHeartbeats) {
 }
 
 TEST(TopView, RendersEmptyStats) {
-  const TopStats figures = top_stats({}, Stats{}, 1s);
-  EXPECT_EQ(figures.members, 0u);
-  EXPECT_FALSE(top_frame(figures, {}, false).empty());
-  EXPECT_EQ(top_json(figures)["members"]["alive"], 0);
+  const TopStats top = top_stats({}, Stats{}, 1s);
+  EXPECT_EQ(top.members, 0u);
+  EXPECT_FALSE(top_frame(top, {}, false).empty());
+  EXPECT_EQ(top_json(top)["members"]["alive"], 0);
 }
 
 TEST(TopView, FormatsSummaryLineAndJson) {
-  const TopStats figures = top_stats(answer(130, 9000), answer(100, 5000), 2s);
-  EXPECT_TRUE(top_line(figures).starts_with(
-      "a: 6 alive, 1 leaving, 2 failed, 1 left, 1 suspected, health 1"));
-  const auto json = top_json(figures);
+  const TopStats top = top_stats(top_view_sample(130, 9000), top_view_sample(100, 5000), 2s);
+  EXPECT_TRUE(
+      top_line(top).starts_with("a: 6 alive, 1 leaving, 2 failed, 1 left, 1 suspected, health 1"));
+  const auto json = top_json(top);
   EXPECT_EQ(json["per_second"]["probes"], 15.0);
   EXPECT_EQ(json["health_score"], 1);
   EXPECT_EQ(json["syncs"]["equal"], 7);

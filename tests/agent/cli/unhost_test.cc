@@ -4,15 +4,15 @@ namespace starling::agent::cli {
 namespace {
 
 Outcome unhost(const std::string& error) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = error, .sequence = 2});
+  std::string responses;
+  append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = error, .sequence = 2});
   std::string expected;
   append(expected, RequestHeader{.command = "handshake", .sequence = 1});
   append(expected, HandshakeRequest{.version = 1});
   append(expected, RequestHeader{.command = "unhost-member", .sequence = 2});
   append(expected, UnhostMemberRequest{.name = "gw"});
-  OneShotServer server(answers, expected.size());
+  OneShotServer server(responses, expected.size());
   Outcome outcome = run_command(unhost_command(), {"gw", "-rpc-addr=" + server.address()});
   EXPECT_EQ(server.received(), expected);
   return outcome;

@@ -7,8 +7,8 @@
 namespace starling::agent {
 namespace {
 
-struct OrderingFixture : ServiceFixture {
-  OrderingFixture() : ServiceFixture("a") {
+struct OrderingFixture : BackendFixture {
+  OrderingFixture() : BackendFixture("a") {
     on_event = [this](const Event& event) {
       const auto* const user = event.as<events::User>();
       if (user != nullptr) ordered_broadcast.take(*user);
@@ -44,16 +44,16 @@ TEST(Ordering, DeliversOwnEventsInOrderAndRetainsThem) {
   EXPECT_EQ(f.ordered[0].place->sender, "a");
   EXPECT_GT(ids[0], 1'600'000'000'000'000u) << "an id is a timestamp";
 
-  EXPECT_EQ(f.service.published_lately({.topic = "web", .after = ids[0]}).size(), 1u);
-  EXPECT_EQ(f.service.published_lately({.topic = "", .after = ids[0]}).size(), 2u);
-  EXPECT_EQ(f.service.published_lately({.topic = "web", .after = ids[0] - 1}).size(), 2u);
-  EXPECT_TRUE(f.service.published_lately({.topic = "web"}).empty());
+  EXPECT_EQ(f.service.recent_events({.topic = "web", .after = ids[0]}).size(), 1u);
+  EXPECT_EQ(f.service.recent_events({.topic = "", .after = ids[0]}).size(), 2u);
+  EXPECT_EQ(f.service.recent_events({.topic = "web", .after = ids[0] - 1}).size(), 2u);
+  EXPECT_TRUE(f.service.recent_events({.topic = "web"}).empty());
   // Events from before the agent started are not retained, which is reported as a gap.
-  const auto all = f.service.published_lately({.topic = "web", .after = ids[0] - 1'000'000'000});
+  const auto all = f.service.recent_events({.topic = "web", .after = ids[0] - 1'000'000'000});
   ASSERT_EQ(all.size(), 3u);
   EXPECT_EQ(all[0].kind_text(), "gap");
   EXPECT_LT(all[0].place->id, ids[0]);
-  EXPECT_EQ(f.service.published_lately({.topic = "web", .after = FollowRequest::all}).size(), 2u);
+  EXPECT_EQ(f.service.recent_events({.topic = "web", .after = FollowRequest::all}).size(), 2u);
 
   Stats topics;
   f.service.topics({}, [&](const Stats& known, const std::string&) { topics = known; });

@@ -5,22 +5,22 @@
 namespace starling::agent {
 namespace {
 
-struct Heard {
+struct ReceivedDirectMessage {
   order::ReplyTo from;
-  std::string note;
+  std::string message;
 };
 
 // An engine with a dispatcher that records the messages it receives.
 struct DispatcherFixture : EngineFixture {
-  DirectDispatcher desk;
-  std::vector<Heard> received;
+  DirectDispatcher dispatcher;
+  std::vector<ReceivedDirectMessage> received;
 
-  explicit DispatcherFixture(const std::string& name) : EngineFixture(name), desk(*engine) {
-    desk.read({DirectMessageKind::heads}, [this](const order::ReplyTo& from, Bytes note) {
-      received.push_back({from, std::string(as_text(note))});
+  explicit DispatcherFixture(const std::string& name) : EngineFixture(name), dispatcher(*engine) {
+    dispatcher.read({DirectMessageKind::heads}, [this](const order::ReplyTo& from, Bytes message) {
+      received.push_back({from, std::string(as_text(message))});
     });
     on_event = [this](const Event& event) {
-      if (const auto* note = event.as<events::DirectMessage>()) desk.take(*note);
+      if (const auto* message = event.as<events::DirectMessage>()) dispatcher.take(*message);
     };
   }
 };
@@ -37,29 +37,29 @@ TEST(DirectDispatcher, CarriesMessagesBetweenAgents) {
     });
   };
   ASSERT_TRUE(both_until([&] { return a.joined.size() == 2 && b.joined.size() == 2; }));
-  a.desk.send("b", as_bytes(hello));
+  a.dispatcher.send("b", as_bytes(hello));
   ASSERT_TRUE(both_until([&] { return b.received.size() == 1; }));
-  EXPECT_EQ(b.received[0].note, hello);
+  EXPECT_EQ(b.received[0].message, hello);
   EXPECT_EQ(b.received[0].from.at, a.engine->transport().bound());
   EXPECT_FALSE(b.received[0].from.proven);
-  b.desk.answer(b.received[0].from, as_bytes(hello));
+  b.dispatcher.answer(b.received[0].from, as_bytes(hello));
   ASSERT_TRUE(both_until([&] { return a.received.size() == 1; }));
   EXPECT_TRUE(a.received[0].from.proven) << "the response echoed the cookie";
-  a.desk.send_to_anybody(as_bytes(hello));
+  a.dispatcher.send_to_random_peer(as_bytes(hello));
   ASSERT_TRUE(both_until([&] { return b.received.size() == 2; }));
 }
 
 TEST(DirectDispatcher, DropsUnknownEmptyAndOversizedMessages) {
   DispatcherFixture a("a");
-  a.desk.take({.content = as_bytes(hello)});
-  a.desk.take({.content = as_bytes("\x63 of a newer member")});
-  a.desk.take({.content = {}});
+  a.dispatcher.take({.content = as_bytes(hello)});
+  a.dispatcher.take({.content = as_bytes("\x63 of a newer member")});
+  a.dispatcher.take({.content = {}});
   std::string longest = hello + std::string(direct_message_bytes_max - hello.size(), 'x');
-  a.desk.take({.content = as_bytes(longest)});
+  a.dispatcher.take({.content = as_bytes(longest)});
   EXPECT_EQ(a.received.size(), 2U);
   longest += 'x';
-  a.desk.take({.content = as_bytes(longest)});
-  a.desk.send("", as_bytes(hello));
+  a.dispatcher.take({.content = as_bytes(longest)});
+  a.dispatcher.send("", as_bytes(hello));
   EXPECT_EQ(a.received.size(), 2U);
 }
 

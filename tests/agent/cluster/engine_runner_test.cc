@@ -10,7 +10,7 @@ TEST(EngineRunner, ReportsLocalMemberAndStats) {
   EXPECT_TRUE(f.run_until([&] { return !f.joined.empty(); }));
   EXPECT_EQ(f.joined, std::vector<std::string>{"a"});
   std::optional<std::uint32_t> members;
-  f.engine->ask_stats([&](const starling::Stats* stats) { members = stats->members; });
+  f.engine->request_stats([&](const starling::Stats* stats) { members = stats->members; });
   EXPECT_TRUE(f.run_until([&] { return members.has_value(); }));
   EXPECT_EQ(members, 1U);
 }
@@ -18,16 +18,16 @@ TEST(EngineRunner, ReportsLocalMemberAndStats) {
 TEST(EngineRunner, EveryCommandCompletesWhenRingIsFull) {
   EngineFixture f("a");
   constexpr int count = 3000;  // 600 bytes each: more than the command ring holds
-  int answered = 0;
+  int completed = 0;
   const std::string payload(600, 'x');  // rejected, but still takes ring space
   const commands::UserEvent event{.name = "e", .payload = as_bytes(payload)};
   for (int i = 0; i < count; ++i) {
     f.engine->send(event, [&](const events::Done& answer) {
       EXPECT_EQ(answer.result, CommandResult::too_large);
-      ++answered;
+      ++completed;
     });
   }
-  EXPECT_TRUE(f.run_until([&] { return answered == count; })) << answered;
+  EXPECT_TRUE(f.run_until([&] { return completed == count; })) << completed;
 }
 
 // A client can send a megabyte in one field, which exceeds the ring's maximum record size.
@@ -44,22 +44,22 @@ TEST(EngineRunner, CommandLargerThanRingCompletes) {
       {commands::UserEvent{.name = endless, .payload = payload}, too_large},
       {commands::Query{.name = endless, .payload = payload}, too_large},
       {commands::SetMeta{.name = {}, .meta = payload}, too_large}};
-  std::size_t answers = 0;
+  std::size_t completions = 0;
   for (const auto& [command, result] : expected) {
-    f.engine->send(command, [&answers, &result](const events::Done& answer) {
-      EXPECT_EQ(answer.result, result) << answers;
-      ++answers;
+    f.engine->send(command, [&completions, &result](const events::Done& answer) {
+      EXPECT_EQ(answer.result, result) << completions;
+      ++completions;
     });
   }
-  EXPECT_TRUE(f.run_until([&] { return answers == expected.size(); })) << answers;
+  EXPECT_TRUE(f.run_until([&] { return completions == expected.size(); })) << completions;
 }
 
 TEST(EngineRunner, StartFailsWithInvalidOptions) {
   EventLoop loop;
   EngineOptions options;  // no name
-  const auto host = EngineRunner::start(options, {}, loop, [](const Event&) {});
-  ASSERT_FALSE(host);
-  EXPECT_FALSE(host.error().empty());
+  const auto runner = EngineRunner::start(options, {}, loop, [](const Event&) {});
+  ASSERT_FALSE(runner);
+  EXPECT_FALSE(runner.error().empty());
 }
 
 }  // namespace

@@ -59,11 +59,11 @@ TEST(EventTrace, UnknownNameIsAnError) {
 TEST(EventTrace, ResolvesResponderNames) {
   EngineFixture a("a");
   EngineFixture b("b");
-  std::optional<Endpoint> place;
+  std::optional<Endpoint> address;
   b.on_event = [&](const Event& event) {
-    if (const auto* const member = event.as<events::Member>()) place = member->endpoint;
+    if (const auto* const member = event.as<events::Member>()) address = member->endpoint;
   };
-  ASSERT_TRUE(b.run_until([&] { return place.has_value(); }));
+  ASSERT_TRUE(b.run_until([&] { return address.has_value(); }));
   MembersMirror members;
   for (int i = 0; i < 10'000; ++i) {
     const std::string name = "member-" + std::to_string(i);
@@ -73,7 +73,7 @@ TEST(EventTrace, ResolvesResponderNames) {
   a.on_event = [&](const Event& event) {
     if (const auto* const member = event.as<events::Member>()) members.apply(*member);
   };
-  a.engine->send(commands::Join{.at = *place}, [](const events::Done&) {});
+  a.engine->send(commands::Join{.at = *address}, [](const events::Done&) {});
   ASSERT_TRUE(a.run_until([&] { return members.size() == before + 2; }));
   a.engine->send(commands::UserEvent{.name = "deploy", .payload = {}}, [](const events::Done&) {});
   Traced one;

@@ -17,37 +17,39 @@ class TwoWithFailedSequencerQuery : public testing::Test, public order::DirectSe
   void send(std::string_view, Bytes) override {
     FAIL() << "the query must not address a member by name";
   }
-  void send_to_anybody(Bytes note) override { asked_.emplace_back(note.begin(), note.end()); }
-  void answer(const order::ReplyTo&, Bytes note) override {
-    answers_.emplace_back(note.begin(), note.end());
+  void send_to_random_peer(Bytes message) override {
+    asked_.emplace_back(message.begin(), message.end());
+  }
+  void answer(const order::ReplyTo&, Bytes message) override {
+    answers_.emplace_back(message.begin(), message.end());
   }
   // Lets the other member respond to a request of `request_bytes` bytes.
-  void answer(std::string_view topics, std::size_t came, bool proven) {
+  void answer(std::string_view topics, std::size_t request_bytes, bool proven) {
     answers_.clear();
-    other_.answer({.proven = proven}, {.topics = topics}, came, now_);
+    other_.answer({.proven = proven}, {.topics = topics}, request_bytes, now_);
   }
 
   const Instant now_{std::chrono::hours(1)};
-  Sequencers seen_, heard_;
+  Sequencers seen_, learned_;
   const FailedSequencerQuery other_{"all", *this, seen_};
-  FailedSequencerQuery newcomer_{"bi,web", *this, heard_};
+  FailedSequencerQuery newcomer_{"bi,web", *this, learned_};
   std::vector<std::vector<std::byte>> asked_, answers_;
 };
 
 TEST_F(TwoWithFailedSequencerQuery, NewMemberLearnsOfFailedSequencer) {
   newcomer_.ask(now_);
   ASSERT_EQ(asked_.size(), 5U);
-  const auto question = order::decode_order_message(asked_[0]);
-  ASSERT_TRUE(question);
-  answer(std::get<order::FailedWanted>(*question).topics, asked_[0].size(), false);
+  const auto request = order::decode_order_message(asked_[0]);
+  ASSERT_TRUE(request);
+  answer(std::get<order::FailedSequencersRequest>(*request).topics, asked_[0].size(), false);
   ASSERT_EQ(answers_.size(), 1U);
-  const auto told = order::decode_order_message(answers_[0]);
-  ASSERT_TRUE(told);
-  newcomer_.take(std::get<order::Failed>(*told), now_ + std::chrono::hours(1));
-  EXPECT_FALSE(heard_.competitor({.topics = {"bi"}, .name = "new"}, now_))
+  const auto response = order::decode_order_message(answers_[0]);
+  ASSERT_TRUE(response);
+  newcomer_.take(std::get<order::Failed>(*response), now_ + std::chrono::hours(1));
+  EXPECT_FALSE(learned_.competitor({.topics = {"bi"}, .name = "new"}, now_))
       << "the response came too late";
-  newcomer_.take(std::get<order::Failed>(*told), now_);
-  const auto competitor = heard_.competitor({.topics = {"bi"}, .name = "new"}, now_);
+  newcomer_.take(std::get<order::Failed>(*response), now_);
+  const auto competitor = learned_.competitor({.topics = {"bi"}, .name = "new"}, now_);
   ASSERT_TRUE(competitor);
   EXPECT_EQ(competitor->name, "gone");
   EXPECT_EQ(competitor->since, 4U);

@@ -27,18 +27,18 @@ struct HostingFixture : EngineFixture {
   }
   // Runs the loop until the request completes. Returns its error.
   template <class Request>
-  std::string answer(void (Hosting::*ask)(const Request&, Hosting::Done), const Request& request) {
-    std::optional<std::string> answered;
-    (hosting.get()->*ask)(request, [&](const std::string& error) { answered = error; });
-    EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
-    return answered.value_or("no response");
+  std::string call(void (Hosting::*method)(const Request&, Hosting::Done), const Request& request) {
+    std::optional<std::string> result;
+    (hosting.get()->*method)(request, [&](const std::string& error) { result = error; });
+    EXPECT_TRUE(run_until([&] { return result.has_value(); }));
+    return result.value_or("no response");
   }
-  std::string host(const HostMemberRequest& request) { return answer(&Hosting::host, request); }
+  std::string host(const HostMemberRequest& request) { return call(&Hosting::host, request); }
   std::string unhost(const std::string& name) {
-    return answer(&Hosting::unhost, UnhostMemberRequest{.name = name});
+    return call(&Hosting::unhost, UnhostMemberRequest{.name = name});
   }
   std::string change_tags(const MemberTagsRequest& request) {
-    return answer(&Hosting::change_tags, request);
+    return call(&Hosting::change_tags, request);
   }
   Tags tags_of(std::string_view name) { return decode_tags(mirror.find(name)->tags); }
 };

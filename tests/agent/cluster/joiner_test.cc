@@ -30,17 +30,17 @@ TEST(Joiner, SucceedsIfAnyTargetIsReached) {
   EngineFixture other("b");
   JoinerFixture f("a");
   std::optional<std::size_t> count;
-  std::string problem = "not called";
+  std::string join_result = "not called";
   // The first target uses the default port 1, which refuses. The other engine has its own thread.
   f.joiner.join({"127.0.0.1", format_endpoint(other.engine->transport().bound())}, false,
                 [&](std::size_t reached, const std::string& error) {
                   count = reached;
-                  problem = error;
+                  join_result = error;
                 });
   EXPECT_FALSE(count);
   EXPECT_TRUE(f.run_until([&] { return count && f.joined.size() == 2; }));
   EXPECT_EQ(count, 1U);
-  EXPECT_EQ(problem, "");
+  EXPECT_EQ(join_result, "");
 }
 
 AesKey key_of(int octet) {
@@ -53,11 +53,11 @@ std::string join_error(const Keyring& own, const Keyring& theirs) {
   Log log{LogLevel::err, [](std::string_view) {}};
   Resolver resolver{f.loop};
   Joiner joiner{*f.engine, resolver, log, 1};
-  std::optional<std::string> problem;
+  std::optional<std::string> join_result;
   joiner.join({format_endpoint(other.engine->transport().bound())}, false,
-              [&](std::size_t, const std::string& error) { problem = error; });
-  EXPECT_TRUE(f.run_until([&] { return problem.has_value(); }));
-  return problem.value_or("");
+              [&](std::size_t, const std::string& error) { join_result = error; });
+  EXPECT_TRUE(f.run_until([&] { return join_result.has_value(); }));
+  return join_result.value_or("");
 }
 
 // Clients match on these memberlist messages.
@@ -93,12 +93,12 @@ TEST(Joiner, ClosedStreamIsReportedAsEof) {
     while (::recv(stream.descriptor(), buffer.data(), buffer.size(), 0) == std::ssize(buffer)) {
     }
   });
-  std::optional<std::string> problem;
+  std::optional<std::string> join_result;
   f.joiner.join({"127.0.0.1:" + std::to_string(ntohs(address.sin_port))}, false,
-                [&](std::size_t, const std::string& error) { problem = error; });
-  EXPECT_TRUE(f.run_until([&] { return problem.has_value(); }));
+                [&](std::size_t, const std::string& error) { join_result = error; });
+  EXPECT_TRUE(f.run_until([&] { return join_result.has_value(); }));
   peer.join();
-  EXPECT_EQ(problem, "1 error occurred:\n\t* Failed to join 127.0.0.1: EOF\n\n");
+  EXPECT_EQ(join_result, "1 error occurred:\n\t* Failed to join 127.0.0.1: EOF\n\n");
   EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
     return line.text.find("has a different cluster label") != std::string::npos;
   }));
@@ -107,11 +107,11 @@ TEST(Joiner, ClosedStreamIsReportedAsEof) {
 TEST(Joiner, ListsAllFailuresAndSerializesJoins) {
   JoinerFixture f("a");
   std::vector<std::string> ends;
-  const auto note = [&](std::size_t count, const std::string& error) {
+  const auto record = [&](std::size_t count, const std::string& error) {
     ends.push_back(std::to_string(count) + " " + error);
   };
-  f.joiner.join({"127.0.0.1", "127.0.0.1:99999"}, false, note);
-  f.joiner.join({}, false, note);
+  f.joiner.join({"127.0.0.1", "127.0.0.1:99999"}, false, record);
+  f.joiner.join({}, false, record);
   EXPECT_TRUE(f.run_until([&] { return ends.size() == 2; }));
   ASSERT_EQ(ends.size(), 2U);
   EXPECT_EQ(ends[0],

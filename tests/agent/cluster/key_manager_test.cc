@@ -25,12 +25,12 @@ struct Cluster {
 
   // The query timeout is long, so queries end when the only member has responded.
   explicit Cluster(Keyring keyring, std::string file = "")
-      : fixture("me", HostedByFixture{.keyring = keyring, .query_timeout_mult = 600}) {
+      : fixture("me", EngineFixtureOptions{.keyring = keyring, .query_timeout_mult = 600}) {
     query_manager = std::make_unique<QueryManager>(
         *fixture.engine, members, log, QueryManager::Options{.own_name = "me"}, [](SeenQuery) {});
     fixture.on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) members.apply(*member);
-      hand_to(*query_manager, event);
+      dispatch_to(*query_manager, event);
     };
     manager = std::make_unique<KeyManager>(
         *query_manager, members, log,
@@ -177,14 +177,14 @@ TEST(KeyManager, UnwritableKeyringFileIsReported) {
 TEST(KeyManager, ConcurrentRequestsRunInOrder) {
   Cluster cluster(ring_of({base64_key('a')}));
   std::vector<std::string> done;
-  const auto note = [&](std::string what) {
+  const auto record = [&](std::string what) {
     return [&done, what](const KeyOutcome&, const std::string& error) {
       done.push_back(what + error);
     };
   };
-  cluster.manager->change(KeyChange::install, base64_key('b'), note("install"));
-  cluster.manager->change(KeyChange::use, base64_key('b'), note("use"));
-  cluster.manager->change(KeyChange::remove, base64_key('a'), note("remove"));
+  cluster.manager->change(KeyChange::install, base64_key('b'), record("install"));
+  cluster.manager->change(KeyChange::use, base64_key('b'), record("use"));
+  cluster.manager->change(KeyChange::remove, base64_key('a'), record("remove"));
   ASSERT_TRUE(cluster.fixture.run_until([&] { return done.size() == 3; }));
   EXPECT_EQ(done, (std::vector<std::string>{"install", "use", "remove"}));
   EXPECT_EQ(cluster.manager->keyring().keys().size(), 1U);

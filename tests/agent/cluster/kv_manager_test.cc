@@ -14,7 +14,7 @@ struct MapFixture : order::DirectSender {
   Log log{LogLevel::err, [](std::string_view) {}};
   Config config;
   std::vector<std::string> changes;
-  std::size_t notes = 0;
+  std::size_t messages = 0;
   std::optional<KvManager> map;
 
   explicit MapFixture(std::optional<order::MapFile> file = {}) {
@@ -34,9 +34,9 @@ struct MapFixture : order::DirectSender {
                                      }},
                 std::move(file));
   }
-  void send(std::string_view, Bytes) override { ++notes; }
-  void send_to_anybody(Bytes) override { ++notes; }
-  void answer(const order::ReplyTo&, Bytes) override { ++notes; }
+  void send(std::string_view, Bytes) override { ++messages; }
+  void send_to_random_peer(Bytes) override { ++messages; }
+  void answer(const order::ReplyTo&, Bytes) override { ++messages; }
 
   // Executes a request and returns a short form of the response.
   std::string ask(const std::string& operation, const std::string& key,
@@ -47,7 +47,7 @@ struct MapFixture : order::DirectSender {
     for (const KvEntry& entry : answer->entries) text += entry.key + "=" + entry.value + " ";
     return operation == "sum" ? std::to_string(answer->total) : text;
   }
-  void others_say(std::uint64_t total, std::size_t times) {
+  void receive_sums(std::uint64_t total, std::size_t times) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     order::put_map_sums({.total = total, .parts = {}}, out);
@@ -84,7 +84,7 @@ TEST(KvManager, ExecutesClientRequests) {
   EXPECT_EQ(f.ask("double", "web/a"), "unknown operation 'double'");
   EXPECT_EQ(f.changes, (std::vector<std::string>{"web/a=1", "web/b=2", "web/a= deleted"}));
   Tags numbers;
-  f.map->add_numbers(numbers);
+  f.map->add_stats(numbers);
   EXPECT_EQ(numbers["kv_keys"], "1");
   EXPECT_EQ(numbers["kv_keys_deleted"], "1");
 }
@@ -93,10 +93,10 @@ TEST(KvManager, SendsMessagesOnlyWhenPeersExist) {
   MapFixture f;
   f.ask("set", "a", "1");
   f.run(milliseconds(50));
-  EXPECT_EQ(f.notes, 0U);
+  EXPECT_EQ(f.messages, 0U);
   f.map->set_members(5);
   f.ask("set", "b", "1");
-  EXPECT_TRUE(f.run_until([&] { return f.notes >= 6; }))
+  EXPECT_TRUE(f.run_until([&] { return f.messages >= 6; }))
       << "one request and five copies of the update";
 }
 
@@ -114,7 +114,7 @@ TEST(KvManager, MergesStaleFileIfPeersAreEmpty) {
   MapFixture f(file_written_at(Hlc{5}));
   f.map->set_members(2);
   EXPECT_EQ(f.ask("list", ""), "");
-  f.others_say(0, order::KvReplica::answers_wanted);
+  f.receive_sums(0, order::KvReplica::responses_min);
   EXPECT_TRUE(f.run_until([&] { return f.ask("list", "") == "old=1 "; }));
   EXPECT_EQ(f.changes, (std::vector<std::string>{"old=1"})) << "watchers are notified";
 }
@@ -122,8 +122,8 @@ TEST(KvManager, MergesStaleFileIfPeersAreEmpty) {
 TEST(KvManager, IgnoresStaleFileIfPeersHaveEntries) {
   MapFixture f(file_written_at(Hlc{5}));
   f.map->set_members(2);
-  f.others_say(7, 1);
-  f.others_say(0, order::KvReplica::answers_wanted);
+  f.receive_sums(7, 1);
+  f.receive_sums(0, order::KvReplica::responses_min);
   EXPECT_TRUE(f.run_until([&] {
     return std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
       return line.text.find("is older than a day") != std::string::npos;

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 const Endpoint own{IpAddress::v4(127, 0, 0, 1), 7946};
 
 // Encodes a response that lists the member at `endpoint`.
-std::string answer_at(const Endpoint& endpoint) {
+std::string vote_for(const Endpoint& endpoint) {
   std::array<std::byte, 512> buffer;
   Writer out(buffer);
   encode(ConflictResponse{.known = true,
@@ -31,25 +31,25 @@ const std::string unknown = "\x06\xc0";
 TEST(VoteCount, WinsOnlyWithMajorityOfResponses) {
   const Endpoint other{IpAddress::v4(127, 0, 0, 2), 7946};
   struct Case {
-    std::size_t ours, theirs, nil;
+    std::size_t is_local, theirs, nil;
     bool won;
   };
   for (const Case& c :
        {Case{0, 0, 0, false}, Case{1, 0, 0, true}, Case{0, 1, 0, false}, Case{1, 1, 0, false},
         Case{2, 1, 0, true}, Case{2, 0, 2, false}, Case{3, 1, 1, true}}) {
     VoteCount votes(own);
-    for (std::size_t i = 0; i < c.ours; ++i) EXPECT_TRUE(votes.add(answer_at(own)));
-    for (std::size_t i = 0; i < c.theirs; ++i) EXPECT_TRUE(votes.add(answer_at(other)));
+    for (std::size_t i = 0; i < c.is_local; ++i) EXPECT_TRUE(votes.add(vote_for(own)));
+    for (std::size_t i = 0; i < c.theirs; ++i) EXPECT_TRUE(votes.add(vote_for(other)));
     for (std::size_t i = 0; i < c.nil; ++i) EXPECT_TRUE(votes.add(unknown));
-    EXPECT_EQ(votes.responses(), c.ours + c.theirs + c.nil);
-    EXPECT_EQ(votes.matching(), c.ours);
-    EXPECT_EQ(votes.won(), c.won) << c.ours << " of " << votes.responses();
+    EXPECT_EQ(votes.responses(), c.is_local + c.theirs + c.nil);
+    EXPECT_EQ(votes.matching(), c.is_local);
+    EXPECT_EQ(votes.won(), c.won) << c.is_local << " of " << votes.responses();
   }
 }
 
 TEST(VoteCount, DifferentPortDoesNotMatch) {
   VoteCount votes(own);
-  EXPECT_TRUE(votes.add(answer_at({own.address, 7947})));
+  EXPECT_TRUE(votes.add(vote_for({own.address, 7947})));
   EXPECT_EQ(votes.matching(), 0u);
 }
 
@@ -64,15 +64,15 @@ TEST(VoteCount, MalformedResponsesAreNotCounted) {
 
 TEST(VoteCount, Ipv4MappedAddressMatches) {
   VoteCount votes(own);
-  EXPECT_TRUE(votes.add(answer_at({test::mapped_into_16(own.address), own.port})));
+  EXPECT_TRUE(votes.add(vote_for({test::mapped_into_16(own.address), own.port})));
   EXPECT_EQ(votes.matching(), 1u);
 }
 
 TEST(ConflictResponse, EncodesKnownMemberOrNil) {
   MembersMirror members;
-  EXPECT_EQ(conflict_answer(members, "a"), unknown);
+  EXPECT_EQ(encode_conflict_vote(members, "a"), unknown);
   members.apply(joined("a"));
-  const std::string answer = conflict_answer(members, "a");
+  const std::string answer = encode_conflict_vote(members, "a");
   Scratch scratch;
   const auto member = decode_conflict_response(as_bytes(answer).subspan(1), scratch);
   ASSERT_TRUE(member);
@@ -89,14 +89,14 @@ TEST(ConflictResponse, EncodesKnownMemberOrNil) {
 
 // A resolver on a single engine. A vote on the local member's name gets no responses, because a
 // member does not vote on its own name.
-struct NameVoteFixture : EngineFixture {
+struct NameConflictFixture : EngineFixture {
   Log log{LogLevel::debug, [](std::string_view) {}};
   MembersMirror mirror;
   QueryManager query_manager;
   std::vector<std::string> lost;
   std::unique_ptr<NameConflictResolver> vote;
 
-  explicit NameVoteFixture(bool enabled = true)
+  explicit NameConflictFixture(bool enabled = true)
       : EngineFixture("own"),
         query_manager(*engine, mirror, log, {.own_name = "own"}, [](SeenQuery) {}) {
     vote = std::make_unique<NameConflictResolver>(
@@ -109,18 +109,18 @@ struct NameVoteFixture : EngineFixture {
         [this](const std::string& name) { lost.push_back(name); });
     on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
-      hand_to(query_manager, event);
+      dispatch_to(query_manager, event);
     };
     EXPECT_TRUE(run_until([&] { return mirror.size() == 1; }));
   }
-  ~NameVoteFixture() { engine->stop(); }
+  ~NameConflictFixture() { engine->stop(); }
   static events::Conflict conflict(std::string_view name) { return {.endpoint = {}, .name = name}; }
 };
 
 TEST(NameConflictResolver, LosesWithoutResponses) {
-  NameVoteFixture f;
-  f.vote->on_conflict(NameVoteFixture::conflict("own"));
-  f.vote->on_conflict(NameVoteFixture::conflict("own"));  // ignored: one vote per name
+  NameConflictFixture f;
+  f.vote->on_conflict(NameConflictFixture::conflict("own"));
+  f.vote->on_conflict(NameConflictFixture::conflict("own"));  // ignored: one vote per name
   EXPECT_EQ(f.query_manager.open(), 1u);
   ASSERT_TRUE(f.run_until([&] { return !f.lost.empty(); }));
   EXPECT_EQ(f.lost, std::vector<std::string>{"own"});
@@ -131,8 +131,8 @@ TEST(NameConflictResolver, LosesWithoutResponses) {
 }
 
 TEST(NameConflictResolver, VotesOnEachHostedMember) {
-  NameVoteFixture f;
-  f.vote->on_conflict(NameVoteFixture::conflict("hosted1"));
+  NameConflictFixture f;
+  f.vote->on_conflict(NameConflictFixture::conflict("hosted1"));
   EXPECT_EQ(f.query_manager.open(), 0u) << "the member is not in the mirror";
   f.mirror.apply(joined("hosted1"));
   f.mirror.apply(joined("hosted2"));
@@ -148,9 +148,9 @@ TEST(NameConflictResolver, VotesOnEachHostedMember) {
   for (int tries = 0; tries == 0 || (tries < 5 && !f.lost.empty()); ++tries) {
     f.lost.clear();
     before = majorities();
-    f.vote->on_conflict(NameVoteFixture::conflict("hosted1"));
-    f.vote->on_conflict(NameVoteFixture::conflict("hosted2"));
-    f.vote->on_conflict(NameVoteFixture::conflict("hosted1"));
+    f.vote->on_conflict(NameConflictFixture::conflict("hosted1"));
+    f.vote->on_conflict(NameConflictFixture::conflict("hosted2"));
+    f.vote->on_conflict(NameConflictFixture::conflict("hosted1"));
     EXPECT_EQ(f.query_manager.open(), 2u);
     ASSERT_TRUE(f.run_until([&] { return f.query_manager.open() == 0; }));
   }
@@ -159,37 +159,37 @@ TEST(NameConflictResolver, VotesOnEachHostedMember) {
 }
 
 TEST(NameConflictResolver, ConcurrentVotesAreBounded) {
-  NameVoteFixture f;
+  NameConflictFixture f;
   for (std::size_t i = 0; i < 2 * NameConflictResolver::votes_max; ++i) {
     const std::string name = "hosted" + std::to_string(i);
     f.mirror.apply(joined(name));
-    f.vote->on_conflict(NameVoteFixture::conflict(name));
+    f.vote->on_conflict(NameConflictFixture::conflict(name));
   }
   EXPECT_EQ(f.query_manager.open(), NameConflictResolver::votes_max);
 }
 
 TEST(NameConflictResolver, NoVoteForRemoteMembersOrWhenDisabled) {
-  NameVoteFixture f;
-  f.vote->on_conflict(NameVoteFixture::conflict("other"));
+  NameConflictFixture f;
+  f.vote->on_conflict(NameConflictFixture::conflict("other"));
   EXPECT_EQ(f.query_manager.open(), 0u);
-  NameVoteFixture off(false);
-  off.vote->on_conflict(NameVoteFixture::conflict("own"));
+  NameConflictFixture off(false);
+  off.vote->on_conflict(NameConflictFixture::conflict("own"));
   EXPECT_EQ(off.query_manager.open(), 0u);
 }
 
 TEST(NameConflictResolver, RespondsToVotesOnOtherMembers) {
-  NameVoteFixture f;
+  NameConflictFixture f;
   f.mirror.apply(joined("a"));
-  std::vector<std::string> answers;
+  std::vector<std::string> payloads;
   f.query_manager.ask(
       {.name = "_serf_conflict", .payload = "a", .timeout = 1h},
       {.on_ack = {},
        .on_response = [&](std::string_view,
-                          std::string_view payload) { answers.emplace_back(payload); },
+                          std::string_view payload) { payloads.emplace_back(payload); },
        .on_done = {}});
-  ASSERT_TRUE(f.run_until([&] { return !answers.empty(); }));
-  EXPECT_FALSE(f.run_until([&] { return answers.size() > 1; }, 100ms));
-  EXPECT_EQ(answers, std::vector<std::string>{conflict_answer(f.mirror, "a")});
+  ASSERT_TRUE(f.run_until([&] { return !payloads.empty(); }));
+  EXPECT_FALSE(f.run_until([&] { return payloads.size() > 1; }, 100ms));
+  EXPECT_EQ(payloads, std::vector<std::string>{encode_conflict_vote(f.mirror, "a")});
 }
 
 }  // namespace

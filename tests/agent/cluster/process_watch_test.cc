@@ -29,7 +29,7 @@ struct ProcessWatchFixture {
     return std::exchange(changes, {});
   }
   // Returns true if no change is reported within 50 ms.
-  bool calm() {
+  bool no_changes() {
     for (const Instant until = EventLoop::now() + 50ms; EventLoop::now() < until;) loop.turn(5ms);
     return changes.empty();
   }
@@ -48,12 +48,12 @@ TEST(ProcessWatch, ReportsExitOnce) {
     ASSERT_TRUE(found) << found.error();
     f.watch.watch(name, std::move(*found));
   }
-  EXPECT_TRUE(f.calm());
+  EXPECT_TRUE(f.no_changes());
   web.become_zombie();
   EXPECT_EQ(f.wait_for(1), Changes{"-web"});
   f.watch.forget("db");
   db.end();
-  EXPECT_TRUE(f.calm());
+  EXPECT_TRUE(f.no_changes());
 }
 
 TEST(ProcessWatch, FindRejectsExitedAndInvalidPids) {
@@ -73,18 +73,18 @@ TEST(ProcessWatch, FollowsPidFileAcrossRestarts) {
   ProcessWatchFixture f;
   ChildProcess first, second, third;
   f.watch.follow("web", f.directory.path("pid"));
-  EXPECT_TRUE(f.calm());
+  EXPECT_TRUE(f.no_changes());
   f.write_pid(first);
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
   first.end();
   EXPECT_EQ(f.wait_for(1), Changes{"-web"});
-  EXPECT_TRUE(f.calm());
+  EXPECT_TRUE(f.no_changes());
   f.write_pid(second);
   EXPECT_EQ(f.wait_for(1), Changes{"+web"});
   // The process starts its successor before it exits.
   f.write_pid(third);
   second.end();
-  EXPECT_TRUE(f.calm());
+  EXPECT_TRUE(f.no_changes());
   third.end();
   EXPECT_EQ(f.wait_for(1), Changes{"-web"});
 }
@@ -110,7 +110,7 @@ TEST(ProcessWatch, InvalidPidFilesAreIgnoredWithoutBlocking) {
   for (const char* const name : {"", "empty", "words", "zero", "negative", "pipe", "missing"}) {
     f.watch.follow(std::string("of ") + name, f.directory.path(name));
   }
-  EXPECT_TRUE(f.calm());
+  EXPECT_TRUE(f.no_changes());
   f.directory.write("words", " \n" + std::to_string(process.pid()) + "\nand more");
   EXPECT_EQ(f.wait_for(1), Changes{"+of words"});
 }

@@ -27,7 +27,7 @@ struct QueryManagerFixture : EngineFixture {
         [this](SeenQuery query) { seen.push_back(std::move(query)); });
     on_event = [this](const Event& event) {
       if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
-      hand_to(*query_manager, event);
+      dispatch_to(*query_manager, event);
     };
     EXPECT_TRUE(run_until([&] { return mirror.size() == 2; }));
   }
@@ -54,9 +54,9 @@ struct QueryManagerFixture : EngineFixture {
     return outcome;
   }
   // Simulates a member event from the engine.
-  void see(std::string_view name, MemberStatus status) {
+  void set_status(std::string_view name, MemberStatus status) {
     const std::optional<MemberView> before = mirror.find(name);
-    const bool lived = before && lives(before->status);
+    const bool lived = before && is_live_status(before->status);
     events::Member event;
     event.change = status == MemberStatus::alive ? MemberEventKind::join : MemberEventKind::failed;
     event.status = status;
@@ -65,11 +65,11 @@ struct QueryManagerFixture : EngineFixture {
     query_manager->on_member(name, lived);
   }
   std::string respond(std::uint64_t number, std::string payload) {
-    std::optional<std::string> answered;
+    std::optional<std::string> result;
     query_manager->respond(number, std::move(payload),
-                           [&](const std::string& error) { answered = error; });
-    EXPECT_TRUE(run_until([&] { return answered.has_value(); }));
-    return answered.value_or("no response");
+                           [&](const std::string& error) { result = error; });
+    EXPECT_TRUE(run_until([&] { return result.has_value(); }));
+    return result.value_or("no response");
   }
 };
 
@@ -112,9 +112,10 @@ TEST(QueryManager, QueryEndsEarlyWhenAllMembersResponded) {
 
 TEST(QueryManager, QueryWithUnknownRespondersRunsUntilTimeout) {
   QueryManagerFixture f;
-  f.query_manager->on_internal(
-      "_serf_x",
-      [](const SeenQuery&, const QueryManager::Responder& respond) { respond.for_everybody("x"); });
+  f.query_manager->on_internal("_serf_x",
+                               [](const SeenQuery&, const QueryManager::Responder& respond) {
+                                 respond.for_all_members("x");
+                               });
   const Instant start = EventLoop::now();
   const auto by_tags =
       f.ask({.name = "_serf_x", .tags = {{"role", ""}}, .timeout = 300ms, .want_acks = true});
@@ -126,12 +127,12 @@ TEST(QueryManager, QueryWithUnknownRespondersRunsUntilTimeout) {
 
 TEST(QueryManager, MemberThatFailsDuringQueryIsNotAwaited) {
   QueryManagerFixture f;
-  f.see("silent", MemberStatus::alive);
+  f.set_status("silent", MemberStatus::alive);
   EXPECT_EQ(f.mirror.living(), 3u);
   const auto ping = f.ask({.name = "_serf_ping", .want_acks = true});
   ASSERT_TRUE(f.run_until([&] { return ping->acks.size() == 2; }));
   EXPECT_FALSE(ping->done);
-  f.see("silent", MemberStatus::failed);
+  f.set_status("silent", MemberStatus::failed);
   EXPECT_EQ(f.mirror.living(), 2u);
   EXPECT_TRUE(f.run_until([&] { return ping->done; }));
 }
@@ -139,13 +140,13 @@ TEST(QueryManager, MemberThatFailsDuringQueryIsNotAwaited) {
 // A leaving member stays hosted until its leave has propagated.
 TEST(QueryManager, LeftHostedMemberDoesNotReduceAwaitedCount) {
   QueryManagerFixture f;
-  f.see("slow", MemberStatus::alive);
-  f.see("two", MemberStatus::left);
+  f.set_status("slow", MemberStatus::alive);
+  f.set_status("two", MemberStatus::left);
   const auto load = f.ask({.name = "load"});
   ASSERT_TRUE(f.run_until([&] { return !f.seen.empty(); }));
   EXPECT_EQ(f.respond(f.seen[0].number, "0.3"), "");
   EXPECT_FALSE(f.run_until([&] { return load->done; }, 1s)) << "slow can still respond";
-  f.see("slow", MemberStatus::failed);
+  f.set_status("slow", MemberStatus::failed);
   EXPECT_TRUE(f.run_until([&] { return load->done; }));
 }
 
@@ -209,7 +210,7 @@ TEST(QueryManager, RespondsForEveryHostedMember) {
   QueryManagerFixture f;
   f.query_manager->on_internal("_serf_list-keys",
                                [&](const SeenQuery&, const QueryManager::Responder& respond) {
-                                 respond.for_everybody("keys");
+                                 respond.for_all_members("keys");
                                });
   const auto keys = f.ask({.name = "_serf_list-keys"});
   ASSERT_TRUE(f.run_until([&] { return keys->done; }));
@@ -241,25 +242,25 @@ TEST(QueryManager, ResponderFitsMatchesEngineSizeLimit) {
   EXPECT_TRUE(kept->fits(900));
   EXPECT_FALSE(kept->fits(1024));
   EXPECT_FALSE(kept->fits(1u << 30));
-  std::size_t most = 900;
-  while (kept->fits(most + 1)) ++most;
-  std::optional<std::string> answered;
-  (*kept)(std::string(most + 1, 'x'), [&](const std::string& error) { answered = error; });
-  ASSERT_TRUE(f.run_until([&] { return answered.has_value(); }));
-  EXPECT_EQ(*answered, "failed to respond to key query: response exceeds limit of 1024 bytes");
-  answered.reset();
-  (*kept)(std::string(most, 'x'), [&](const std::string& error) { answered = error; });
-  ASSERT_TRUE(f.run_until([&] { return answered.has_value(); }));
-  EXPECT_EQ(*answered, "");
+  std::size_t max_bytes = 900;
+  while (kept->fits(max_bytes + 1)) ++max_bytes;
+  std::optional<std::string> result;
+  (*kept)(std::string(max_bytes + 1, 'x'), [&](const std::string& error) { result = error; });
+  ASSERT_TRUE(f.run_until([&] { return result.has_value(); }));
+  EXPECT_EQ(*result, "failed to respond to key query: response exceeds limit of 1024 bytes");
+  result.reset();
+  (*kept)(std::string(max_bytes, 'x'), [&](const std::string& error) { result = error; });
+  ASSERT_TRUE(f.run_until([&] { return result.has_value(); }));
+  EXPECT_EQ(*result, "");
 }
 
 TEST(QueryNames, InternalNamesAreRejectedForClients) {
   const std::string refused = "Queries cannot contain the '_serf_' prefix";
-  EXPECT_EQ(problem_with_name({.name = "load"}), "");
-  EXPECT_EQ(problem_with_name({.name = "_serf_ping"}), "");
-  EXPECT_EQ(problem_with_name({.name = "_serf_ping", .payload = "x"}), refused);
-  EXPECT_EQ(problem_with_name({.name = "_serf_conflict"}), refused);
-  EXPECT_EQ(problem_with_name({.name = "_serf_"}), refused);
+  EXPECT_EQ(validate_query_name({.name = "load"}), "");
+  EXPECT_EQ(validate_query_name({.name = "_serf_ping"}), "");
+  EXPECT_EQ(validate_query_name({.name = "_serf_ping", .payload = "x"}), refused);
+  EXPECT_EQ(validate_query_name({.name = "_serf_conflict"}), refused);
+  EXPECT_EQ(validate_query_name({.name = "_serf_"}), refused);
 }
 
 }  // namespace

@@ -27,17 +27,17 @@ class KnownSequencers : public testing::Test {
 TEST_F(KnownSequencers, TagIsParsedIntoTopicPrefixes) {
   EXPECT_TRUE(topics_of_sequencer("all").empty());
   EXPECT_EQ(topics_of_sequencer("b,a/,b"), (std::vector<std::string>{"a/", "b"}));
-  EXPECT_EQ(named_part({}, "bill"), 0u);
-  EXPECT_EQ(named_part({"b", "bi"}, "bill"), 2u);
-  EXPECT_EQ(named_part({"db"}, "bill"), std::nullopt);
+  EXPECT_EQ(matched_prefix_length({}, "bill"), 0u);
+  EXPECT_EQ(matched_prefix_length({"b", "bi"}, "bill"), 2u);
+  EXPECT_EQ(matched_prefix_length({"db"}, "bill"), std::nullopt);
 }
 
 TEST_F(KnownSequencers, LongestPrefixOwnsTheTopic) {
   EXPECT_EQ(find("bill"), "");
   EXPECT_TRUE(learn("a", {{"sequencer", "all"}}).came);
   EXPECT_FALSE(learn("a", {{"sequencer", "all"}}).came);
-  EXPECT_TRUE(learn("b", {{"sequencer", "bi,db"}}).is_one);
-  EXPECT_FALSE(learn("c", {{"role", "sequencer"}}).is_one);
+  EXPECT_TRUE(learn("b", {{"sequencer", "bi,db"}}).is_sequencer);
+  EXPECT_FALSE(learn("c", {{"role", "sequencer"}}).is_sequencer);
   EXPECT_EQ(find("bill"), "b");
   EXPECT_EQ(find("web"), "a");
   learn("c", {{"sequencer", "db,bi"}});
@@ -84,7 +84,7 @@ TEST_F(KnownSequencers, FailedSequencerKeepsItsTopics) {
   // The sequencer restarts, and its journal is not open yet.
   learn("b", {});
   EXPECT_EQ(find("bill"), "");
-  now += Sequencers::tag_time;
+  now += Sequencers::tag_grace_time;
   EXPECT_EQ(find("bill"), "a") << "b is no longer a sequencer";
   learn("b", {{"sequencer", "bi"}});
   EXPECT_EQ(find("bill"), "b");
@@ -141,23 +141,23 @@ TEST_F(KnownSequencers, PeersReportFailedSequencers) {
     const auto found = newcomer.competitor({.topics = {"bi"}, .name = "new", .since = 9}, now);
     return found && found->reported ? std::string(found->name) : "";
   };
-  newcomer.hear_of(failed[0], now);
+  newcomer.add_failure_report(failed[0], now);
   EXPECT_EQ(competitor(), "a");
   EXPECT_TRUE(newcomer.failed({"bi"}, now).empty()) << "reports are not passed on";
   EXPECT_EQ(newcomer.find("bill", 0, now), "");
-  now += Sequencers::told_time;
+  now += Sequencers::report_ttl;
   EXPECT_EQ(competitor(), "") << "the report has expired";
   // First-hand knowledge takes precedence.
-  newcomer.hear_of(failed[0], now);
+  newcomer.add_failure_report(failed[0], now);
   newcomer.learn({.status = MemberStatus::left, .name = "a"}, now);
   EXPECT_EQ(competitor(), "");
   const std::string younger = *metadata_of({{"sequencer", "bi"}, {since_tag, "10"}}, 5);
   newcomer.learn({.status = MemberStatus::alive, .name = "a", .meta = as_bytes(younger)}, now);
-  newcomer.hear_of(failed[0], now);
+  newcomer.add_failure_report(failed[0], now);
   EXPECT_EQ(competitor(), "");
   newcomer.learn({.status = MemberStatus::alive, .name = "a"}, now);
-  now += Sequencers::tag_time;
-  newcomer.hear_of(failed[0], now);
+  now += Sequencers::tag_grace_time;
+  newcomer.add_failure_report(failed[0], now);
   EXPECT_EQ(competitor(), "") << "a is alive and has given up its topics";
 }
 
@@ -177,7 +177,7 @@ TEST_F(KnownSequencers, FailedSequencerCompetesExceptWithItsJournalSuccessor) {
   learn("b", {});
   EXPECT_EQ(competitor("b"), "a") << "b is no longer a sequencer";
   EXPECT_TRUE(learn("a", {}, MemberStatus::left).went);
-  now += Sequencers::tag_time;
+  now += Sequencers::tag_grace_time;
   EXPECT_EQ(competitor(""), "");
   learn("a", {{"sequencer", "all"}}, MemberStatus::failed);
   all.learn({.change = MemberEventKind::reap, .status = MemberStatus::failed, .name = "a"}, now);

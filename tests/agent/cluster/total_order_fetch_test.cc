@@ -28,7 +28,7 @@ struct LackingFixture : TotalOrderFixture {
     ordered_broadcast.on_member(sequencer_called("b", *metadata_of({{"sequencer", "all"}}, 5)));
     ordered_broadcast.ordering().resume("bill", Hlc{5});
   }
-  void hear() {
+  void receive() {
     ordered_broadcast.take(events::DirectMessage{.proven = true, .content = out.written()});
   }
   std::array<std::byte, direct_message_bytes_max> buffer{};
@@ -52,7 +52,7 @@ TEST(TotalOrder, FetchedEventWithInvalidTokenIsNotReportedLost) {
   f.ordered_broadcast.take(events::User{.name = "charge", .stamp = stamp.written()});
   order::begin_events({.topic = "bill", .after = Hlc{5}, .until = Hlc{9}, .last = Hlc{9}}, f.out);
   order::put(order::StampedEvent{.name = "charge", .stamp = stamp.written()}, f.out);
-  f.hear();
+  f.receive();
   EXPECT_TRUE(f.ordered.empty());
   ASSERT_EQ(f.ordered_broadcast.ordering().missing().size(), 1u);
   EXPECT_EQ(f.ordered_broadcast.ordering().missing()[0].after, Hlc{5});

@@ -8,15 +8,16 @@
 namespace starling::agent {
 
 // An agent that is its own sequencer, if `journal` is a directory.
-struct TotalOrderFixture : ServiceFixture {
+struct TotalOrderFixture : BackendFixture {
   explicit TotalOrderFixture(const std::string& journal = "")
-      : ServiceFixture("a", [&](Config& given) {
+      : BackendFixture("a", [&](Config& given) {
           given.journal = journal;
           if (!journal.empty()) given.sequencer = "all";
         }) {
     on_event = [this](const Event& event) {
       if (const auto* const user = event.as<events::User>()) ordered_broadcast.take(*user);
-      if (const auto* const note = event.as<events::DirectMessage>()) ordered_broadcast.take(*note);
+      if (const auto* const message = event.as<events::DirectMessage>())
+        ordered_broadcast.take(*message);
     };
     // Report the agent's own tag, as the engine would.
     if (journal.empty()) return;

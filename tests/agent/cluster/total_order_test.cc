@@ -35,7 +35,7 @@ TEST(TotalOrder, AgentCanBeItsOwnSequencer) {
   EXPECT_EQ(f.ordered.back().place->id, last);
   EXPECT_TRUE(f.ordered.back().place->verified);
   Tags numbers;
-  f.ordered_broadcast.add_numbers(numbers);
+  f.ordered_broadcast.add_stats(numbers);
   EXPECT_EQ(numbers["sequencer"], "serving");
 }
 
@@ -45,7 +45,7 @@ TEST(TotalOrder, OnlyOneSequencerIsActiveWithLocalJournals) {
   const std::string all = *metadata_of({{"sequencer", "all"}}, 5);
   const auto state = [](TotalOrderFixture& f) {
     Tags numbers;
-    f.ordered_broadcast.add_numbers(numbers);
+    f.ordered_broadcast.add_stats(numbers);
     return numbers["sequencer"];
   };
   // Another sequencer is already active.
@@ -85,7 +85,7 @@ TEST(TotalOrder, OnlyJournalHolderReplacesFailedSequencer) {
     Tags numbers;
     f.run_until(
         [&] {
-          f.ordered_broadcast.add_numbers(numbers);
+          f.ordered_broadcast.add_stats(numbers);
           return numbers["sequencer"] == "serving";
         },
         time);
@@ -101,14 +101,14 @@ TEST(TotalOrder, SequencerStepsDownForReportedFailedSequencer) {
   TotalOrderFixture f(directory.path("journal"));
   const auto state = [&] {
     Tags numbers;
-    f.ordered_broadcast.add_numbers(numbers);
+    f.ordered_broadcast.add_stats(numbers);
     return numbers["sequencer"];
   };
   ASSERT_TRUE(f.run_until([&] { return state() == "serving"; }));
   EXPECT_EQ(state(), "serving");
   f.ordered_broadcast.on_member({.status = MemberStatus::alive, .name = "c"});
   f.run_until([] { return false; }, 1s);  // the query is sent
-  const auto tell = [&](std::uint64_t since, bool proven) {
+  const auto report = [&](std::uint64_t since, bool proven) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     order::begin_failed(out);
@@ -116,9 +116,10 @@ TEST(TotalOrder, SequencerStepsDownForReportedFailedSequencer) {
     f.ordered_broadcast.take(events::DirectMessage{.proven = proven, .content = out.written()});
     return state();
   };
-  EXPECT_EQ(tell(to_number(wall_clock()), true), "serving") << "the reported sequencer is younger";
-  EXPECT_EQ(tell(5, false), "serving") << "the report is from an unverified address";
-  EXPECT_EQ(tell(5, true), "");
+  EXPECT_EQ(report(to_number(wall_clock()), true), "serving")
+      << "the reported sequencer is younger";
+  EXPECT_EQ(report(5, false), "serving") << "the report is from an unverified address";
+  EXPECT_EQ(report(5, true), "");
 }
 
 // One list's order would otherwise continue where the other's stopped.
@@ -153,7 +154,7 @@ TEST(TotalOrder, TopicsOfFailedSequencerAreNotTakenOver) {
   f.ordered_broadcast.on_member(other);
   const Instant back = EventLoop::now();
   const std::string error = f.publish(false, 500ms).second;
-  EXPECT_TRUE(error != "" || EventLoop::now() - back >= Sequencers::tag_time)
+  EXPECT_TRUE(error != "" || EventLoop::now() - back >= Sequencers::tag_grace_time)
       << "its journal is not open yet";
   other.status = MemberStatus::left;
   f.ordered_broadcast.on_member(other);

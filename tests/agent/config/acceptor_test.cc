@@ -15,22 +15,22 @@ using namespace std::chrono_literals;
 
 class AcceptorTest : public ::testing::Test {
  protected:
-  bool comes(std::size_t count) {
+  bool wait_for_connections(std::size_t count) {
     const Instant until = EventLoop::now() + 20s;
-    while (hosted_members.size() < count && EventLoop::now() < until) loop.turn(10ms);
-    return hosted_members.size() == count;
+    while (connections.size() < count && EventLoop::now() < until) loop.turn(10ms);
+    return connections.size() == count;
   }
 
   EventLoop loop;
   std::vector<std::string> lines;
   Log log{LogLevel::err, [this](std::string_view line) { lines.emplace_back(line); }};
-  std::vector<RpcListenSocket::Connection> hosted_members;
+  std::vector<RpcListenSocket::Connection> connections;
   Acceptor acceptor{loop,
                     log,
                     std::move(RpcListenSocket::open("127.0.0.1:0").value()),
                     {"agent.test", "test"},
                     [this](RpcListenSocket::Connection connection) {
-                      hosted_members.push_back(std::move(connection));
+                      connections.push_back(std::move(connection));
                     }};
 };
 
@@ -41,14 +41,14 @@ TEST_F(AcceptorTest, BacksOffWithoutDescriptorsThenAccepts) {
   {
     const FewDescriptors few(1);
     client = web_dial(acceptor.bound());
-    int turns = 0;
-    for (const Instant until = EventLoop::now() + 500ms; EventLoop::now() < until; ++turns) {
+    int iterations = 0;
+    for (const Instant until = EventLoop::now() + 500ms; EventLoop::now() < until; ++iterations) {
       loop.turn(50ms);
     }
-    EXPECT_LT(turns, 50);
-    EXPECT_TRUE(hosted_members.empty());
+    EXPECT_LT(iterations, 50);
+    EXPECT_TRUE(connections.empty());
   }
-  EXPECT_TRUE(comes(1));
+  EXPECT_TRUE(wait_for_connections(1));
   ASSERT_FALSE(lines.empty());
   EXPECT_NE(lines.front().find("agent.test: Failed to accept client: too many open files"),
             std::string::npos)
@@ -59,9 +59,9 @@ TEST_F(AcceptorTest, DoesNotAcceptWhileFull) {
   acceptor.set_full(true);
   const io::File client = web_dial(acceptor.bound());
   for (int i = 0; i < 10; ++i) loop.turn(5ms);
-  EXPECT_TRUE(hosted_members.empty());
+  EXPECT_TRUE(connections.empty());
   acceptor.set_full(false);
-  EXPECT_TRUE(comes(1));
+  EXPECT_TRUE(wait_for_connections(1));
 }
 
 }  // namespace

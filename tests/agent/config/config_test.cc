@@ -15,7 +15,7 @@ std::expected<LoadedConfig, ConfigError> load(std::vector<std::string> arguments
   return load_config(arguments);
 }
 
-std::string refusal_of(std::vector<std::string> arguments) {
+std::string load_error_of(std::vector<std::string> arguments) {
   const auto loaded = load_config(arguments);
   return loaded ? "" : loaded.error().text;
 }
@@ -60,7 +60,7 @@ TEST(Config, HostingFromFilesAndFlags) {
   const auto of_flags = load({"-config-file", file, "-host-members", "b:4", "-hosted-max", "10"});
   EXPECT_EQ(of_flags->config.host_members, "b:4");
   EXPECT_EQ(of_flags->config.hosted_max, 10);
-  EXPECT_EQ(refusal_of({"-hosted-max", "-1"}),
+  EXPECT_EQ(load_error_of({"-hosted-max", "-1"}),
             "hosted_max must be 1 to 1048576, or 0 for automatic, not -1");
 }
 
@@ -72,35 +72,35 @@ TEST(Config, OnlyFlagDisablesCompression) {
 }
 
 TEST(Config, ErrorsMatchSerf) {
-  EXPECT_EQ(refusal_of({"-tag", "foo"}), "Error: Invalid tag: 'foo'");
-  EXPECT_EQ(refusal_of({"-retry-interval", "1"}), "Error: time: missing unit in duration \"1\"");
-  EXPECT_EQ(refusal_of({"-encrypt", "abc"}),
+  EXPECT_EQ(load_error_of({"-tag", "foo"}), "Error: Invalid tag: 'foo'");
+  EXPECT_EQ(load_error_of({"-retry-interval", "1"}), "Error: time: missing unit in duration \"1\"");
+  EXPECT_EQ(load_error_of({"-encrypt", "abc"}),
             "Invalid encryption key: illegal base64 data at input byte 0");
-  EXPECT_EQ(refusal_of({"-encrypt", "5s", "-log-level", "foo"}),
+  EXPECT_EQ(load_error_of({"-encrypt", "5s", "-log-level", "foo"}),
             "Invalid log level: FOO. Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
-  EXPECT_EQ(refusal_of({"-encrypt", "5s", "-keyring-file", "x"}),
+  EXPECT_EQ(load_error_of({"-encrypt", "5s", "-keyring-file", "x"}),
             "Invalid encryption key: illegal base64 data at input byte 0");
-  EXPECT_EQ(refusal_of({"-encrypt", "MTIz", "-keyring-file", "x"}),
+  EXPECT_EQ(load_error_of({"-encrypt", "MTIz", "-keyring-file", "x"}),
             "Encryption key not allowed while using a keyring");
-  EXPECT_EQ(refusal_of({"-log-level", "foo"}),
+  EXPECT_EQ(load_error_of({"-log-level", "foo"}),
             "Invalid log level: FOO. Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
-  EXPECT_EQ(refusal_of({"-profile", "foo"}), "Unknown profile: foo");
-  EXPECT_EQ(refusal_of({"-event-handler", "foo=bar"}),
+  EXPECT_EQ(load_error_of({"-profile", "foo"}), "Unknown profile: foo");
+  EXPECT_EQ(load_error_of({"-event-handler", "foo=bar"}),
             "Invalid event script: Event 'foo' invoking 'bar'");
-  EXPECT_EQ(refusal_of({"-io", "xdp"}),
+  EXPECT_EQ(load_error_of({"-io", "xdp"}),
             "Unknown -io: xdp. It must be one of auto, uring, sockets, dpdk");
-  EXPECT_EQ(refusal_of({"-dpdk-args", "-m 32"}), "-dpdk-args requires -io=dpdk");
-  EXPECT_EQ(refusal_of({"-io", "dpdk", "-dpdk-args", "-m 32"}), "");
-  EXPECT_EQ(refusal_of({"-syslog=false"}), "");
+  EXPECT_EQ(load_error_of({"-dpdk-args", "-m 32"}), "-dpdk-args requires -io=dpdk");
+  EXPECT_EQ(load_error_of({"-io", "dpdk", "-dpdk-args", "-m 32"}), "");
+  EXPECT_EQ(load_error_of({"-syslog=false"}), "");
 }
 
 // The whole command line is parsed first, and the last value of a flag wins.
 TEST(Config, ReportsTagAndDurationErrorsAfterParsing) {
-  EXPECT_EQ(refusal_of({"-tag=a", "-retry-interval=1x", "-nonsense"}),
+  EXPECT_EQ(load_error_of({"-tag=a", "-retry-interval=1x", "-nonsense"}),
             "flag provided but not defined: -nonsense");
-  EXPECT_EQ(refusal_of({"-broadcast-timeout=1x", "-retry-interval=5x", "-tag=a", "-tag=b"}),
+  EXPECT_EQ(load_error_of({"-broadcast-timeout=1x", "-retry-interval=5x", "-tag=a", "-tag=b"}),
             "Error: Invalid tag: 'a'");
-  EXPECT_EQ(refusal_of({"-broadcast-timeout=1x", "-retry-interval=5x"}),
+  EXPECT_EQ(load_error_of({"-broadcast-timeout=1x", "-retry-interval=5x"}),
             "Error: time: unknown unit \"x\" in duration \"5x\"");
   const auto loaded = load({"-retry-interval=1x", "-retry-interval=5s", "-broadcast-timeout="});
   ASSERT_TRUE(loaded) << loaded.error().text;
@@ -115,7 +115,7 @@ TEST(Config, FlagErrorsRequestHelp) {
   EXPECT_EQ(wrong.error().kind, ConfigError::Kind::flags);
   EXPECT_EQ(wrong.error().text, "flag provided but not defined: -x");
   EXPECT_EQ(load({"-h"}).error().kind, ConfigError::Kind::help);
-  EXPECT_EQ(refusal_of({"-retry-max", "x"}),
+  EXPECT_EQ(load_error_of({"-retry-max", "x"}),
             "invalid value \"x\" for flag -retry-max: parse error");
 }
 
@@ -124,8 +124,8 @@ TEST(Config, ValidatesBoundsOfStarlingOptions) {
   ASSERT_TRUE(loaded);
   EXPECT_EQ(loaded->config.event_handler_timeout, 0s);
   EXPECT_EQ(loaded->config.members_max, 100);
-  EXPECT_EQ(refusal_of({"-members-max", "-1"}), "members_max must be 1 to 16777216, not -1");
-  EXPECT_EQ(refusal_of({"-event-handler-timeout", "-1s"}),
+  EXPECT_EQ(load_error_of({"-members-max", "-1"}), "members_max must be 1 to 16777216, not -1");
+  EXPECT_EQ(load_error_of({"-event-handler-timeout", "-1s"}),
             "event_handler_timeout must not be negative");
 }
 
@@ -139,7 +139,7 @@ TEST(Config, ReadsLabelOptions) {
   EXPECT_TRUE(loaded->config.skip_inbound_label_check);
   EXPECT_TRUE(loaded->config.disable_auto_rejoin);
   EXPECT_EQ(load({"-config-file", file, "-label", "blue"})->config.label, "blue");
-  EXPECT_EQ(refusal_of({"-label", std::string(256, 'x')}),
+  EXPECT_EQ(load_error_of({"-label", std::string(256, 'x')}),
             "label must have at most 255 bytes, not 256");
 }
 
@@ -208,7 +208,7 @@ TEST(Config, DetectSetsTagAndIsValidated) {
        {"soon", "1", "10ms", "61s", "1s,later", "1s,dry-run,dry-run", "-1s"}) {
     for (const std::string flag : {"-detect", "-detect-others"}) {
       EXPECT_EQ(
-          refusal_of({flag, wrong}),
+          load_error_of({flag, wrong}),
           flag +
               " must be off or a duration from 20ms to 1m, such as 500ms, 1s or 1s,dry-run; not " +
               wrong);
@@ -246,10 +246,10 @@ TEST(Config, WarnsAboutIneffectiveArguments) {
 }
 
 TEST(Config, RejectsJournalUrlWithoutEtcdPrefix) {
-  for (const std::string place : {"http://a:2379", "etcd://a:2379"}) {
-    EXPECT_TRUE(refusal_of({"-sequencer", "all", "-journal", place}).ends_with("; not " + place));
+  for (const std::string url : {"http://a:2379", "etcd://a:2379"}) {
+    EXPECT_TRUE(load_error_of({"-sequencer", "all", "-journal", url}).ends_with("; not " + url));
   }
-  EXPECT_EQ(refusal_of({"-sequencer", "all", "-journal", "etcd:https://a:2379"}), "");
+  EXPECT_EQ(load_error_of({"-sequencer", "all", "-journal", "etcd:https://a:2379"}), "");
 }
 
 }  // namespace

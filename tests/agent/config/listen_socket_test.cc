@@ -17,7 +17,7 @@ mode_t mode_of(const std::string& path) {
 }
 
 // Creates a stale socket file, as a crashed agent would.
-void leave_socket(const std::string& path) {
+void create_stale_socket(const std::string& path) {
   const io::File left(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -47,10 +47,10 @@ TEST(RpcListenSocket, AcceptsAndRemovesSocketFileOnClose) {
     auto listen_socket = RpcListenSocket::open(path, 0662);
     ASSERT_TRUE(listen_socket) << listen_socket.error();
     EXPECT_EQ(mode_of(path), S_IFSOCK | 0662);
-    EXPECT_EQ(listen_socket->let_in().error(), EAGAIN);
+    EXPECT_EQ(listen_socket->accept_connection().error(), EAGAIN);
     const auto client = dial_unix(path);
     ASSERT_TRUE(client) << client.error();
-    const auto connection = listen_socket->let_in();
+    const auto connection = listen_socket->accept_connection();
     ASSERT_TRUE(connection);
     EXPECT_EQ(connection->name,
               "process " + std::to_string(getpid()) + " of user " + std::to_string(getuid()));
@@ -61,17 +61,17 @@ TEST(RpcListenSocket, AcceptsAndRemovesSocketFileOnClose) {
 }
 
 TEST(RpcListenSocket, ThrottlesEachUserSeparately) {
-  AuthThrottle guesses;
+  AuthThrottle throttle;
   const Instant now = EventLoop::now();
-  for (int i = 0; i < 3; ++i) guesses.came(address_of_user(1000), now);
-  EXPECT_GT(guesses.came(address_of_user(1000), now), Duration::zero());
-  EXPECT_EQ(guesses.came(address_of_user(0), now), Duration::zero());
+  for (int i = 0; i < 3; ++i) throttle.came(address_of_user(1000), now);
+  EXPECT_GT(throttle.came(address_of_user(1000), now), Duration::zero());
+  EXPECT_EQ(throttle.came(address_of_user(0), now), Duration::zero());
 }
 
 TEST(RpcListenSocket, ReplacesStaleSocketFile) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
-  leave_socket(path);
+  create_stale_socket(path);
   const auto listen_socket = RpcListenSocket::open("unix:" + path);
   ASSERT_TRUE(listen_socket) << listen_socket.error();
   EXPECT_EQ(mode_of(path), S_IFSOCK | 0600);
@@ -88,7 +88,7 @@ TEST(RpcListenSocket, DoesNotRemoveForeignFiles) {
   EXPECT_TRUE(dial_unix(path));
   // close() must not remove a socket file that another process has put in its place.
   unlink(path.c_str());
-  leave_socket(path);
+  create_stale_socket(path);
   first->close();
   EXPECT_EQ(mode_of(path) & S_IFMT, mode_t{S_IFSOCK});
   // open() must not remove a regular file.

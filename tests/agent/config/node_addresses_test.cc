@@ -64,8 +64,8 @@ TEST(NodeAddresses, SelectsAdvertisedEndpoint) {
 
 TEST(NodeAddresses, RecognizesLocalEndpoints) {
   const std::vector<InterfaceAddress> interfaces{{"eth9", IpAddress::v4(10, 1, 1, 1)}};
-  const auto listens = [&](const char* bound, const char* place) {
-    return listens_at({*parse_address(bound), 7}, {*parse_address(place), 7}, interfaces);
+  const auto listens = [&](const char* bound, const char* address) {
+    return listens_at({*parse_address(bound), 7}, {*parse_address(address), 7}, interfaces);
   };
   EXPECT_TRUE(listens("10.1.1.1", "10.1.1.1"));
   EXPECT_FALSE(listens("10.1.1.1", "127.0.0.1"));

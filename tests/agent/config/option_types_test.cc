@@ -25,7 +25,7 @@ Config merged(std::initializer_list<std::string_view> files) {
 }
 
 TEST(OptionTypes, MergingUnsetConfigChangesNothing) {
-  const Config nothing = nothing_said();
+  const Config nothing = unset_config();
   Config config;
   config.rpc_clients_max = 7;
   config.event_handler_timeout = 7s;

@@ -86,7 +86,7 @@ TEST_F(CaptureFixture, DatagramsAndReorderedStream) {
   EXPECT_EQ(counts_.datagrams, 1U);
   EXPECT_EQ(counts_.streams, 1U);
   EXPECT_EQ(counts_.bad, 0U);
-  EXPECT_EQ(counts_.passed_over, 1U);
+  EXPECT_EQ(counts_.skipped, 1U);
 }
 
 TEST_F(CaptureFixture, BadPacketsAreCounted) {

@@ -45,7 +45,8 @@ TEST(MessageJson, SyncMessagesWithTheirCounts) {
       R"({"type":"sync","kind":"finished","exchange":7,"from":"responder","serial":2,)"
       R"("root":"00000000000000ab","rows":9})");
   EXPECT_EQ(
-      datagram_message_json(sync_message(SyncCellsWanted{.first = 3, .count = 4})).json.dump(),
+      datagram_message_json(sync_message(SyncCodedSymbolsRequest{.first = 3, .count = 4}))
+          .json.dump(),
       R"({"type":"sync","kind":"coded symbols request","exchange":7,"from":"initiator","first":3,)"
       R"("count":4})");
   const std::array<std::byte, 3> bitmap{std::byte{0xc0}, std::byte{0}, std::byte{0x80}};

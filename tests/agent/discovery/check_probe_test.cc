@@ -33,16 +33,17 @@ namespace {
 
 using namespace std::chrono_literals;
 using Kind = CheckSpec::Kind;
-constexpr Duration probe_patience = 60s;
+constexpr Duration check_probe_timeout = 60s;
 
 class CheckProbeTest : public ::testing::Test {
  protected:
-  CheckProbe::Answer ask(Kind kind, const std::string& what, Duration timeout = probe_patience) {
+  CheckProbe::Answer ask(Kind kind, const std::string& what,
+                         Duration timeout = check_probe_timeout) {
     CheckProbe probe(loop, {.kind = kind, .what = what, .timeout = timeout}, {"WORD=here"});
     std::optional<CheckProbe::Answer> answered;
     probe.ask([&](const CheckProbe::Answer& answer) { answered = answer; });
     EXPECT_FALSE(answered);
-    const Instant until = EventLoop::now() + probe_patience;
+    const Instant until = EventLoop::now() + check_probe_timeout;
     while (!answered && EventLoop::now() < until) loop.turn(10ms);
     return answered.value_or(CheckProbe::Answer{.text = "no result"});
   }
@@ -52,7 +53,7 @@ class CheckProbeTest : public ::testing::Test {
     EXPECT_TRUE(opened);
     listen_socket.emplace(std::move(*opened));
     loop.watch(listen_socket->descriptor(), POLLIN, [this, answer = std::move(answer)](short) {
-      auto connection = listen_socket->let_in();
+      auto connection = listen_socket->accept_connection();
       if (!connection) return;
       const int descriptor = connection->socket.descriptor();
       connections.push_back(std::move(connection->socket));
@@ -78,10 +79,10 @@ TEST_F(CheckProbeTest, DestructorKillsRunningCommand) {
     CheckProbe probe(loop,
                      {.kind = Kind::script,
                       .what = "echo $$ >" + file + "; exec sleep 100",
-                      .timeout = probe_patience},
+                      .timeout = check_probe_timeout},
                      {"PATH=/usr/bin:/bin"});
     probe.ask([](const CheckProbe::Answer&) {});
-    const Instant until = EventLoop::now() + probe_patience;
+    const Instant until = EventLoop::now() + check_probe_timeout;
     while (!(std::ifstream(file) >> pid) && EventLoop::now() < until) loop.turn(10ms);
   }
   std::remove(file.c_str());
@@ -100,19 +101,19 @@ TEST_F(CheckProbeTest, CommandPassesOnlyWithExitStatus0) {
 }
 
 TEST_F(CheckProbeTest, TcpCheckPassesIfPortAccepts) {
-  const std::string place = serve("");
-  EXPECT_TRUE(ask(Kind::tcp, place).healthy);
+  const std::string address = serve("");
+  EXPECT_TRUE(ask(Kind::tcp, address).healthy);
   loop.forget(listen_socket->descriptor());
   listen_socket->close();
-  EXPECT_FALSE(ask(Kind::tcp, place).healthy);
+  EXPECT_FALSE(ask(Kind::tcp, address).healthy);
 }
 
 TEST_F(CheckProbeTest, HttpCheckPassesOnlyWith2xx) {
   const std::map<std::string, bool> answers{
       {"200 OK", true}, {"204 No Content", true}, {"302 Found", false}, {"503 Busy", false}};
   for (const auto& [status, healthy] : answers) {
-    const std::string place = serve("HTTP/1.1 " + status + "\r\nContent-Length: 0\r\n\r\n");
-    const auto answer = ask(Kind::http, "http://" + place + "/health");
+    const std::string address = serve("HTTP/1.1 " + status + "\r\nContent-Length: 0\r\n\r\n");
+    const auto answer = ask(Kind::http, "http://" + address + "/health");
     EXPECT_EQ(answer.healthy, healthy);
     EXPECT_EQ(answer.text, "HTTP " + status.substr(0, 3));
   }

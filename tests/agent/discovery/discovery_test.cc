@@ -7,7 +7,7 @@
 namespace starling::agent {
 namespace {
 
-struct TaggedBackend : SmallBackend {
+struct TaggedBackend : FakeBackend {
   Tags tags;
   void change_tags(const TagsRequest& request, Done done) override {
     for (const auto& [key, value] : request.tags) tags[key] = value;

@@ -68,10 +68,10 @@ TEST_F(DnsAnswersTest, NodeQueryReturnsLiveMemberIgnoringCase) {
 
 TEST_F(DnsAnswersTest, NegativeAnswersIncludeSoa) {
   members.put("a", {{"svc.web", "8080 down"}});
-  const Answered nobody = ask({.name = "web.service.starling"});
-  EXPECT_EQ(nobody.outcome(), DnsOutcome::fine);
-  EXPECT_TRUE(nobody.records.empty());
-  EXPECT_EQ(nobody.authorities, 1);
+  const Answered no_data = ask({.name = "web.service.starling"});
+  EXPECT_EQ(no_data.outcome(), DnsOutcome::fine);
+  EXPECT_TRUE(no_data.records.empty());
+  EXPECT_EQ(no_data.authorities, 1);
   const Answered unknown = ask({.name = "other.service.starling"});
   EXPECT_EQ(unknown.outcome(), DnsOutcome::no_such_name);
   EXPECT_EQ(unknown.authorities, 1);

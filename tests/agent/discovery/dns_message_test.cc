@@ -70,17 +70,17 @@ TEST(DnsAnswer, StaysWithinSizeLimit) {
       const auto question = read_dns_question(packet);
       ASSERT_TRUE(question);
       DnsAnswer answer(*question, bytes_max, 1);
-      std::size_t places = 0;
-      while (answer.space() >= answer.place_bytes(true, host.size())) {
-        answer.add_place(80, host, IpAddress::v4(10, 0, 0, 1));
-        ++places;
+      std::size_t records = 0;
+      while (answer.space() >= answer.srv_record_bytes(true, host.size())) {
+        answer.add_srv(80, host, IpAddress::v4(10, 0, 0, 1));
+        ++records;
       }
       const auto bytes = std::move(answer).finish();
       EXPECT_LE(bytes.size(), bytes_max);
       EXPECT_GT(bytes.size() + 100, bytes_max * 3 / 4);
       DnsReader in(bytes);
       in.skip(6);
-      EXPECT_EQ(in.u16(), places);
+      EXPECT_EQ(in.u16(), records);
     }
   }
 }

@@ -13,7 +13,7 @@ namespace starling::agent {
 namespace {
 
 using namespace std::chrono_literals;
-constexpr Duration answer_patience = 60s;
+constexpr Duration dns_answer_timeout = 60s;
 
 // A real server on an ephemeral port, with clients on the same loop.
 class DnsServerTest : public ::testing::Test {
@@ -37,7 +37,7 @@ class DnsServerTest : public ::testing::Test {
   // Runs the server until data arrives or the timeout expires. Empty if the server closed.
   std::vector<std::byte> receive(const io::File& socket, std::size_t bytes_max = 65'535) {
     std::vector<std::byte> buffer(bytes_max);
-    const Instant until = EventLoop::now() + answer_patience;
+    const Instant until = EventLoop::now() + dns_answer_timeout;
     while (EventLoop::now() < until) {
       const ssize_t count = recv(socket.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT);
       if (count >= 0 || errno != EAGAIN) {
@@ -109,7 +109,7 @@ TEST_F(DnsServerTest, AnswersByUdpAndTcp) {
 
 // Source addresses can be spoofed, and answers are larger than questions.
 TEST_F(DnsServerTest, LimitsAnswerSizeAndRateForRemoteClients) {
-  start({.answers_a_second = 5, .trusts_this_machine = false});
+  start({.answers_per_second = 5, .trust_loopback = false});
   const io::File packets = dial(SOCK_DGRAM);
   const auto large = question_of({.name = "web.service.starling", .edns_bytes = 8192});
   std::size_t answered = 0, referred = 0;

@@ -21,22 +21,22 @@ std::vector<Row> sorted(std::vector<Row> rows) {
 TEST(RowSet, AgreesWithStdSet) {
   Rng rng(1);
   RowSet set;
-  std::set<Row> wanted;
+  std::set<Row> model;
   for (int step = 0; step < 40'000; ++step) {
     const Row row = rng.below(1000U) * (step % 7 == 0 ? 50U : 1U);
     const bool grows = step / 5000 % 2 == 0;
     if (rng.below(10U) < (grows ? 7U : 2U)) {
       set.insert(row);
-      wanted.insert(row);
+      model.insert(row);
     } else {
       set.erase(row);
-      wanted.erase(row);
+      model.erase(row);
     }
-    ASSERT_EQ(set.size(), wanted.size());
-    ASSERT_EQ(set.contains(row), wanted.contains(row));
+    ASSERT_EQ(set.size(), model.size());
+    ASSERT_EQ(set.contains(row), model.contains(row));
     const Row from = rng.below(60'000U);
-    const auto next = wanted.lower_bound(from);
-    ASSERT_EQ(set.next(from), next == wanted.end() ? std::nullopt : std::optional(*next));
+    const auto next = model.lower_bound(from);
+    ASSERT_EQ(set.next(from), next == model.end() ? std::nullopt : std::optional(*next));
   }
 }
 

@@ -13,18 +13,18 @@ namespace starling::agent {
 namespace {
 
 using namespace std::chrono_literals;
-constexpr Duration tags_patience = 60s;
+constexpr Duration tags_timeout = 60s;
 
 TEST(CheckedState, ChangesAfterRiseOrFallConsecutiveResults) {
   const CheckSpec check{.rise = 2, .fall = 3};
   CheckedState state;
   EXPECT_FALSE(state.take(true, check));
-  EXPECT_TRUE(state.doubted());
+  EXPECT_TRUE(state.is_contradicted());
   EXPECT_FALSE(state.take(false, check));
   EXPECT_FALSE(state.take(true, check));
   EXPECT_TRUE(state.take(true, check));
   EXPECT_TRUE(state.up());
-  EXPECT_FALSE(state.doubted());
+  EXPECT_FALSE(state.is_contradicted());
   for (int i = 0; i < 10; ++i) {  // every third check passes
     EXPECT_FALSE(state.take(false, check));
     EXPECT_FALSE(state.take(false, check));
@@ -49,16 +49,16 @@ class ServiceChecksTest : public ::testing::Test {
             return done("Encoded length of tags exceeds limit");
           for (const auto& [key, value] : change.tags) tags[key] = value;
           for (const std::string& key : change.delete_tags) tags.erase(key);
-          hearer->hear_tags(tags);
+          subscriber->on_tags_changed(tags);
           done("");
         },
-        ServiceChecks::Options{.tags_interval = tags_interval, .doubt_interval = 1ms});
-    hearer = checks.get();
+        ServiceChecks::Options{.tags_interval = tags_interval, .recheck_interval = 1ms});
+    subscriber = checks.get();
     return checks;
   }
   template <class Condition>
-  bool comes(Condition&& condition) {
-    const Instant until = EventLoop::now() + tags_patience;
+  bool wait_until(Condition&& condition) {
+    const Instant until = EventLoop::now() + tags_timeout;
     while (!condition() && EventLoop::now() < until) loop.turn(10ms);
     return condition();
   }
@@ -70,18 +70,18 @@ class ServiceChecksTest : public ::testing::Test {
   }
 
   // Gives web a passing or failing check and waits until its state follows.
-  void turn_web(ServiceChecks& checks, bool up) {
+  void set_web_check(ServiceChecks& checks, bool up) {
     checks.set({service("web", CheckSpec::Kind::script, up ? "exit 0" : "exit 1")});
-    EXPECT_TRUE(comes([&] { return checks.is_up("web") == up; }));
+    EXPECT_TRUE(wait_until([&] { return checks.is_up("web") == up; }));
   }
   void set_web_by_hand(ServiceChecks& checks, const std::string& value) {
     tags["svc.web"] = value;
-    checks.hear_tags(tags);
+    checks.on_tags_changed(tags);
   }
 
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
-  ServiceChecks* hearer = nullptr;
+  ServiceChecks* subscriber = nullptr;
   Tags tags;
   int changes = 0;
   bool full = false;  // tags cannot grow
@@ -91,19 +91,19 @@ TEST_F(ServiceChecksTest, PublishesScriptAndTcpResultsInTags) {
   using Kind = CheckSpec::Kind;
   auto listen_socket = RpcListenSocket::open("127.0.0.1:0");
   ASSERT_TRUE(listen_socket);
-  const std::string place = "127.0.0.1:" + std::to_string(listen_socket->bound().port);
+  const std::string address = "127.0.0.1:" + std::to_string(listen_socket->bound().port);
   const std::string file = ::testing::TempDir() + "service-is-well-" + std::to_string(getpid());
   std::ofstream(file) << "well";
   const auto checks = make(1ms);
   std::vector<ServiceSpec> services{service("script", Kind::script, "test -e " + file),
-                                    service("port", Kind::tcp, place),
+                                    service("port", Kind::tcp, address),
                                     service("never", Kind::script, "exit 3")};
   checks->set(services);
-  EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.script", "80"}, {"svc.port", "80"}}; }));
+  EXPECT_TRUE(wait_until([&] { return tags == Tags{{"svc.script", "80"}, {"svc.port", "80"}}; }));
   std::remove(file.c_str());
-  EXPECT_TRUE(comes([&] { return tags["svc.script"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.script"] == "80 down"; }));
   listen_socket->close();
-  EXPECT_TRUE(comes([&] { return tags["svc.port"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.port"] == "80 down"; }));
   EXPECT_FALSE(tags.contains("svc.never"));
 
   // Removing a service deletes its tag.
@@ -116,10 +116,10 @@ TEST_F(ServiceChecksTest, PublishesScriptAndTcpResultsInTags) {
 TEST_F(ServiceChecksTest, ChangedCheckStartsFromPreviousState) {
   const auto checks = make(1ms);
   checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
   EXPECT_TRUE(checks->is_up("web"));
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
 }
 
 // A state change that races with a reload is detected again.
@@ -131,54 +131,54 @@ TEST_F(ServiceChecksTest, ReloadLosesNoStateChange) {
   const std::vector<ServiceSpec> services{
       service("web", CheckSpec::Kind::script, "echo >>" + asked + "; test -e " + file)};
   checks->set(services);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
   std::remove(file.c_str());
   // Wait, without running the control loop, until the worker has marked the service down.
   const auto times = [&] { return std::filesystem::file_size(asked); };
   for (const auto before = times(); times() < before + 6;) std::this_thread::sleep_for(1ms);
   checks->set(services);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
   std::remove(asked.c_str());
 }
 
 TEST_F(ServiceChecksTest, RetriesRejectedTagChange) {
   const auto checks = make(1ms);
   checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
   full = true;
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
-  EXPECT_TRUE(comes([&] { return changes >= 2; }));
+  EXPECT_TRUE(wait_until([&] { return changes >= 2; }));
   full = false;
-  EXPECT_TRUE(comes([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
+  EXPECT_TRUE(wait_until([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
 }
 
 TEST_F(ServiceChecksTest, OversizedTagDoesNotBlockOthers) {
   const auto checks = make(100ms);
   const ServiceSpec large = service("large", CheckSpec::Kind::script, "exit 0");
-  turn_web(*checks, true);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  set_web_check(*checks, true);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
   checks->set({large, service("web", CheckSpec::Kind::script, "exit 0")});
-  EXPECT_TRUE(comes([&] { return checks->is_up("large"); }));
+  EXPECT_TRUE(wait_until([&] { return checks->is_up("large"); }));
   checks->set({large, service("web", CheckSpec::Kind::script, "exit 1")});
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
 }
 
 TEST_F(ServiceChecksTest, DrainEndsAfterUnpublishedShortFailure) {
   const auto checks = make(2s);
-  turn_web(*checks, true);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  set_web_check(*checks, true);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
   set_web_by_hand(*checks, "80 draining");
-  turn_web(*checks, false);
-  turn_web(*checks, true);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  set_web_check(*checks, false);
+  set_web_check(*checks, true);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
 }
 
 TEST_F(ServiceChecksTest, DrainAfterRecoveryIsKept) {
   const auto checks = make(1s);
-  turn_web(*checks, true);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
-  turn_web(*checks, false);
-  turn_web(*checks, true);
+  set_web_check(*checks, true);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
+  set_web_check(*checks, false);
+  set_web_check(*checks, true);
   set_web_by_hand(*checks, "80 draining");
   for (const Instant until = EventLoop::now() + 1200ms; EventLoop::now() < until;) loop.turn(10ms);
   EXPECT_EQ(tags["svc.web"], "80 draining");
@@ -187,18 +187,18 @@ TEST_F(ServiceChecksTest, DrainAfterRecoveryIsKept) {
 TEST_F(ServiceChecksTest, NewCheckSetsTagDownUntilItPasses) {
   const auto checks = make(10min);
   set_web_by_hand(*checks, "80");
-  turn_web(*checks, false);
+  set_web_check(*checks, false);
   ASSERT_EQ(tags["svc.web"], "80 down");
-  turn_web(*checks, true);
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80"; }));
+  set_web_check(*checks, true);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
 }
 
 TEST_F(ServiceChecksTest, RevertsManualUpWhileCheckFails) {
   const auto checks = make(10min);
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
-  checks->hear_tags({{"svc.web", "80 draining"}});
+  checks->on_tags_changed({{"svc.web", "80 draining"}});
   EXPECT_EQ(changes, 0);
-  checks->hear_tags({{"svc.web", "80"}});
+  checks->on_tags_changed({{"svc.web", "80"}});
   EXPECT_EQ(tags["svc.web"], "80 down");
 }
 
@@ -206,13 +206,13 @@ TEST_F(ServiceChecksTest, RevertsManualUpWhileCheckFails) {
 TEST_F(ServiceChecksTest, ManualUpIsRevertedWhenCheckFailsAgain) {
   const auto checks = make(2s);
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
-  checks->hear_tags({{"svc.web", "80"}});
+  checks->on_tags_changed({{"svc.web", "80"}});
   checks->set({service("web", CheckSpec::Kind::script, "exit 0")});
-  EXPECT_TRUE(comes([&] { return checks->is_up("web"); }));
+  EXPECT_TRUE(wait_until([&] { return checks->is_up("web"); }));
   tags["svc.web"] = "80";
-  checks->hear_tags(tags);
+  checks->on_tags_changed(tags);
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
-  EXPECT_TRUE(comes([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
 }
 
 // The tags change at most once per interval, whatever the check returns.
@@ -224,7 +224,7 @@ TEST_F(ServiceChecksTest, RateLimitsTagChangesOfFlappingCheck) {
               "if test -e " + file + "; then rm " + file + "; else touch " + file + "; exit 1; fi");
   flapping.check->rise = flapping.check->fall = 1;
   checks->set({flapping});
-  EXPECT_TRUE(comes([&] { return changes == 1; }));
+  EXPECT_TRUE(wait_until([&] { return changes == 1; }));
   for (int i = 0; i < 50; ++i) loop.turn(10ms);
   EXPECT_EQ(changes, 1);
   std::remove(file.c_str());

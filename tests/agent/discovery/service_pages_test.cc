@@ -22,7 +22,7 @@ class ServicePagesTest : public ::testing::Test {
     members.put("e", {{"role", "web"}}, MemberStatus::alive);
   }
   Json ask(const std::string& url, unsigned status = 200) {
-    const ReadAnswer answer = ask_route(routes, url);
+    const RecordedResponse answer = call_route(routes, url);
     EXPECT_EQ(answer.status, status) << url;
     EXPECT_TRUE(answer.ended);
     return Json::parse(answer.body, nullptr, false);
@@ -84,9 +84,10 @@ TEST_F(ServicePagesTest, SlowRegexIsEvaluatedInShortBatches) {
   for (int i = 0; i < 300; ++i) {
     members.put(name + std::to_string(i), {{"svc.web", "80"}}, MemberStatus::alive);
   }
-  const ReadAnswer answer = ask_route(routes, "/v1/sd/prometheus?service=web&name=(.?){1000}z");
+  const RecordedResponse answer =
+      call_route(routes, "/v1/sd/prometheus?service=web&name=(.?){1000}z");
   EXPECT_EQ(answer.body, "[]\n");
-  EXPECT_GT(answer.pieces, 20U);
+  EXPECT_GT(answer.chunks, 20U);
 }
 
 TEST_F(ServicePagesTest, SampleIsStableAsMembersJoin) {

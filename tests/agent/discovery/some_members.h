@@ -13,15 +13,15 @@ struct SomeMembers {
 
   void put(const std::string& name, const Tags& tags, MemberStatus status = MemberStatus::alive,
            const IpAddress& address = IpAddress::v4(10, 0, 0, 1)) {
-    tell(name, tags, status, MemberEventKind::update, address);
+    apply_event(name, tags, status, MemberEventKind::update, address);
   }
   void reap(const std::string& name) {
-    tell(name, {}, MemberStatus::failed, MemberEventKind::reap, {});
+    apply_event(name, {}, MemberStatus::failed, MemberEventKind::reap, {});
   }
 
  private:
-  void tell(const std::string& name, const Tags& tags, MemberStatus status, MemberEventKind change,
-            const IpAddress& address) {
+  void apply_event(const std::string& name, const Tags& tags, MemberStatus status,
+                   MemberEventKind change, const IpAddress& address) {
     const std::string meta = metadata_of(tags, 5).value();
     events::Member event;
     event.name = name;

@@ -11,13 +11,13 @@ using namespace std::chrono_literals;
 struct MdnsClient {
   std::vector<std::string> found;
   std::unique_ptr<Mdns> mdns;
-  std::string problem;
+  std::string start_error;
 
   MdnsClient(EventLoop& loop, Log& log, std::string name, std::uint8_t host, std::string cluster,
              Duration poll_interval = 200ms) {
     auto started = Mdns::start(loop, log,
-                               [this](std::vector<std::string> places) {
-                                 found.insert(found.end(), places.begin(), places.end());
+                               [this](std::vector<std::string> endpoints) {
+                                 found.insert(found.end(), endpoints.begin(), endpoints.end());
                                },
                                {.instance = {.service = mdns_service(cluster),
                                              .instance = std::move(name),
@@ -31,7 +31,7 @@ struct MdnsClient {
                                 .poll_interval = poll_interval,
                                 .quiet_interval = 20ms});
     if (!started) {
-      problem = started.error();
+      start_error = started.error();
       return;
     }
     mdns = std::move(*started);
@@ -53,7 +53,7 @@ TEST(Mdns, FindsMembersOfItsCluster) {
   const std::string cluster = "test-" + std::to_string(getpid());
   MdnsClient a(f.loop, f.log, "a", 1, cluster), b(f.loop, f.log, "b", 2, cluster);
   MdnsClient c(f.loop, f.log, "c", 3, cluster + "x");
-  if (!a.problem.empty()) GTEST_SKIP() << "no multicast here: " << a.problem;
+  if (!a.start_error.empty()) GTEST_SKIP() << "no multicast here: " << a.start_error;
   const Instant give_up = EventLoop::now() + 60s;
   while (a.found.size() < 2 || b.found.size() < 2 || c.found.empty()) {
     if (EventLoop::now() > give_up) break;

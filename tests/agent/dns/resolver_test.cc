@@ -20,13 +20,13 @@ TEST(Resolver, AnswersInOrderOnTheLoop) {
   EventLoop loop;
   Resolver resolver(loop);
   std::vector<std::string> answers;
-  const auto note = [&](const Resolver::Answer& answer) {
+  const auto record = [&](const Resolver::Answer& answer) {
     answers.push_back(answer ? format_endpoint(answer->endpoints.at(0)) : answer.error());
     if (answers.size() == 3) loop.stop();
   };
-  resolver.resolve("127.0.0.1", 7946, note);
-  resolver.resolve("n/127.0.0.2:5", 7946, note);
-  resolver.resolve("127.0.0.3:99999", 7946, note);
+  resolver.resolve("127.0.0.1", 7946, record);
+  resolver.resolve("n/127.0.0.2:5", 7946, record);
+  resolver.resolve("127.0.0.3:99999", 7946, record);
   EXPECT_TRUE(answers.empty());
   loop.after(60s, [&] { loop.stop(); });
   loop.run();
@@ -44,12 +44,12 @@ TEST(Resolver, RunsLookupsConcurrently) {
   EventLoop loop;
   Resolver resolver(loop, 2, look_up);
   std::vector<std::string> answers;
-  const auto note = [&](const Resolver::Answer& answer) {
+  const auto record = [&](const Resolver::Answer& answer) {
     answers.push_back(format_endpoint(answer->endpoints.at(0)));
   };
-  resolver.resolve("slow", 1, note);
-  resolver.resolve("127.0.0.2", 1, note);
-  resolver.resolve("127.0.0.3", 1, note);
+  resolver.resolve("slow", 1, record);
+  resolver.resolve("127.0.0.2", 1, record);
+  resolver.resolve("127.0.0.3", 1, record);
   for (int i = 0; i < 6000 && answers.size() < 2; ++i) loop.turn(10ms);
   EXPECT_EQ(answers, (std::vector<std::string>{"127.0.0.2:1", "127.0.0.3:1"}));
   *released = true;
@@ -67,17 +67,17 @@ TEST(Resolver, AbandonsLookupAfterTimeout) {
   EventLoop loop;
   Resolver resolver(loop, 1, look_up, 10ms);
   std::vector<std::string> answers;
-  const auto note = [&](const Resolver::Answer& answer) {
+  const auto record = [&](const Resolver::Answer& answer) {
     answers.push_back(answer ? format_endpoint(answer->endpoints.at(0)) : answer.error());
   };
-  const std::vector<std::string> wanted{"lookup slow: i/o timeout", "127.0.0.2:1"};
-  resolver.resolve("slow", 1, note);
-  resolver.resolve("127.0.0.2", 1, note);
+  const std::vector<std::string> expected_results{"lookup slow: i/o timeout", "127.0.0.2:1"};
+  resolver.resolve("slow", 1, record);
+  resolver.resolve("127.0.0.2", 1, record);
   for (int i = 0; i < 3000 && answers.size() < 2; ++i) loop.turn(10ms);
-  EXPECT_EQ(answers, wanted);
+  EXPECT_EQ(answers, expected_results);
   *released = true;  // too late
   for (int i = 0; i < 10; ++i) loop.turn(5ms);
-  EXPECT_EQ(answers, wanted);
+  EXPECT_EQ(answers, expected_results);
 }
 
 TEST(Resolver, WithoutAThreadEachTargetGetsAnError) {
@@ -110,10 +110,10 @@ TEST(Resolver, DestructorDropsPendingLookups) {
   int answers = 0;
   std::atomic<int> begun = 0;
   std::atomic<bool> gone = false;
-  auto life = std::make_shared<int>();  // released when the resolver's thread exits
-  const std::weak_ptr<int> thread = life;
+  auto token = std::make_shared<int>();  // released when the resolver's thread exits
+  const std::weak_ptr<int> thread = token;
   {
-    Resolver resolver(loop, 1, [&, kept = std::move(life)](const std::string&, std::uint16_t) {
+    Resolver resolver(loop, 1, [&, kept = std::move(token)](const std::string&, std::uint16_t) {
       ++begun;
       while (!gone) std::this_thread::sleep_for(1ms);
       return Resolver::Answer(std::unexpected("too late"));

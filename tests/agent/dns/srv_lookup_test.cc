@@ -81,14 +81,14 @@ class NameServer {
 };
 
 // Retries in case the server thread gets no CPU for several seconds.
-std::expected<std::vector<ServiceEndpoint>, std::string> ask_patiently(const std::string& name,
-                                                                       const NameServer& server) {
-  auto places = look_up_service(name, server.endpoint);
-  for (int tries = 1; tries < 20 && !places; ++tries) {
-    if (!places.error().ends_with(hstrerror(TRY_AGAIN))) break;
-    places = look_up_service(name, server.endpoint);
+std::expected<std::vector<ServiceEndpoint>, std::string> look_up_with_retries(
+    const std::string& name, const NameServer& server) {
+  auto endpoints = look_up_service(name, server.endpoint);
+  for (int tries = 1; tries < 20 && !endpoints; ++tries) {
+    if (!endpoints.error().ends_with(hstrerror(TRY_AGAIN))) break;
+    endpoints = look_up_service(name, server.endpoint);
   }
-  return places;
+  return endpoints;
 }
 
 TEST(SrvLookup, ServiceNames) {
@@ -104,20 +104,20 @@ TEST(SrvLookup, SortsByPriorityThenWeight) {
                           srv(20, 1, 7001, "late.example.com") +
                               srv(10, 1, 7002, "light.example.com") +
                               srv(10, 9, 7003, "heavy.example.com"));
-  const auto places = ask_patiently("_serf._tcp.example.com", server);
-  ASSERT_TRUE(places) << places.error();
-  ASSERT_EQ(places->size(), 3U);
-  EXPECT_EQ((*places)[0].host, "heavy.example.com");
-  EXPECT_EQ((*places)[0].port, 7003);
-  EXPECT_EQ((*places)[1].host, "light.example.com");
-  EXPECT_EQ((*places)[2].port, 7001);
+  const auto endpoints = look_up_with_retries("_serf._tcp.example.com", server);
+  ASSERT_TRUE(endpoints) << endpoints.error();
+  ASSERT_EQ(endpoints->size(), 3U);
+  EXPECT_EQ((*endpoints)[0].host, "heavy.example.com");
+  EXPECT_EQ((*endpoints)[0].port, 7003);
+  EXPECT_EQ((*endpoints)[1].host, "light.example.com");
+  EXPECT_EQ((*endpoints)[2].port, 7001);
 }
 
 TEST(SrvLookup, Errors) {
   const NameServer unknown(3, 0, "");
-  EXPECT_EQ(ask_patiently("_a._tcp.b", unknown).error(), "lookup _a._tcp.b: no such host");
+  EXPECT_EQ(look_up_with_retries("_a._tcp.b", unknown).error(), "lookup _a._tcp.b: no such host");
   const NameServer not_here(0, 1, srv(0, 0, 0, ""));
-  EXPECT_EQ(ask_patiently("_a._tcp.b", not_here).error(), "lookup _a._tcp.b: no such host");
+  EXPECT_EQ(look_up_with_retries("_a._tcp.b", not_here).error(), "lookup _a._tcp.b: no such host");
 }
 
 TEST(SrvLookup, RejectsTruncatedAnswers) {

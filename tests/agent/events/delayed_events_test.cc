@@ -16,10 +16,10 @@ struct DelayedEventsFixture {
   std::vector<std::string> due;  // "member-failed+20ms a b"
   // members whose state differs from the delivered event
   std::set<std::string, std::less<>> changed;
-  DelayedEvents patient;
+  DelayedEvents delayed;
 
   explicit DelayedEventsFixture(std::string_view handlers, std::size_t waits_max = 100)
-      : patient(loop,
+      : delayed(loop,
                 {.is_still = [this](MemberEventKind,
                                     std::string_view name) { return !changed.contains(name); },
                  .on_due =
@@ -33,17 +33,17 @@ struct DelayedEventsFixture {
     set_scripts(handlers);
   }
   void set_scripts(std::string_view handlers) {
-    patient.set_scripts(parse_event_script(std::string(handlers) + "=run").value());
+    delayed.set_scripts(parse_event_script(std::string(handlers) + "=run").value());
   }
-  std::size_t tell(MemberEventKind change, std::initializer_list<std::string> names) {
+  std::size_t deliver(MemberEventKind change, std::initializer_list<std::string> names) {
     HandlerEvent event;
     event.change = change;
     for (const std::string& name : names) event.members.emplace_back().name = name;
-    return patient.on_delivered(event);
+    return delayed.on_delivered(event);
   }
   std::vector<std::string> wait_for_all() {
     const Instant until = EventLoop::now() + 60s;
-    while (patient.waits() > 0 && EventLoop::now() < until) loop.turn(1s);
+    while (delayed.waits() > 0 && EventLoop::now() < until) loop.turn(1s);
     return std::exchange(due, {});
   }
 };
@@ -52,8 +52,8 @@ using Texts = std::vector<std::string>;
 
 // Each wait starts when its event is delivered. If a busy machine separates two events by the
 // difference between their delays, either may become due first.
-void expect_due(const Texts& due, const Texts& expected, bool told_in_time) {
-  if (told_in_time) {
+void expect_due(const Texts& due, const Texts& expected, bool delivered_in_time) {
+  if (delivered_in_time) {
     EXPECT_EQ(due, expected);
   } else {
     EXPECT_TRUE(std::ranges::is_permutation(due, expected)) << testing::PrintToString(due);
@@ -63,23 +63,23 @@ void expect_due(const Texts& due, const Texts& expected, bool told_in_time) {
 TEST(DelayedEvents, DeliversOnlyMembersWhoseStateIsUnchanged) {
   DelayedEventsFixture f("member-failed+20ms,member-failed+40ms,member-leave+30ms,member-join");
   const Instant began = EventLoop::now();
-  f.tell(MemberEventKind::failed, {"a", "b", "c", "d"});
-  f.tell(MemberEventKind::join, {"b"});
-  f.tell(MemberEventKind::leave, {"c"});
+  f.deliver(MemberEventKind::failed, {"a", "b", "c", "d"});
+  f.deliver(MemberEventKind::join, {"b"});
+  f.deliver(MemberEventKind::leave, {"c"});
   const bool in_time = EventLoop::now() - began < 10ms;
-  f.tell(MemberEventKind::update, {"e"});
-  EXPECT_EQ(f.patient.waits(), 5U);
+  f.deliver(MemberEventKind::update, {"e"});
+  EXPECT_EQ(f.delayed.waits(), 5U);
   expect_due(f.wait_for_all(),
              {"member-failed+20ms a d", "member-leave+30ms c", "member-failed+40ms a d"}, in_time);
-  f.tell(MemberEventKind::failed, {"b"});
+  f.deliver(MemberEventKind::failed, {"b"});
   EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+20ms b", "member-failed+40ms b"}));
 }
 
 TEST(DelayedEvents, UpdateDoesNotCancelJoin) {
   DelayedEventsFixture f("member-join+20ms,member-update+10ms");
   const Instant began = EventLoop::now();
-  f.tell(MemberEventKind::join, {"a"});
-  f.tell(MemberEventKind::update, {"a"});
+  f.deliver(MemberEventKind::join, {"a"});
+  f.deliver(MemberEventKind::update, {"a"});
   const bool in_time = EventLoop::now() - began < 10ms;
   expect_due(f.wait_for_all(), {"member-update+10ms a", "member-join+20ms a"}, in_time);
 }
@@ -88,30 +88,30 @@ TEST(DelayedEvents, UpdateDoesNotCancelJoin) {
 TEST(DelayedEvents, RechecksMemberWithUndeliveredChange) {
   DelayedEventsFixture f("member-failed+1ms");
   f.changed = {"a", "b"};
-  f.tell(MemberEventKind::failed, {"a", "b", "c"});
+  f.deliver(MemberEventKind::failed, {"a", "b", "c"});
   while (f.due.empty()) f.loop.turn(1s);
   EXPECT_EQ(f.due, Texts{"member-failed+1ms c"});
   f.changed.clear();
-  f.tell(MemberEventKind::join, {"b"});
+  f.deliver(MemberEventKind::join, {"b"});
   EXPECT_EQ(f.wait_for_all(), (Texts{"member-failed+1ms c", "member-failed+1ms a"}));
 }
 
 TEST(DelayedEvents, CancelsWaitsOfRemovedHandlers) {
   DelayedEventsFixture f("member-failed+20ms,member-failed+30ms");
-  f.tell(MemberEventKind::failed, {"a"});
+  f.deliver(MemberEventKind::failed, {"a"});
   f.set_scripts("member-failed+30ms,member-failed");
   EXPECT_EQ(f.wait_for_all(), Texts{"member-failed+30ms a"});
-  f.tell(MemberEventKind::failed, {"a"});
+  f.deliver(MemberEventKind::failed, {"a"});
   f.set_scripts("*");
-  EXPECT_EQ(f.patient.waits(), 0U);
-  EXPECT_EQ(f.tell(MemberEventKind::failed, {"b"}), 0U);
-  EXPECT_EQ(f.patient.waits(), 0U);
+  EXPECT_EQ(f.delayed.waits(), 0U);
+  EXPECT_EQ(f.deliver(MemberEventKind::failed, {"b"}), 0U);
+  EXPECT_EQ(f.delayed.waits(), 0U);
 }
 
 TEST(DelayedEvents, WaitsAreBounded) {
   DelayedEventsFixture f("member-failed+1ms", 2);
-  EXPECT_EQ(f.tell(MemberEventKind::failed, {"a", "b", "c"}), 1U);
-  EXPECT_EQ(f.tell(MemberEventKind::failed, {"b"}), 0U) << "replaces the member's existing wait";
+  EXPECT_EQ(f.deliver(MemberEventKind::failed, {"a", "b", "c"}), 1U);
+  EXPECT_EQ(f.deliver(MemberEventKind::failed, {"b"}), 0U) << "replaces the member's existing wait";
   EXPECT_EQ(f.wait_for_all().size(), 2U);
 }
 

@@ -98,11 +98,11 @@ TEST(EventFilter, MatchesByKindAndName) {
 
   const EventFilter ordered = parse_event_filters("ordered").front();
   const EventFilter web = parse_event_filters("ordered:web").front();
-  HandlerEvent placed = event(HandlerEvent::Kind::user, "deploy");
-  EXPECT_FALSE(ordered.matches(placed)) << "the event is not ordered";
-  placed.place = EventPosition{.topic = "web"};
+  HandlerEvent positioned = event(HandlerEvent::Kind::user, "deploy");
+  EXPECT_FALSE(ordered.matches(positioned)) << "the event is not ordered";
+  positioned.place = EventPosition{.topic = "web"};
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
-    EXPECT_TRUE(filter.matches(placed)) << filter.kind << filter.name;
+    EXPECT_TRUE(filter.matches(positioned)) << filter.kind << filter.name;
   }
   HandlerEvent lost = event(HandlerEvent::Kind::gap, "");
   lost.place = EventPosition{.topic = "db"};
@@ -111,16 +111,16 @@ TEST(EventFilter, MatchesByKindAndName) {
     EXPECT_FALSE(filter.matches(lost)) << filter.kind << filter.name;
   }
   // The plain event was delivered before its position was known.
-  placed.place->already_delivered = true;
-  EXPECT_TRUE(ordered.matches(placed) && web.matches(placed));
-  EXPECT_FALSE(user.matches(placed) || any.matches(placed) || deploy.matches(placed));
-  placed.place->already_delivered = false;
+  positioned.place->already_delivered = true;
+  EXPECT_TRUE(ordered.matches(positioned) && web.matches(positioned));
+  EXPECT_FALSE(user.matches(positioned) || any.matches(positioned) || deploy.matches(positioned));
+  positioned.place->already_delivered = false;
   const EventFilter early = parse_event_filters("optimistic:web").front();
-  EXPECT_FALSE(early.matches(placed));
-  placed.kind = HandlerEvent::Kind::tentative;
-  EXPECT_TRUE(early.matches(placed));
+  EXPECT_FALSE(early.matches(positioned));
+  positioned.kind = HandlerEvent::Kind::tentative;
+  EXPECT_TRUE(early.matches(positioned));
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
-    EXPECT_FALSE(filter.matches(placed)) << filter.kind << filter.name;
+    EXPECT_FALSE(filter.matches(positioned)) << filter.kind << filter.name;
   }
 }
 

@@ -67,7 +67,7 @@ class EventHandlersTest : public testing::Test {
 
   std::vector<HandlerReport> wait_for_reports(std::size_t count) {
     std::vector<HandlerReport> reports;
-    const bool came = comes_true([&] {
+    const bool came = eventually([&] {
       const std::lock_guard lock(mutex_);
       reports = reports_;
       return reports.size() >= count;
@@ -183,7 +183,7 @@ TEST_F(EventHandlersTest, StopLeavesRunningScriptAlive) {
         {"user=echo begun >>$HANDLER_DIRECTORY/log; until test -e $HANDLER_DIRECTORY/go; do "
          "sleep 0.02; done; echo said; echo done >>$HANDLER_DIRECTORY/log"}));
     for (int i = 0; i < 3; ++i) EXPECT_TRUE(handlers.submit(user("x"), self_));
-    EXPECT_TRUE(comes_true([&] { return !read("log").empty() && handlers.unstarted() == 2; }));
+    EXPECT_TRUE(eventually([&] { return !read("log").empty() && handlers.unstarted() == 2; }));
     handlers.stop();
     handlers.stop();
     EXPECT_EQ(read("log"), "begun\n");
@@ -203,7 +203,7 @@ HandlerEvent query_event(std::string name) {
 }
 
 TEST_F(EventHandlersTest, SlowScriptDoesNotBlockQueries) {
-  options_.patience = milliseconds(50);
+  options_.query_wait_max = milliseconds(50);
   EventHandlers handlers(options_);
   handlers.set_scripts(
       scripts({"user,query:slow=until test -e $HANDLER_DIRECTORY/go; do sleep 0.02; "
@@ -218,14 +218,14 @@ TEST_F(EventHandlersTest, SlowScriptDoesNotBlockQueries) {
     EXPECT_TRUE(report.responds);
   }
   // The last query stays pending until its report callback returns.
-  EXPECT_TRUE(comes_true([&] { return handlers.pending() == 3 && handlers.unstarted() == 1; }))
+  EXPECT_TRUE(eventually([&] { return handlers.pending() == 3 && handlers.unstarted() == 1; }))
       << "events run one at a time, so the second must not have started";
   std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(6);
 }
 
 TEST_F(EventHandlersTest, FastEventsAndQueriesKeepTheirOrder) {
-  options_.patience = std::chrono::hours(1);
+  options_.query_wait_max = std::chrono::hours(1);
   EventHandlers handlers(options_);
   handlers.set_scripts(
       scripts({"*=echo $SERF_EVENT >>$HANDLER_DIRECTORY/log; sleep 0.05; "
@@ -239,14 +239,14 @@ TEST_F(EventHandlersTest, FastEventsAndQueriesKeepTheirOrder) {
 }
 
 TEST_F(EventHandlersTest, LimitsConcurrentQueries) {
-  options_.patience = {};
-  options_.queries_at_once = 2;
+  options_.query_wait_max = {};
+  options_.concurrent_queries_max = 2;
   EventHandlers handlers(options_);
   handlers.set_scripts(
       scripts({"query=echo >>$HANDLER_DIRECTORY/log; until test -e "
                "$HANDLER_DIRECTORY/go; do sleep 0.02; done"}));
   for (int i = 0; i < 5; ++i) EXPECT_TRUE(handlers.submit(query_event("q"), self_));
-  EXPECT_TRUE(comes_true([&] { return handlers.unstarted() == 3; }));
+  EXPECT_TRUE(eventually([&] { return handlers.unstarted() == 3; }));
   std::this_thread::sleep_for(milliseconds(100));
   EXPECT_EQ(handlers.unstarted(), 3u);
   std::ofstream(directory_ + "/go") << "now";

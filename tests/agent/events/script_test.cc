@@ -33,7 +33,7 @@ ScriptLimits quick() {
 }
 
 // Returns shell commands that wait for a file, giving up after at least a minute.
-std::string until_there(const std::string& file) {
+std::string wait_for_file(const std::string& file) {
   return "i=0; until test -e " + file + " || test $((i+=1)) -gt 3000; do sleep 0.02; done; ";
 }
 
@@ -54,7 +54,7 @@ class ScriptTest : public testing::Test {
     EventLoop loop;
     ScriptRunner runner(loop, limits);
     ScriptResult result = run_on(loop, runner, command, std::move(input));
-    EXPECT_TRUE(turn_until(loop, [] { return !has_child(); }));
+    EXPECT_TRUE(poll_until(loop, [] { return !has_child(); }));
     return result;
   }
   // Uses a short time limit, raised until the script has written `bytes_min` bytes before it.
@@ -78,20 +78,20 @@ class ScriptTest : public testing::Test {
                       ++slow_calls_;
                       directory_.write("slow", "");
                     },
-                .on_fed = [this] { ++fed_calls_; },
+                .on_input_done = [this] { ++fed_calls_; },
                 .on_end = [&](ScriptResult ended) { result = std::move(ended); }});
     EXPECT_FALSE(result);
     while (!result) loop.turn(seconds(1));
     EXPECT_EQ(fed_calls_, 1);
     return std::move(*result);
   }
-  static void turn_for(EventLoop& loop, Duration duration) {
+  static void poll_for(EventLoop& loop, Duration duration) {
     const Instant until = EventLoop::now() + duration;
     while (EventLoop::now() < until) loop.turn(milliseconds(10));
   }
   // Gives up after a minute.
   template <class Done>
-  static bool turn_until(EventLoop& loop, Done done) {
+  static bool poll_until(EventLoop& loop, Done done) {
     const Instant give_up = EventLoop::now() + seconds(60);
     while (!done()) {
       if (EventLoop::now() > give_up) return false;
@@ -112,7 +112,7 @@ class ScriptTest : public testing::Test {
   }
 
   const test::TemporaryDirectory directory_;
-  const std::string mark_ = directory_.path("mark"), go_ = directory_.path("go");
+  const std::string marker_ = directory_.path("mark"), go_ = directory_.path("go");
   std::vector<std::string> environment_ = {"PATH=/usr/bin:/bin"};
   int slow_calls_ = 0, fed_calls_ = 0;
 
@@ -192,7 +192,7 @@ TEST_F(ScriptTest, ReportsTerminatingSignal) {
 TEST_F(ScriptTest, ReportsASlowScriptOnce) {
   ScriptLimits limits = quick();
   limits.slow_after = milliseconds(50);
-  EXPECT_TRUE(run(until_there(directory_.path("slow")) + "sleep 0.2", "", limits).succeeded());
+  EXPECT_TRUE(run(wait_for_file(directory_.path("slow")) + "sleep 0.2", "", limits).succeeded());
   EXPECT_EQ(slow_calls_, 1);
   limits.slow_after = seconds(60);
   EXPECT_TRUE(run("true", "", limits).succeeded());
@@ -221,7 +221,7 @@ TEST_F(ScriptTest, KillsWholeProcessGroupAtTimeLimit) {
   EXPECT_EQ(result.end, End::timed_out);
   const auto child = static_cast<pid_t>(std::stol(result.output));
   // init may need a moment to reap the child.
-  EXPECT_TRUE(comes_true([&] { return !alive(child); }));
+  EXPECT_TRUE(eventually([&] { return !alive(child); }));
 }
 
 TEST_F(ScriptTest, StopsScriptWithEndlessOutput) {
@@ -264,10 +264,11 @@ TEST_F(ScriptTest, BackgroundProcessCanKeepWriting) {
   ScriptRunner runner(loop, quick());
   const ScriptResult result =
       run_on(loop, runner,
-             "(" + until_there(go_) + "echo hi; echo there; touch " + mark_ + ") & echo early");
+             "(" + wait_for_file(go_) + "echo hi; echo there; touch " + marker_ + ") & echo early");
   EXPECT_EQ(result.output, "early\n");
   directory_.write("go", "");
-  EXPECT_TRUE(turn_until(loop, [&] { return std::filesystem::exists(mark_); })) << "it was killed";
+  EXPECT_TRUE(poll_until(loop, [&] { return std::filesystem::exists(marker_); }))
+      << "it was killed";
 }
 
 TEST_F(ScriptTest, ScriptSurvivesRunnerDestruction) {
@@ -275,12 +276,12 @@ TEST_F(ScriptTest, ScriptSurvivesRunnerDestruction) {
   {
     EventLoop loop;
     ScriptRunner runner(loop, quick());
-    runner.run({until_there(go_) + "echo hi; seq 100000; touch " + mark_, environment_, ""},
+    runner.run({wait_for_file(go_) + "echo hi; seq 100000; touch " + marker_, environment_, ""},
                {.on_end = [](const ScriptResult&) { ADD_FAILURE(); }});
-    turn_for(loop, milliseconds(50));
+    poll_for(loop, milliseconds(50));
   }
   directory_.write("go", "");
-  EXPECT_TRUE(comes_true([&] { return std::filesystem::exists(mark_); })) << "it was killed";
+  EXPECT_TRUE(eventually([&] { return std::filesystem::exists(marker_); })) << "it was killed";
   while (::waitpid(-1, nullptr, 0) > 0) {  // reaps the script and its drain process
   }
   ::prctl(PR_SET_CHILD_SUBREAPER, 0);
@@ -289,14 +290,15 @@ TEST_F(ScriptTest, ScriptSurvivesRunnerDestruction) {
 TEST_F(ScriptTest, DrainsOutputsBeyondDetachedLimit) {
   ScriptLimits limits = quick();
   limits.linger = {};
-  limits.left_max = 1;
+  limits.detached_max = 1;
   EventLoop loop;
   ScriptRunner runner(loop, limits);
   for (int i = 0; i < 3; ++i) {
-    run_on(loop, runner, "(" + until_there(go_) + "echo hi; echo there; echo >>" + mark_ + ") &");
+    run_on(loop, runner,
+           "(" + wait_for_file(go_) + "echo hi; echo there; echo >>" + marker_ + ") &");
   }
   directory_.write("go", "");
-  EXPECT_TRUE(turn_until(loop, [&] { return directory_.read("mark").size() == 3; }));
+  EXPECT_TRUE(poll_until(loop, [&] { return directory_.read("mark").size() == 3; }));
 }
 
 // PID 1 of a container inherits every orphan.
@@ -309,7 +311,7 @@ TEST_F(ScriptTest, ReapsOrphansAndKeepsOwnChildsExitStatus) {
     const auto orphan = static_cast<pid_t>(
         std::stol(run_on(loop, runner, "sleep 0.2 >/dev/null 2>&1 & echo $!").output));
     EXPECT_EQ(run_on(loop, runner, "sleep 1.3; exit 7").status, 7);
-    EXPECT_TRUE(turn_until(loop, [&] { return !alive(orphan); })) << "a zombie";
+    EXPECT_TRUE(poll_until(loop, [&] { return !alive(orphan); })) << "a zombie";
   }
   ::prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
@@ -322,7 +324,7 @@ TEST_F(ScriptTest, DoesNotReapChildOfAnotherRunner) {
   other.run({"exit 7", environment_, ""},
             {.on_end = [&](const ScriptResult& result) { status = result.status; }});
   run_on(loop, adopter, "sleep 1.3");
-  EXPECT_TRUE(turn_until(other_loop, [&] { return status.has_value(); }));
+  EXPECT_TRUE(poll_until(other_loop, [&] { return status.has_value(); }));
   EXPECT_EQ(status, 7);
 }
 
@@ -330,12 +332,12 @@ TEST_F(ScriptTest, RunsScriptsConcurrently) {
   EventLoop loop;
   ScriptRunner runner(loop, quick());
   std::vector<std::string> ends;
-  const auto note = [&](const ScriptResult& result) {
+  const auto record = [&](const ScriptResult& result) {
     ends.push_back(result.output);
     directory_.write("go", "");  // unblocks the first script
   };
-  runner.run({until_there(go_) + "echo first", environment_, ""}, {.on_end = note});
-  runner.run({"echo second", environment_, ""}, {.on_end = note});
+  runner.run({wait_for_file(go_) + "echo first", environment_, ""}, {.on_end = record});
+  runner.run({"echo second", environment_, ""}, {.on_end = record});
   while (ends.size() < 2) loop.turn(seconds(1));
   EXPECT_EQ(ends, (std::vector<std::string>{"second\n", "first\n"}));
 }

@@ -37,7 +37,7 @@ TEST(Shell, ConnectsInputAndOutput) {
 TEST(Shell, DrainsPipeInDetachedProcess) {
   std::array<int, 2> ends{};
   ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC), 0);
-  keep_reading(io::File(ends[0]));
+  drain_in_background(io::File(ends[0]));
   const io::File writer(ends[1]);
   const std::string much(1 << 20, 'x');
   EXPECT_EQ(::write(writer.descriptor(), much.data(), much.size()), 1 << 20);

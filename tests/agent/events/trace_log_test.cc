@@ -94,7 +94,7 @@ TEST(TraceLog, FormatsMemberEventsLikeSerf) {
 TEST(TraceLog, RejectedInputHasLowerRateLimit) {
   EXPECT_EQ(lines_per_second(TraceKind::packet_dropped), LogLimiter::refused_lines_max);
   EXPECT_EQ(lines_per_second(TraceKind::event_dropped), LogLimiter::refused_lines_max);
-  EXPECT_EQ(lines_per_second(TraceKind::member_alive), LogLimiter::told_lines_max);
+  EXPECT_EQ(lines_per_second(TraceKind::member_alive), LogLimiter::routine_lines_max);
 }
 
 }  // namespace

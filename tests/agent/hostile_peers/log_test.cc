@@ -24,8 +24,8 @@ namespace {
 using namespace std::chrono_literals;
 using namespace std::string_literals;
 
-std::string asked(std::string_view name, int number, const std::string& payload,
-                  const std::string& filters = "\x90") {
+std::string query_datagram(std::string_view name, int number, const std::string& payload,
+                           const std::string& filters = "\x90") {
   const auto unique = static_cast<std::uint64_t>(number);
   return serf(SerfType::query, map({{"Addr", text(address)},
                                     {"Filters", filters},
@@ -39,7 +39,7 @@ std::string asked(std::string_view name, int number, const std::string& payload,
                                     {"SourceNode", text("x")},
                                     {"Timeout", i64(1'000'000'000)}}));
 }
-std::string happened(std::string_view name, int number) {
+std::string event_datagram(std::string_view name, int number) {
   return serf(SerfType::user_event, map({{"CC", no},
                                          {"LTime", u64(10 + static_cast<std::uint64_t>(number))},
                                          {"Name", text(name)},
@@ -66,8 +66,8 @@ class LoggingAgent {
     // lost.
     if (++datagrams_ % 64 == 0) await_engine();
   }
-  void stream(std::string_view bytes) { talk(dial(agent_.bind), bytes); }
-  void rpc_client(std::string_view bytes) { talk(dial(agent_.rpc), bytes); }
+  void stream(std::string_view bytes) { send_and_drain(dial(agent_.bind), bytes); }
+  void rpc_client(std::string_view bytes) { send_and_drain(dial(agent_.rpc), bytes); }
 
   // Sends an RPC request and reads the start of the response.
   template <class... Body>
@@ -88,31 +88,31 @@ class LoggingAgent {
   }
   // Waits until the handlers of all events so far have run. Handlers run sequentially.
   void await_handlers(int number) {
-    datagram(happened("last", number));
+    datagram(event_datagram("last", number));
     EXPECT_TRUE(
-        agent::comes_true([&] { return std::filesystem::exists(directory_.path("last")); }));
+        agent::eventually([&] { return std::filesystem::exists(directory_.path("last")); }));
   }
 
  private:
-  static sockaddr_in address_of(const std::string& place) {
-    const int port = std::stoi(place.substr(place.find(':') + 1));
-    sockaddr_in there{};
-    there.sin_family = AF_INET;
-    there.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    there.sin_port = htons(static_cast<std::uint16_t>(port));
-    return there;
+  static sockaddr_in address_of(const std::string& host_port) {
+    const int port = std::stoi(host_port.substr(host_port.find(':') + 1));
+    sockaddr_in target_address{};
+    target_address.sin_family = AF_INET;
+    target_address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    target_address.sin_port = htons(static_cast<std::uint16_t>(port));
+    return target_address;
   }
-  static io::File dial(const std::string& place) {
+  static io::File dial(const std::string& host_port) {
     io::File socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const sockaddr_in there = address_of(place);
-    if (connect(socket.descriptor(), reinterpret_cast<const sockaddr*>(&there), sizeof there) !=
-        0) {
+    const sockaddr_in target_address = address_of(host_port);
+    if (connect(socket.descriptor(), reinterpret_cast<const sockaddr*>(&target_address),
+                sizeof target_address) != 0) {
       socket.close();
     }
     return socket;
   }
   // Sends `bytes` and waits until the peer closes the connection.
-  static void talk(const io::File& socket, std::string_view bytes) {
+  static void send_and_drain(const io::File& socket, std::string_view bytes) {
     static_cast<void>(send(socket.descriptor(), bytes.data(), bytes.size(), MSG_NOSIGNAL));
     shutdown(socket.descriptor(), SHUT_WR);
     std::array<char, 4096> buffer;
@@ -120,9 +120,10 @@ class LoggingAgent {
     }
   }
   void send_datagram(std::string_view bytes) {
-    const sockaddr_in there = address_of(agent_.bind);
+    const sockaddr_in target_address = address_of(agent_.bind);
     static_cast<void>(sendto(udp_.descriptor(), bytes.data(), bytes.size(), 0,
-                             reinterpret_cast<const sockaddr*>(&there), sizeof there));
+                             reinterpret_cast<const sockaddr*>(&target_address),
+                             sizeof target_address));
   }
   // The engine acks a ping only after it has read all earlier datagrams.
   void await_engine() {
@@ -148,17 +149,17 @@ constexpr int times_refused = 300;
 // An input with which a peer or an RPC client can trigger any number of log lines. Not covered:
 // wrong tokens, which are throttled (see the RpcServer tests), and lines that need keys or hosted
 // members (KeyManager, NameConflictResolver and Hosting use the same limiter).
-struct Provocation {
+struct LogTrigger {
   std::string_view kind;  // the kind named in the suppression summary
   std::string_view line;  // a substring of each line
   unsigned lines_per_second;
-  std::function<void(LoggingAgent&, int number)> provoke;
+  std::function<void(LoggingAgent&, int number)> trigger;
   int times = lines_per_second > 100 ? 3000 : times_refused;
 };
 
-std::vector<Provocation> provocations() {
+std::vector<LogTrigger> log_triggers() {
   constexpr unsigned few = agent::LogLimiter::refused_lines_max;
-  constexpr unsigned lots = agent::LogLimiter::told_lines_max;
+  constexpr unsigned lots = agent::LogLimiter::routine_lines_max;
   const auto datagram = [](auto bytes_of) {
     return [bytes_of](LoggingAgent& target, int number) { target.datagram(bytes_of(number)); };
   };
@@ -169,10 +170,11 @@ std::vector<Provocation> provocations() {
   // The queries' Lamport times must increase. An input that also triggers another entry's kind of
   // line comes after that entry.
   return {
-      {"event-received", "agent: Received event: user-event: flood", lots,
-       datagram([](int number) { return happened("flood-" + std::to_string(number), number); })},
+      {"event-received", "agent: Received event: user-event: flood", lots, datagram([](int number) {
+         return event_datagram("flood-" + std::to_string(number), number);
+       })},
       {"query-seen", "serf: messageQueryType: seen", lots,
-       datagram([](int number) { return asked("seen", number, ""); })},
+       datagram([](int number) { return query_datagram("seen", number, ""); })},
       {"packet-dropped", "memberlist: Packet rejected", few,
        datagram([](int) { return std::string("\x07\x80"); })},
       {"message-dropped", "memberlist: Message rejected", few,
@@ -194,27 +196,30 @@ std::vector<Provocation> provocations() {
       {"stream-failed", "memberlist: Stream with", few,
        [](LoggingAgent& target, int) { target.stream("\x63"); }},
       {"query-unhandled", "serf: Unhandled internal query 'sense'", few,
-       datagram([](int number) { return asked("_serf_sense", 4'000 + number, ""); })},
-      {"key-query", "serf: Received list-keys query", lots,
-       datagram([](int number) { return asked("_serf_list-keys", 5'000 + number, "\x06\x80"); })},
-      {"query-filter", "serf: failed to filter query regex", few, datagram([](int number) {
-         return asked("load", 10'000 + number, "",
-                      "\x91" + text("\x01" + map({{"Expr", text("((")}, {"Tag", text("role")}})));
+       datagram([](int number) { return query_datagram("_serf_sense", 4'000 + number, ""); })},
+      {"key-query", "serf: Received list-keys query", lots, datagram([](int number) {
+         return query_datagram("_serf_list-keys", 5'000 + number, "\x06\x80");
        })},
-      {"key-request", "serf: Failed to decode key request", few,
-       datagram([](int number) { return asked("_serf_use-key", 20'000 + number, "\x06\xc0"); })},
+      {"query-filter", "serf: failed to filter query regex", few, datagram([](int number) {
+         return query_datagram(
+             "load", 10'000 + number, "",
+             "\x91" + text("\x01" + map({{"Expr", text("((")}, {"Tag", text("role")}})));
+       })},
+      {"key-request", "serf: Failed to decode key request", few, datagram([](int number) {
+         return query_datagram("_serf_use-key", 20'000 + number, "\x06\xc0");
+       })},
       {"key-request", "serf: No keyring to modify", few, datagram([=](int number) {
-         return asked("_serf_install-key", 30'000 + number, key_of_three);
+         return query_datagram("_serf_install-key", 30'000 + number, key_of_three);
        })},
       {"vote-query", "serf: Got conflict resolution query", lots,
-       datagram([](int number) { return asked("_serf_conflict", 50'000 + number, "x"); })},
+       datagram([](int number) { return query_datagram("_serf_conflict", 50'000 + number, "x"); })},
       {"script-failed", "agent: Error invoking script 'false'", few,
        [](LoggingAgent& target, int number) {
-         target.datagram(happened("fails", 10'000 + number));
+         target.datagram(event_datagram("fails", 10'000 + number));
          if (number + 1 == times_refused) target.await_handlers(10'000 + times_refused);
        }},
       {"event-dropped", "serf: received old event", few, datagram([](int number) {
-         return happened("old-" + std::to_string(number), number == 0 ? 1 << 30 : 0);
+         return event_datagram("old-" + std::to_string(number), number == 0 ? 1 << 30 : 0);
        })},
       {"rpc-client-accepted", "agent.ipc: Accepted client", few,
        [](LoggingAgent& target, int) { target.rpc_client(""); }},
@@ -244,44 +249,44 @@ std::vector<Provocation> provocations() {
 
 TEST(HostilePeers, LogStaysBoundedUnderFloods) {
   LoggingAgent target;
-  std::map<std::string_view, std::size_t> provoked;
+  std::map<std::string_view, std::size_t> triggered;
   std::map<std::string_view, double> seconds;
-  for (const Provocation& one : provocations()) {
+  for (const LogTrigger& one : log_triggers()) {
     const Instant start = agent::EventLoop::now();
-    for (int i = 0; i < one.times; ++i) one.provoke(target, i);
+    for (int i = 0; i < one.times; ++i) one.trigger(target, i);
     target.settle();
-    provoked[one.kind] += static_cast<std::size_t>(one.times);
+    triggered[one.kind] += static_cast<std::size_t>(one.times);
     seconds[one.kind] += std::chrono::duration<double>(agent::EventLoop::now() - start).count();
   }
   const std::string log = target.end();
-  std::map<std::string, std::size_t> left_out;
+  std::map<std::string, std::size_t> suppressed;
   std::map<std::string_view, std::size_t> written;
   std::istringstream lines(log);
   for (std::string line; std::getline(lines, line);) {
     constexpr std::string_view before = "agent: Suppressed ", after = " log lines: kind=";
     if (const auto at = line.find(before); at != std::string::npos) {
-      left_out[line.substr(line.find(after) + after.size())] +=
+      suppressed[line.substr(line.find(after) + after.size())] +=
           std::stoul(line.substr(at + before.size()));
     }
     std::set<std::string_view> counted;
-    for (const Provocation& one : provocations()) {
+    for (const LogTrigger& one : log_triggers()) {
       if (line.find(one.line) == std::string::npos || !counted.insert(one.kind).second) continue;
       ++written[one.kind];
     }
   }
-  for (const Provocation& one : provocations()) {
+  for (const LogTrigger& one : log_triggers()) {
     SCOPED_TRACE(one.kind);
-    const std::size_t told = written[one.kind], rest = left_out[std::string(one.kind)];
-    EXPECT_GE(2 * told, std::min(provoked[one.kind], std::size_t{one.lines_per_second}))
+    const std::size_t logged = written[one.kind], rest = suppressed[std::string(one.kind)];
+    EXPECT_GE(2 * logged, std::min(triggered[one.kind], std::size_t{one.lines_per_second}))
         << "too few lines were triggered";
     // A slow machine may not reach a thousand lines per second.
     const bool flooded =
-        static_cast<double>(provoked[one.kind]) > (seconds[one.kind] + 3) * one.lines_per_second;
+        static_cast<double>(triggered[one.kind]) > (seconds[one.kind] + 3) * one.lines_per_second;
     EXPECT_TRUE(rest > 0 || !flooded);
-    EXPECT_GE(told + rest, provoked[one.kind] * 9 / 10)
+    EXPECT_GE(logged + rest, triggered[one.kind] * 9 / 10)
         << "some lines were neither logged nor counted";
     // Partial seconds get a full allowance too.
-    EXPECT_LE(static_cast<double>(told), (seconds[one.kind] + 3) * one.lines_per_second);
+    EXPECT_LE(static_cast<double>(logged), (seconds[one.kind] + 3) * one.lines_per_second);
   }
 }
 

@@ -14,36 +14,46 @@ HttpAccess access_at(const IpAddress& address, std::string token = "secret") {
 }
 
 // Returns the error status if rejected, 0 if allowed, or 1 if the token must still be verified.
-unsigned verdict(const HttpAccess& access, HttpRight right, HttpAccess::Visitor visitor = {}) {
-  const HttpAccess::Judgement judged = access.judge(right, visitor);
-  if (judged.refusal) return judged.refusal->status;
-  return judged.token ? 1 : 0;
+unsigned access_status(const HttpAccess& access, HttpPermission right,
+                       HttpAccess::ClientHeaders visitor = {}) {
+  const HttpAccess::Decision decision = access.authorize(right, visitor);
+  if (decision.refusal) return decision.refusal->status;
+  return decision.token ? 1 : 0;
 }
 
 TEST(HttpAccess, LoopbackRequiresTokenOnlyForActions) {
   const HttpAccess access = access_at(here);
-  EXPECT_EQ(verdict(access, HttpRight::open), 0U);
-  EXPECT_EQ(verdict(access, HttpRight::reader), 0U);
-  EXPECT_EQ(verdict(access, HttpRight::actor), 401U);
-  EXPECT_EQ(verdict(access, HttpRight::actor, {.host = "", .authorization = "bearer  x "}), 1U);
-  EXPECT_EQ(verdict(access, HttpRight::actor, {.host = "", .authorization = "Basic eDp5"}), 401U);
+  EXPECT_EQ(access_status(access, HttpPermission::open), 0U);
+  EXPECT_EQ(access_status(access, HttpPermission::reader), 0U);
+  EXPECT_EQ(access_status(access, HttpPermission::actor), 401U);
+  EXPECT_EQ(
+      access_status(access, HttpPermission::actor, {.host = "", .authorization = "bearer  x "}),
+      1U);
+  EXPECT_EQ(
+      access_status(access, HttpPermission::actor, {.host = "", .authorization = "Basic eDp5"}),
+      401U);
 }
 
 TEST(HttpAccess, NonLoopbackRequiresTokenForReads) {
   const HttpAccess access = access_at(elsewhere);
-  EXPECT_EQ(verdict(access, HttpRight::open), 0U);
-  EXPECT_EQ(verdict(access, HttpRight::reader), 401U);
-  EXPECT_EQ(verdict(access, HttpRight::reader, {.host = "", .authorization = "Bearer x"}), 1U);
+  EXPECT_EQ(access_status(access, HttpPermission::open), 0U);
+  EXPECT_EQ(access_status(access, HttpPermission::reader), 401U);
+  EXPECT_EQ(
+      access_status(access, HttpPermission::reader, {.host = "", .authorization = "Bearer x"}), 1U);
 }
 
 TEST(HttpAccess, RejectsProtectedRoutesIfNoTokenIsConfigured) {
-  for (const IpAddress& place : {here, elsewhere}) {
-    const HttpAccess access = access_at(place, "");
-    EXPECT_EQ(verdict(access, HttpRight::actor, {.host = "", .authorization = "Bearer "}), 403U);
-    EXPECT_EQ(verdict(access, HttpRight::actor, {.host = "", .authorization = "Bearer x"}), 403U);
+  for (const IpAddress& listen_address : {here, elsewhere}) {
+    const HttpAccess access = access_at(listen_address, "");
+    EXPECT_EQ(
+        access_status(access, HttpPermission::actor, {.host = "", .authorization = "Bearer "}),
+        403U);
+    EXPECT_EQ(
+        access_status(access, HttpPermission::actor, {.host = "", .authorization = "Bearer x"}),
+        403U);
     EXPECT_FALSE(access.is_token(""));
   }
-  EXPECT_EQ(verdict(access_at(elsewhere, ""), HttpRight::reader), 403U);
+  EXPECT_EQ(access_status(access_at(elsewhere, ""), HttpPermission::reader), 403U);
 }
 
 // DNS rebinding: a site that resolves its name to 127.0.0.1 can make a browser send requests here.
@@ -51,13 +61,17 @@ TEST(HttpAccess, LoopbackRejectsForeignHostHeaders) {
   const HttpAccess access = access_at(here);
   for (const char* const name : {"localhost", "LOCALHOST:7380", "127.0.0.1:7380", "127.1.2.3",
                                  "[::1]:7380", "[::1]", "panel.example.com:7380"}) {
-    EXPECT_EQ(verdict(access, HttpRight::open, {.host = name, .authorization = ""}), 0U) << name;
+    EXPECT_EQ(access_status(access, HttpPermission::open, {.host = name, .authorization = ""}), 0U)
+        << name;
   }
   for (const char* const name : {"evil.example.com", "evil.example.com:7380", "10.0.0.1:7380",
                                  "127.0.0.1.example.com", "localhost.example.com", ":7380", "["}) {
-    EXPECT_EQ(verdict(access, HttpRight::open, {.host = name, .authorization = ""}), 403U) << name;
+    EXPECT_EQ(access_status(access, HttpPermission::open, {.host = name, .authorization = ""}),
+              403U)
+        << name;
   }
-  EXPECT_EQ(verdict(access_at(elsewhere), HttpRight::open, {.host = "x.y", .authorization = ""}),
+  EXPECT_EQ(access_status(access_at(elsewhere), HttpPermission::open,
+                          {.host = "x.y", .authorization = ""}),
             0U);
 }
 

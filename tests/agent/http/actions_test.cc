@@ -7,23 +7,23 @@ namespace starling::agent {
 namespace {
 
 struct ActionsFixture {
-  SmallBackend plain;
+  FakeBackend plain;
   HttpRoutes routes;
   mutable EventLoop loop;
-  explicit ActionsFixture(SmallBackend* backend = nullptr) {
+  explicit ActionsFixture(FakeBackend* backend = nullptr) {
     add_actions(routes, backend == nullptr ? plain : *backend, loop, std::chrono::milliseconds(1));
   }
-  ReadAnswer post(std::string_view path, std::string body) const {
+  RecordedResponse post(std::string_view path, std::string body) const {
     HttpRequest request;
     request.method = "POST";
     request.body = std::move(body);
-    return ask_route(routes, path, std::move(request));
+    return call_route(routes, path, std::move(request));
   }
 };
 
 TEST(Actions, AllRequireToken) {
   const ActionsFixture f;
-  for (const HttpRoute& route : f.routes.all()) EXPECT_EQ(route.right, HttpRight::actor);
+  for (const HttpRoute& route : f.routes.all()) EXPECT_EQ(route.right, HttpPermission::actor);
 }
 
 TEST(Actions, ForwardCommandsToBackend) {
@@ -38,7 +38,7 @@ TEST(Actions, ForwardCommandsToBackend) {
 
 TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
   ActionsFixture f;
-  struct Slow : SmallBackend {
+  struct Slow : FakeBackend {
     QueryCallbacks open;
     QueryTicket ask(const QueryRequest&, QueryCallbacks callbacks, Done done) override {
       open = std::move(callbacks);
@@ -47,33 +47,34 @@ TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
     }
   } slow;
   const ActionsFixture g(&slow);
-  ReadAnswer answer = g.post("/v1/query", R"({"name": "load", "timeout": "2s"})");
-  EXPECT_FALSE(answer.ended);
-  while (answer.body.empty()) {  // wait for the keepalive that detects a disconnected client
+  RecordedResponse response = g.post("/v1/query", R"({"name": "load", "timeout": "2s"})");
+  EXPECT_FALSE(response.ended);
+  while (response.body.empty()) {  // wait for the keepalive that detects a disconnected client
     g.loop.turn(std::chrono::seconds(1));
-    answer.read_on();
+    response.read_available();
   }
-  EXPECT_EQ(answer.body, " ");
-  answer.body.clear();
+  EXPECT_EQ(response.body, " ");
+  response.body.clear();
   slow.open.on_ack("a");
   slow.open.on_response("a", "0.5");
-  answer.read_on();
-  EXPECT_EQ(answer.body, "{\"ack\": \"a\"}\n{\"response\": \"a\", \"payload\": \"0.5\"}\n");
+  response.read_available();
+  EXPECT_EQ(response.body, "{\"ack\": \"a\"}\n{\"response\": \"a\", \"payload\": \"0.5\"}\n");
   slow.open.on_done();
-  answer.read_on();
-  EXPECT_TRUE(answer.body.ends_with("{\"done\": true}\n"));
-  EXPECT_TRUE(answer.ended);
+  response.read_available();
+  EXPECT_TRUE(response.body.ends_with("{\"done\": true}\n"));
+  EXPECT_TRUE(response.ended);
   EXPECT_TRUE(slow.asked.empty());
 
-  answer = g.post("/v1/query", R"({"name": "load"})");
+  response = g.post("/v1/query", R"({"name": "load"})");
   const std::string payload(1000, 'x');
   constexpr int responses = 5000;
   for (int i = 0; i < responses; ++i) slow.open.on_response("a", payload);
   slow.open.on_done();
-  answer.read_on();
-  EXPECT_LT(answer.body.size(), std::size_t{1} << 21) << "the buffer for a slow client is bounded";
-  const auto lines = std::ranges::count(answer.body, '\n');
-  EXPECT_TRUE(answer.body.ends_with(
+  response.read_available();
+  EXPECT_LT(response.body.size(), std::size_t{1} << 21)
+      << "the buffer for a slow client is bounded";
+  const auto lines = std::ranges::count(response.body, '\n');
+  EXPECT_TRUE(response.body.ends_with(
       "{\"done\": true, \"lost\": " + std::to_string(responses - lines + 1) + "}\n"));
   slow.asked.clear();
   g.post("/v1/query", R"({"name": "load"})");  // the client disconnects immediately
@@ -82,7 +83,7 @@ TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
 }
 
 TEST(Actions, MapErrorsToStatusCodes) {
-  struct Refusing : SmallBackend {
+  struct Refusing : FakeBackend {
     std::string error;
     void send_event(const EventRequest&, Done done) override { done(error); }
   } backend;

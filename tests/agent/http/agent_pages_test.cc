@@ -13,7 +13,7 @@ using Json = nlohmann::json;
 
 TEST(AgentPages, ReportAgentIdentity) {
   PagesFixture f;
-  const Json json = Json::parse(ask_route(f.routes, "/v1/agent").body);
+  const Json json = Json::parse(call_route(f.routes, "/v1/agent").body);
   EXPECT_EQ(json["name"], "known");
   EXPECT_EQ(json["advertise"], "10.0.0.1:7946");
   EXPECT_EQ(json["members_max"], 16'384);
@@ -21,7 +21,7 @@ TEST(AgentPages, ReportAgentIdentity) {
 
 TEST(AgentPages, ComputeRatesSincePreviousReading) {
   PagesFixture f;
-  struct Counting : SmallBackend {
+  struct Counting : FakeBackend {
     void stats(StatsDone done) override { done({{"starling", {{"probes_sent", "100"}}}}); }
   } backend;
   const AgentPages pages({.config = f.config,
@@ -45,20 +45,20 @@ TEST(AgentPages, ComputeRatesSincePreviousReading) {
 
 TEST(AgentPages, ReturnBoundedHistory) {
   PagesFixture f;
-  EXPECT_EQ(Json::parse(ask_route(f.routes, "/v1/history").body)["points"].size(), 0U);
+  EXPECT_EQ(Json::parse(call_route(f.routes, "/v1/history").body)["points"].size(), 0U);
   for (int i = 0; i < 3000; ++i) f.readings.add(Instant(i * 10s), {});
-  const ReadAnswer answer = ask_route(f.routes, "/v1/history");
-  const Json json = Json::parse(answer.body);
+  const RecordedResponse response = call_route(f.routes, "/v1/history");
+  const Json json = Json::parse(response.body);
   EXPECT_EQ(json["points"].size(), StatsHistory::points_max);
   EXPECT_EQ(json["points"][0].size(), json["columns"].size());
-  EXPECT_LT(answer.body.size(), 200'000U);
+  EXPECT_LT(response.body.size(), 200'000U);
 }
 
 TEST(AgentPages, ListSuspicionsAndAccusers) {
   PagesFixture f;
   f.backend.mirror.apply(joined("x"));
   f.suspect("x", "a");
-  const Json json = Json::parse(ask_route(f.routes, "/v1/suspicions").body);
+  const Json json = Json::parse(call_route(f.routes, "/v1/suspicions").body);
   ASSERT_EQ(json["suspicions"].size(), 1U);
   EXPECT_EQ(json["suspicions"][0]["name"], "x");
   EXPECT_EQ(json["suspicions"][0]["row"], 0);
@@ -68,11 +68,11 @@ TEST(AgentPages, ListSuspicionsAndAccusers) {
 
 TEST(AgentPages, ReturnCoordinatesOfSampledMembers) {
   PagesFixture f;
-  EXPECT_EQ(Json::parse(ask_route(f.routes, "/v1/coordinates?sample=9").body)["coordinates"].size(),
-            1U);
+  EXPECT_EQ(
+      Json::parse(call_route(f.routes, "/v1/coordinates?sample=9").body)["coordinates"].size(), 1U);
   for (int i = 0; i < 1000; ++i) f.backend.mirror.apply(joined("m" + std::to_string(i)));
   f.backend.mirror.apply(joined("known"));
-  const Json json = Json::parse(ask_route(f.routes, "/v1/coordinates?sample=500").body);
+  const Json json = Json::parse(call_route(f.routes, "/v1/coordinates?sample=500").body);
   ASSERT_EQ(json["coordinates"].size(), 1U)
       << "the backend has only one coordinate, which must not be duplicated";
   EXPECT_EQ(json["coordinates"][0]["vector"].size(), 8U);

@@ -10,7 +10,7 @@ class Three : public StreamTopic {
  public:
   Three(StreamOutput& out, StreamOutput*& kept) : out_(out), kept_(kept) { kept_ = &out; }
   ~Three() override { kept_ = nullptr; }
-  bool begin_more() override {
+  bool send_initial_batch() override {
     out_.send("first", std::to_string(++count_));
     return count_ < 3;
   }
@@ -36,7 +36,7 @@ struct EventStreamFixture {
         });
     routes.add({.method = "GET",
                 .path = "/s",
-                .sentence = "",
+                .description = "",
                 .handler = [this](const HttpRequest& request, const HttpDone& done) {
                   streams.open(request, done);
                 }});
@@ -45,7 +45,7 @@ struct EventStreamFixture {
 
 TEST(EventStreams, SendInitialStateThenChanges) {
   EventStreamFixture f;
-  ReadAnswer stream = ask_route(f.routes, "/s?topics=three");
+  RecordedResponse stream = call_route(f.routes, "/s?topics=three");
   EXPECT_EQ(stream.type, "text/event-stream");
   EXPECT_FALSE(stream.ended);
   EXPECT_EQ(stream.body,
@@ -53,7 +53,7 @@ TEST(EventStreams, SendInitialStateThenChanges) {
             "3\n\n");
   stream.body.clear();
   f.out->send("update", "{}");
-  stream.read_on();
+  stream.read_available();
   EXPECT_EQ(stream.body, "event: update\ndata: {}\n\n");
   EXPECT_EQ(f.streams.streams(), 1U);
   stream.rest.reset();
@@ -63,36 +63,36 @@ TEST(EventStreams, SendInitialStateThenChanges) {
 
 TEST(EventStreams, IgnoreDuplicateTopicNames) {
   EventStreamFixture f;
-  const ReadAnswer once = ask_route(f.routes, "/s?topics=three");
-  EXPECT_EQ(ask_route(f.routes, "/s?topics=three,three,three").body, once.body);
+  const RecordedResponse once = call_route(f.routes, "/s?topics=three");
+  EXPECT_EQ(call_route(f.routes, "/s?topics=three,three,three").body, once.body);
 }
 
 TEST(EventStreams, SlowClientReceivesReloadAndStreamEnds) {
   EventStreamFixture f;
-  ReadAnswer stream = ask_route(f.routes, "/s?topics=three");
+  RecordedResponse stream = call_route(f.routes, "/s?topics=three");
   stream.body.clear();
   const std::string data(1000, 'x');
   for (int i = 0; i < 5000; ++i) f.out->send("update", data);
   EXPECT_FALSE(f.out->open());
-  stream.read_on();
+  stream.read_available();
   EXPECT_EQ(stream.body, "event: reload\ndata: {}\n\n");
   EXPECT_TRUE(stream.ended);
 }
 
 TEST(EventStreams, RejectInvalidTopicsAndExcessStreams) {
   EventStreamFixture f;
-  EXPECT_EQ(ask_route(f.routes, "/s").status, 400U);
-  const ReadAnswer other = ask_route(f.routes, "/s?topics=three,other");
+  EXPECT_EQ(call_route(f.routes, "/s").status, 400U);
+  const RecordedResponse other = call_route(f.routes, "/s?topics=three,other");
   EXPECT_EQ(other.status, 400U);
   EXPECT_NE(other.body.find("a comma-separated list of three"), std::string::npos) << other.body;
-  EXPECT_EQ(ask_route(f.routes, "/s?topics=three&bad=yes").body,
+  EXPECT_EQ(call_route(f.routes, "/s?topics=three&bad=yes").body,
             "{\"error\": \"bad is not good\"}\n");
-  std::vector<ReadAnswer> open;
+  std::vector<RecordedResponse> open;
   for (std::size_t i = 0; i < EventStreams::streams_max; ++i) {
-    open.push_back(ask_route(f.routes, "/s?topics=three"));
+    open.push_back(call_route(f.routes, "/s?topics=three"));
     EXPECT_EQ(open.back().status, 200U);
   }
-  EXPECT_EQ(ask_route(f.routes, "/s?topics=three").status, 503U);
+  EXPECT_EQ(call_route(f.routes, "/s?topics=three").status, 503U);
 }
 
 }  // namespace

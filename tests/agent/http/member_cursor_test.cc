@@ -7,19 +7,19 @@
 namespace starling::agent {
 namespace {
 
-HttpRequest asked(std::vector<std::pair<std::string, std::string>> arguments) {
+HttpRequest request_with_arguments(std::vector<std::pair<std::string, std::string>> arguments) {
   HttpRequest request;
   request.arguments = std::move(arguments);
   return request;
 }
 
-std::string names(MemberCursor wanted) {
+std::string names(MemberCursor cursor) {
   std::string all;
   const auto add = [&](const MemberView& member) {
     all += (all.empty() ? "" : " ") + std::string(member.name);
     return true;
   };
-  while (wanted.visit_portion(add)) {
+  while (cursor.visit_batch(add)) {
   }
   return all;
 }
@@ -30,8 +30,8 @@ TEST(MemberCursor, FiltersByNameStatusAndTags) {
   mirror.apply(joined("db-1"));
   mirror.apply(member_event("web-2", MemberStatus::failed, MemberEventKind::failed));
   const auto chosen = [&](std::vector<std::pair<std::string, std::string>> arguments) {
-    auto wanted = MemberCursor::from(asked(std::move(arguments)), mirror);
-    return wanted ? names(std::move(*wanted)) : "error: " + wanted.error();
+    auto cursor = MemberCursor::from(request_with_arguments(std::move(arguments)), mirror);
+    return cursor ? names(std::move(*cursor)) : "error: " + cursor.error();
   };
   EXPECT_EQ(chosen({}), "web-1 db-1 web-2");
   EXPECT_EQ(chosen({{"name", "web-.*"}}), "web-1 web-2");
@@ -46,14 +46,14 @@ TEST(MemberCursor, FiltersByNameStatusAndTags) {
 TEST(MemberCursor, VisitsAllMembersInBoundedBatches) {
   MembersMirror mirror;
   for (int i = 0; i < 5000; ++i) mirror.apply(joined("m" + std::to_string(i)));
-  auto wanted = MemberCursor::from({}, mirror);
-  std::size_t found = 0, portions = 1;
-  while (wanted->visit_portion([&](const MemberView&) { return ++found != 0; })) {
-    ++portions;
-    EXPECT_LE(found, portions * MemberCursor::portion_rows);
+  auto cursor = MemberCursor::from({}, mirror);
+  std::size_t found = 0, batches = 1;
+  while (cursor->visit_batch([&](const MemberView&) { return ++found != 0; })) {
+    ++batches;
+    EXPECT_LE(found, batches * MemberCursor::batch_rows);
   }
   EXPECT_EQ(found, 5000U);
-  EXPECT_GE(portions, 5U);
+  EXPECT_GE(batches, 5U);
 }
 
 }  // namespace

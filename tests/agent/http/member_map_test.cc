@@ -33,7 +33,7 @@ class MemberMapTest : public testing::Test {
   void open(std::vector<std::pair<std::string, std::string>> arguments = {}) {
     arguments.emplace_back("topics", "map");
     streams_.open({.method = "GET", .path = "/v1/stream", .arguments = std::move(arguments)},
-                  [this](HttpAnswer answer) {
+                  [this](HttpResponse answer) {
                     ASSERT_EQ(answer.status, 200u) << answer.body;
                     body_ = std::move(answer.rest);
                   });
@@ -43,10 +43,10 @@ class MemberMapTest : public testing::Test {
   std::vector<std::pair<std::string, json>> read() {
     std::string text;
     for (;;) {
-      std::string piece;
-      const HttpBody::Then then = body_->read(piece);
-      text += piece;
-      if (then != HttpBody::Then::more && piece.empty()) break;
+      std::string chunk;
+      const HttpBody::Then then = body_->read(chunk);
+      text += chunk;
+      if (then != HttpBody::Then::more && chunk.empty()) break;
     }
     std::vector<std::pair<std::string, json>> events;
     for (std::size_t at = text.find("event: "); at != std::string::npos;
@@ -58,7 +58,7 @@ class MemberMapTest : public testing::Test {
     return events;
   }
   // Runs the loop until pending changes have been sent, then calls read().
-  std::vector<std::pair<std::string, json>> read_news() {
+  std::vector<std::pair<std::string, json>> wait_and_read() {
     const Instant until = EventLoop::now() + 2 * MemberMap::interval;
     while (EventLoop::now() < until) loop_.turn(10ms);
     return read();
@@ -76,23 +76,23 @@ TEST_F(MemberMapTest, SendsOneBytePerRowThenChanges) {
   apply("b", 'y', MemberStatus::failed, MemberEventKind::failed);
   apply("c", 'y', MemberStatus::alive);
   open({{"by", "zone"}});
-  const auto beginning = read();
-  ASSERT_EQ(beginning.size(), 2u);
-  EXPECT_EQ(beginning[0].first, "map");
-  EXPECT_EQ(beginning[0].second, json::parse(R"({"rows": 3, "by": "zone", "tags": ["zone"],
+  const auto initial = read();
+  ASSERT_EQ(initial.size(), 2u);
+  EXPECT_EQ(initial[0].first, "map");
+  EXPECT_EQ(initial[0].second, json::parse(R"({"rows": 3, "by": "zone", "tags": ["zone"],
       "groups": ["y", "x"], "names": ["a", "b", "c"]})"));
-  EXPECT_EQ(beginning[1].first, "map-rows");
-  EXPECT_EQ(beginning[1].second, base64_encode(std::string{1 << 3 | 1, 4, 1}));
-  EXPECT_TRUE(read_news().empty()) << "no member has changed";
+  EXPECT_EQ(initial[1].first, "map-rows");
+  EXPECT_EQ(initial[1].second, base64_encode(std::string{1 << 3 | 1, 4, 1}));
+  EXPECT_TRUE(wait_and_read().empty()) << "no member has changed";
 
   apply("c", 'y', MemberStatus::failed, MemberEventKind::failed);
   apply("d", 'z', MemberStatus::alive);
   members_.apply(reaped("b"));
-  auto news = read_news();
-  ASSERT_EQ(news.size(), 1u);
-  EXPECT_EQ(news[0].first, "map-changes");
-  std::sort(news[0].second.begin(), news[0].second.end());
-  EXPECT_EQ(news[0].second, json::parse(R"([[1, 0], [2, 4, "c"], [3, 17, "d"]])"))
+  auto updates = wait_and_read();
+  ASSERT_EQ(updates.size(), 1u);
+  EXPECT_EQ(updates[0].first, "map-changes");
+  std::sort(updates[0].second.begin(), updates[0].second.end());
+  EXPECT_EQ(updates[0].second, json::parse(R"([[1, 0], [2, 4, "c"], [3, 17, "d"]])"))
       << "a new zone belongs to the catch-all group";
 }
 
@@ -105,9 +105,9 @@ TEST_F(MemberMapTest, SuspectedMemberHasDistinctStatus) {
   trace.name = "a";
   trace.from = "b";
   history_.apply({.at = EventLoop::now(), .what = trace});
-  const auto news = read_news();
-  ASSERT_EQ(news.size(), 1u);
-  EXPECT_EQ(news[0].second, json::parse(R"([[0, 5, "a"]])"));
+  const auto updates = wait_and_read();
+  ASSERT_EQ(updates.size(), 1u);
+  EXPECT_EQ(updates[0].second, json::parse(R"([[0, 5, "a"]])"));
 }
 
 TEST_F(MemberMapTest, PicksDefaultTagOnlyForLargerClusters) {
@@ -131,15 +131,15 @@ TEST_F(MemberMapTest, ListsOnlyLargestGroups) {
     }
   }
   open({{"by", "zone"}});
-  const auto beginning = read();
-  const json& head = beginning[0].second;
+  const auto initial = read();
+  const json& head = initial[0].second;
   ASSERT_EQ(head["groups"].size(), MemberMap::groups_max);
   EXPECT_EQ(head["groups"][0], std::string(1, 'A' + 59));
   EXPECT_FALSE(head.contains("names")) << "too many rows to include names";
-  std::size_t told = 0;
-  for (std::size_t i = 1; i < beginning.size(); ++i)
-    told += beginning[i].second.get<std::string>().size();
-  EXPECT_GE(told, members_.size());
+  std::size_t received = 0;
+  for (std::size_t i = 1; i < initial.size(); ++i)
+    received += initial[i].second.get<std::string>().size();
+  EXPECT_GE(received, members_.size());
 }
 
 TEST_F(MemberMapTest, SendsManyChangesInBatchesWithoutLoss) {
@@ -150,13 +150,13 @@ TEST_F(MemberMapTest, SendsManyChangesInBatchesWithoutLoss) {
   for (int i = 0; i < count; ++i) {
     apply("m" + std::to_string(i), 0, MemberStatus::failed, MemberEventKind::failed);
   }
-  std::size_t told = 0;
-  for (int round = 0; round < 20 && told < std::size_t{count}; ++round) {
-    for (const auto& [name, changes] : read_news()) {
-      for (const json& change : changes) told += change[1] == 4 ? 1 : 0;
+  std::size_t received = 0;
+  for (int round = 0; round < 20 && received < std::size_t{count}; ++round) {
+    for (const auto& [name, changes] : wait_and_read()) {
+      for (const json& change : changes) received += change[1] == 4 ? 1 : 0;
     }
   }
-  EXPECT_EQ(told, count);
+  EXPECT_EQ(received, count);
 }
 
 }  // namespace

@@ -11,8 +11,8 @@ namespace starling::agent {
 
 struct PagesFixture {
   Config config;
-  AgentFacts facts{.bind = "127.0.0.1:7946", .advertise = "10.0.0.1:7946", .io = "sockets"};
-  SmallBackend backend;
+  AgentProperties facts{.bind = "127.0.0.1:7946", .advertise = "10.0.0.1:7946", .io = "sockets"};
+  FakeBackend backend;
   MemberHistory history;
   Accusations accusations;
   StatsHistory readings;
@@ -37,7 +37,7 @@ struct PagesFixture {
                          .pages = pages});
     routes.add({.method = "GET",
                 .path = "/v1/stream",
-                .sentence = "",
+                .description = "",
                 .handler = [this](const HttpRequest& request, const HttpDone& done) {
                   streams.open(request, done);
                 }});

@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // A backend in which the first queried member acks immediately and the others never do.
-struct OneAcks : SmallBackend {
+struct OneAcks : FakeBackend {
   std::vector<std::string> nodes;
   QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
     nodes = request.nodes;
@@ -29,7 +29,7 @@ std::string page_after_one_query() {
   for (int i = 0; i < 100; ++i) backend.mirror.apply(joined("m" + std::to_string(i)));
   const Propagation propagation(loop, backend, {.interval = 1s, .own_name = "m0", .seed = 1});
   while (backend.nodes.empty()) loop.turn(100ms);
-  EXPECT_EQ(backend.nodes.size(), Propagation::members_asked_max);
+  EXPECT_EQ(backend.nodes.size(), Propagation::members_queried_max);
   EXPECT_EQ(std::ranges::count(backend.nodes, "m0"), 0);
   return propagation.metrics();
 }
@@ -57,7 +57,7 @@ TEST(Propagation, SampleIsLimitedByQuerySize) {
 
 TEST(Propagation, IsDisabledByDefault) {
   EventLoop loop;
-  SmallBackend backend;
+  FakeBackend backend;
   EXPECT_EQ(Propagation(loop, backend, {}).metrics(), "");
 }
 

@@ -12,20 +12,20 @@
 namespace starling::agent {
 
 // A handler's immediate response. Chunks are read until the body ends or has to wait.
-struct ReadAnswer {
+struct RecordedResponse {
   unsigned status = 0;
   std::string type, body;
-  std::size_t pieces = 0, largest_piece = 0;
+  std::size_t chunks = 0, largest_chunk = 0;
   bool ended = true;  // false while the body is waiting for more data
   std::unique_ptr<HttpBody> rest;
 
-  void read_on() {
+  void read_available() {
     while (rest) {
-      std::string piece;
-      const HttpBody::Then then = rest->read(piece);
-      body += piece;
-      ++pieces;
-      largest_piece = std::max(largest_piece, piece.size());
+      std::string chunk;
+      const HttpBody::Then then = rest->read(chunk);
+      body += chunk;
+      ++chunks;
+      largest_chunk = std::max(largest_chunk, chunk.size());
       ended = then == HttpBody::Then::end;
       if (ended) rest.reset();
       if (then == HttpBody::Then::wait) return;
@@ -34,11 +34,11 @@ struct ReadAnswer {
 };
 
 // Calls the route for a URL such as "/v1/members?limit=2&from=3". Does no percent-decoding.
-inline ReadAnswer ask_route(const HttpRoutes& routes, std::string_view url,
-                            HttpRequest request = {}) {
-  const std::size_t mark = url.find('?');
-  const std::string_view path = url.substr(0, mark);
-  std::string_view rest = mark == std::string_view::npos ? "" : url.substr(mark + 1);
+inline RecordedResponse call_route(const HttpRoutes& routes, std::string_view url,
+                                   HttpRequest request = {}) {
+  const std::size_t query_start = url.find('?');
+  const std::string_view path = url.substr(0, query_start);
+  std::string_view rest = query_start == std::string_view::npos ? "" : url.substr(query_start + 1);
   while (!rest.empty()) {
     const std::string_view one = rest.substr(0, rest.find('&'));
     rest.remove_prefix(std::min(rest.size(), one.size() + 1));
@@ -47,17 +47,17 @@ inline ReadAnswer ask_route(const HttpRoutes& routes, std::string_view url,
   }
   const HttpRoutes::Found found =
       routes.find(request.method.empty() ? "GET" : request.method, path);
-  ReadAnswer read;
+  RecordedResponse read;
   EXPECT_NE(found.route, nullptr) << url;
   if (found.route == nullptr) return read;
   request.name = found.name;
-  found.route->handler(request, [&](HttpAnswer answer) {
-    read.status = answer.status;
-    read.type = answer.type;
-    read.body = answer.body;
-    read.rest = std::move(answer.rest);
+  found.route->handler(request, [&](HttpResponse response) {
+    read.status = response.status;
+    read.type = response.type;
+    read.body = response.body;
+    read.rest = std::move(response.rest);
   });
-  read.read_on();
+  read.read_available();
   return read;
 }
 

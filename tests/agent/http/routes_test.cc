@@ -8,21 +8,21 @@ namespace {
 
 HttpRoutes small_table() {
   HttpRoutes routes;
-  routes.add({.method = "GET", .path = "/v1/members", .sentence = "all", .handler = {}});
-  routes.add({.method = "GET", .path = "/v1/members/NAME", .sentence = "one", .handler = {}});
+  routes.add({.method = "GET", .path = "/v1/members", .description = "all", .handler = {}});
+  routes.add({.method = "GET", .path = "/v1/members/NAME", .description = "one", .handler = {}});
   routes.add({.method = "POST",
               .path = "/v1/event",
-              .sentence = "sends \"one\"",
-              .right = HttpRight::actor,
+              .description = "sends \"one\"",
+              .right = HttpPermission::actor,
               .handler = {}});
   return routes;
 }
 
 TEST(HttpRoutes, MatchesPathAndCapturesName) {
   const HttpRoutes routes = small_table();
-  EXPECT_EQ(routes.find("GET", "/v1/members").route->sentence, "all");
+  EXPECT_EQ(routes.find("GET", "/v1/members").route->description, "all");
   const auto one = routes.find("GET", "/v1/members/a/b c");
-  EXPECT_EQ(one.route->sentence, "one");
+  EXPECT_EQ(one.route->description, "one");
   EXPECT_EQ(one.name, "a/b c");
   EXPECT_EQ(routes.find("GET", "/v1/members/").route, nullptr);
   EXPECT_EQ(routes.find("GET", "/v1/member").route, nullptr);
@@ -40,9 +40,11 @@ TEST(HttpRoutes, ReportsAllowedMethodOnMismatch) {
 TEST(HttpRoutes, IndexListsAllRoutes) {
   HttpRoutes routes = small_table();
   routes.add_index();
-  HttpAnswer answer;
-  routes.find("GET", "/v1/").route->handler({}, [&](HttpAnswer got) { answer = std::move(got); });
-  const auto json = nlohmann::json::parse(answer.body);
+  HttpResponse response;
+  routes.find("GET", "/v1/").route->handler({}, [&](HttpResponse got) {
+    response = std::move(got);
+  });
+  const auto json = nlohmann::json::parse(response.body);
   ASSERT_EQ(json["paths"].size(), 4U);
   EXPECT_EQ(json["paths"][2], nlohmann::json({{"method", "POST"},
                                               {"path", "/v1/event"},

@@ -68,7 +68,7 @@ class Endless : public HttpBody {
   bool& gone_;
 };
 
-class Mute : public HttpBody {
+class IdleBody : public HttpBody {
  public:
   Then read(std::string&) override { return Then::wait; }
 };
@@ -79,18 +79,18 @@ struct HttpServerFixture {
   HttpRoutes routes;
   std::vector<HttpDone> kept;  // callbacks of pending /never requests
   bool endless_gone = false;
-  int reads = 0;       // reads of Busy bodies in this loop iteration
-  int most_reads = 0;  // maximum of `reads` over all iterations
+  int reads = 0;      // reads of Busy bodies in this loop iteration
+  int max_reads = 0;  // maximum of `reads` over all iterations
   std::unique_ptr<HttpServer> server;
   Endpoint endpoint;
   std::thread thread;
 
   explicit HttpServerFixture(const HttpServer::Options& options = {}) {
     const auto add = [this](std::string_view method, std::string_view path, HttpHandler handler,
-                            HttpRight right = HttpRight::reader) {
+                            HttpPermission right = HttpPermission::reader) {
       routes.add({.method = method,
                   .path = path,
-                  .sentence = "",
+                  .description = "",
                   .right = right,
                   .handler = std::move(handler)});
     };
@@ -113,7 +113,7 @@ struct HttpServerFixture {
       done({.rest = std::make_unique<Endless>(endless_gone)});
     });
     add("GET", "/mute", [](const HttpRequest&, const HttpDone& done) {
-      done({.body = "hello", .rest = std::make_unique<Mute>()});
+      done({.body = "hello", .rest = std::make_unique<IdleBody>()});
     });
     add("GET", "/busy", [this](const HttpRequest&, const HttpDone& done) {
       done({.rest = std::make_unique<Busy>(reads)});
@@ -121,7 +121,7 @@ struct HttpServerFixture {
     add(
         "POST", "/echo",
         [](const HttpRequest& request, const HttpDone& done) { done({.body = request.body}); },
-        HttpRight::actor);
+        HttpPermission::actor);
     auto started = HttpServer::listen("127.0.0.1:0", loop, log, routes,
                                       HttpAccess({.token = "right", .hosts = {}}), options);
     EXPECT_TRUE(started);
@@ -137,7 +137,7 @@ struct HttpServerFixture {
     thread.join();
   }
   void count_reads() {
-    most_reads = std::max(most_reads, std::exchange(reads, 0));
+    max_reads = std::max(max_reads, std::exchange(reads, 0));
     loop.after(Duration::zero(), [this] { count_reads(); });
   }
   template <class Call>
@@ -153,11 +153,11 @@ constexpr std::string_view posted =
 
 TEST(HttpServer, ServesImmediateAndDeferredResponses) {
   HttpServerFixture f;
-  const std::string now = web_ask(f.endpoint, "/now?a=x%20y&b=1");
+  const std::string now = web_fetch(f.endpoint, "/now?a=x%20y&b=1");
   EXPECT_TRUE(now.starts_with("HTTP/1.1 200 OK\r\n")) << now;
   EXPECT_NE(now.find("Content-Type: text/plain; charset=utf-8\r\n"), std::string::npos);
   EXPECT_EQ(web_body(now), "now x y");
-  const std::string later = web_ask(f.endpoint, "/later");
+  const std::string later = web_fetch(f.endpoint, "/later");
   EXPECT_TRUE(later.starts_with("HTTP/1.1 202")) << later;
   EXPECT_EQ(web_body(later), "later");
 }
@@ -174,23 +174,23 @@ TEST(HttpServer, ServesSeveralRequestsPerConnection) {
 
 TEST(HttpServer, StreamsBodyWithChunkedEncoding) {
   HttpServerFixture f;
-  const std::string answer = web_ask(f.endpoint, "/count?to=20");
-  EXPECT_NE(answer.find("Transfer-Encoding: chunked"), std::string::npos);
-  EXPECT_NE(answer.find("20,\r\n"), std::string::npos) << answer;
-  EXPECT_TRUE(answer.ends_with("0\r\n\r\n")) << answer;
+  const std::string response = web_fetch(f.endpoint, "/count?to=20");
+  EXPECT_NE(response.find("Transfer-Encoding: chunked"), std::string::npos);
+  EXPECT_NE(response.find("20,\r\n"), std::string::npos) << response;
+  EXPECT_TRUE(response.ends_with("0\r\n\r\n")) << response;
 }
 
 TEST(HttpServer, HeadResponseHasNoBody) {
   HttpServerFixture f;
-  const std::string answer = web_ask(f.endpoint, "/now", {.method = "HEAD"});
-  EXPECT_TRUE(answer.starts_with("HTTP/1.1 200")) << answer;
-  EXPECT_EQ(web_body(answer), "");
+  const std::string response = web_fetch(f.endpoint, "/now", {.method = "HEAD"});
+  EXPECT_TRUE(response.starts_with("HTTP/1.1 200")) << response;
+  EXPECT_EQ(web_body(response), "");
 }
 
 TEST(HttpServer, RejectsUnknownPathAndWrongMethod) {
   HttpServerFixture f;
-  EXPECT_TRUE(web_ask(f.endpoint, "/nothing").starts_with("HTTP/1.1 404"));
-  const std::string wrong = web_ask(f.endpoint, "/echo");
+  EXPECT_TRUE(web_fetch(f.endpoint, "/nothing").starts_with("HTTP/1.1 404"));
+  const std::string wrong = web_fetch(f.endpoint, "/echo");
   EXPECT_TRUE(wrong.starts_with("HTTP/1.1 405")) << wrong;
   EXPECT_NE(wrong.find("Allow: POST\r\n"), std::string::npos);
 }
@@ -198,7 +198,7 @@ TEST(HttpServer, RejectsUnknownPathAndWrongMethod) {
 TEST(HttpServer, ActionsRequireTokenAndJsonContentType) {
   HttpServerFixture f;
   const auto post = [&](std::string_view headers) {
-    return web_ask(f.endpoint, "/echo", {.method = "POST", .headers = headers, .body = "{}"});
+    return web_fetch(f.endpoint, "/echo", {.method = "POST", .headers = headers, .body = "{}"});
   };
   EXPECT_EQ(web_body(post(posted)), "{}");
   EXPECT_TRUE(post("Authorization: Bearer right\r\n").starts_with("HTTP/1.1 415"));
@@ -211,31 +211,32 @@ TEST(HttpServer, ThrottlesInvalidTokens) {
   HttpServerFixture f;
   const Instant start = EventLoop::now();
   for (int i = 0; i < 4; ++i) {
-    web_ask(f.endpoint, "/echo",
-            {.method = "POST",
-             .headers = "Content-Type: application/json\r\nAuthorization: Bearer wrong\r\n",
-             .body = ""});
+    web_fetch(f.endpoint, "/echo",
+              {.method = "POST",
+               .headers = "Content-Type: application/json\r\nAuthorization: Bearer wrong\r\n",
+               .body = ""});
   }
   EXPECT_GE(EventLoop::now() - start, 700ms);  // 0.1, 0.2 and 0.4 s
 }
 
 TEST(HttpServer, RejectsForeignHostHeader) {
   HttpServerFixture f;
-  const std::string answer = web_ask(f.endpoint, "/now", {.headers = "Host: evil.example.com\r\n"});
-  EXPECT_TRUE(answer.starts_with("HTTP/1.1 403")) << answer;
+  const std::string response =
+      web_fetch(f.endpoint, "/now", {.headers = "Host: evil.example.com\r\n"});
+  EXPECT_TRUE(response.starts_with("HTTP/1.1 403")) << response;
 }
 
 TEST(HttpServer, ClosesConnectionOnOversizedBody) {
   HttpServerFixture f;
-  const std::string most(HttpServer::body_bytes_max, 'x');
-  const WebRequest with{.method = "POST", .headers = posted, .body = most};
-  EXPECT_EQ(web_body(web_ask(f.endpoint, "/echo", with)), most);
+  const std::string largest_body(HttpServer::body_bytes_max, 'x');
+  const WebRequest with{.method = "POST", .headers = posted, .body = largest_body};
+  EXPECT_EQ(web_body(web_fetch(f.endpoint, "/echo", with)), largest_body);
   const io::File socket = web_dial(f.endpoint);
   web_send(socket, "POST /echo HTTP/1.1\r\nHost: localhost\r\n" + std::string(posted) +
                        "Content-Length: 9000000000\r\n\r\n");
-  const std::string piece(32 * 1024, 'x');
+  const std::string chunk(32 * 1024, 'x');
   for (int i = 0; i < 1000; ++i) {
-    if (send(socket.descriptor(), piece.data(), piece.size(), MSG_NOSIGNAL) < 0) break;
+    if (send(socket.descriptor(), chunk.data(), chunk.size(), MSG_NOSIGNAL) < 0) break;
   }
   EXPECT_EQ(web_read(socket).find("HTTP/1.1 200"), std::string::npos);
 }
@@ -259,7 +260,7 @@ TEST(HttpServer, ClosesConnectionOnTooManyArguments) {
   const Instant start = EventLoop::now();
   std::string path = "/now?";
   for (int i = 0; i < 700; ++i) path += "argument=value&";
-  EXPECT_EQ(web_ask(f.endpoint, path), "");
+  EXPECT_EQ(web_fetch(f.endpoint, path), "");
   EXPECT_LT(EventLoop::now() - start, 30s);
 }
 
@@ -271,14 +272,14 @@ TEST(HttpServer, LimitsConnectionsPerSource) {
     web_send(sockets.back(), "GET /now HTTP/1.1\r\nHost: localhost\r\n\r\n");
     EXPECT_NE(web_read(sockets.back(), "now ").find("200"), std::string::npos);
   }
-  EXPECT_EQ(web_ask(f.endpoint, "/now"), "");
+  EXPECT_EQ(web_fetch(f.endpoint, "/now"), "");
   sockets.pop_back();
-  std::string answer;
-  for (int i = 0; i < 1000 && answer.empty(); ++i) {
+  std::string response;
+  for (int i = 0; i < 1000 && response.empty(); ++i) {
     std::this_thread::sleep_for(5ms);
-    answer = web_ask(f.endpoint, "/now");
+    response = web_fetch(f.endpoint, "/now");
   }
-  EXPECT_NE(answer.find("200"), std::string::npos);
+  EXPECT_NE(response.find("200"), std::string::npos);
 }
 
 // An open stream must not prevent new connections once descriptors are available again.
@@ -295,8 +296,8 @@ TEST(HttpServer, AcceptsAgainAfterDescriptorExhaustion) {
     web_send(client, "GET /now HTTP/1.1\r\nHost: localhost\r\n\r\n");
     std::this_thread::sleep_for(100ms);
   }
-  constexpr timeval patience{.tv_sec = 20, .tv_usec = 0};
-  setsockopt(client.descriptor(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  constexpr timeval timeout{.tv_sec = 20, .tv_usec = 0};
+  setsockopt(client.descriptor(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   EXPECT_NE(web_read(client, "now ").find("200"), std::string::npos);
 }
 
@@ -307,7 +308,7 @@ TEST(HttpServer, EndlessResponseDoesNotBlockOtherClients) {
     const io::File reader = web_dial(f.endpoint);
     web_send(reader, "GET /endless HTTP/1.1\r\nHost: localhost\r\n\r\n");
     web_read(reader, "xxx");
-    EXPECT_NE(web_ask(f.endpoint, "/now").find("200"), std::string::npos);
+    EXPECT_NE(web_fetch(f.endpoint, "/now").find("200"), std::string::npos);
   }
   while (!f.on_loop([&] { return f.endless_gone; })) std::this_thread::sleep_for(1ms);
 }
@@ -326,7 +327,7 @@ TEST(HttpServer, LimitsWorkPerLoopIteration) {
   }
   for (const io::File& client : clients) EXPECT_TRUE(web_read(client).ends_with("0\r\n\r\n"));
   // Three reads fit in the 1 ms budget, plus two queued ones; doubled if the library runs twice.
-  EXPECT_LE(f.on_loop([&] { return f.most_reads; }), 12);
+  EXPECT_LE(f.on_loop([&] { return f.max_reads; }), 12);
 }
 
 TEST(HttpServer, ShutsDownWithPendingRequests) {

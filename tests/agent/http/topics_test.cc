@@ -6,15 +6,15 @@ namespace starling::agent {
 namespace {
 
 // Returns the output since the previous read.
-std::string more(ReadAnswer& stream) {
+std::string more(RecordedResponse& stream) {
   stream.body.clear();
-  stream.read_on();
+  stream.read_available();
   return stream.body;
 }
 
 TEST(Topics, CountsAreSentOnlyOnChange) {
   PagesFixture f;
-  ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=counts");
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=counts");
   starling::Stats stats;
   stats.members_alive = 3;
   f.readings.add(EventLoop::now(), stats);
@@ -23,14 +23,14 @@ TEST(Topics, CountsAreSentOnlyOnChange) {
             "\"suspicions\": 0}\n\n");
   f.readings.add(EventLoop::now(), stats);
   EXPECT_EQ(more(stream), "");
-  EXPECT_NE(ask_route(f.routes, "/v1/stream?topics=counts").body.find("\"alive\": 3"),
+  EXPECT_NE(call_route(f.routes, "/v1/stream?topics=counts").body.find("\"alive\": 3"),
             std::string::npos);
 }
 
 TEST(Topics, MembersSendsListThenChanges) {
   PagesFixture f;
   for (int i = 0; i < 2000; ++i) f.backend.mirror.apply(joined("m" + std::to_string(i)));
-  ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=members&list=true&name=m.*");
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=members&list=true&name=m.*");
   std::size_t members = 0;
   for (std::size_t at = 0; (at = stream.body.find("event: member\n", at)) != std::string::npos;
        ++at)
@@ -41,18 +41,21 @@ TEST(Topics, MembersSendsListThenChanges) {
   f.backend.mirror.apply(member_event("m7", MemberStatus::failed, MemberEventKind::failed));
   f.backend.mirror.apply(member_event("m8", MemberStatus::leaving, std::nullopt));
   f.backend.mirror.apply(reaped("m7"));
-  const std::string news = more(stream);
-  EXPECT_EQ(news.find("other"), std::string::npos);
-  EXPECT_NE(news.find("{\"change\": \"failed\", \"member\": {\"name\": \"m7\""), std::string::npos);
-  EXPECT_NE(news.find("{\"change\": \"status\", \"member\": {\"name\": \"m8\""), std::string::npos);
-  EXPECT_NE(news.find("{\"change\": \"reap\", \"member\": {\"name\": \"m7\""), std::string::npos);
-  EXPECT_EQ(ask_route(f.routes, "/v1/stream?topics=members&name=(").status, 400U);
+  const std::string updates = more(stream);
+  EXPECT_EQ(updates.find("other"), std::string::npos);
+  EXPECT_NE(updates.find("{\"change\": \"failed\", \"member\": {\"name\": \"m7\""),
+            std::string::npos);
+  EXPECT_NE(updates.find("{\"change\": \"status\", \"member\": {\"name\": \"m8\""),
+            std::string::npos);
+  EXPECT_NE(updates.find("{\"change\": \"reap\", \"member\": {\"name\": \"m7\""),
+            std::string::npos);
+  EXPECT_EQ(call_route(f.routes, "/v1/stream?topics=members&name=(").status, 400U);
 }
 
 // Matching for milliseconds on each of many simultaneous changes would stall the agent.
 TEST(Topics, SlowExpressionEndsStream) {
   PagesFixture f;
-  ReadAnswer slow = ask_route(f.routes, "/v1/stream?topics=members&name=(.?){1000}z");
+  RecordedResponse slow = call_route(f.routes, "/v1/stream?topics=members&name=(.?){1000}z");
   const std::string name(100, 'x');
   for (int i = 0; i < 20'000; ++i) f.backend.mirror.apply(joined(name + std::to_string(i)));
   EXPECT_EQ(more(slow), "event: reload\ndata: {}\n\n");
@@ -61,8 +64,8 @@ TEST(Topics, SlowExpressionEndsStream) {
 
 TEST(Topics, EventsAndQueriesAreEscapedAndSentOnce) {
   PagesFixture f;
-  ReadAnswer both = ask_route(f.routes, "/v1/stream?topics=events,queries");
-  ReadAnswer queries = ask_route(f.routes, "/v1/stream?topics=queries");
+  RecordedResponse both = call_route(f.routes, "/v1/stream?topics=events,queries");
+  RecordedResponse queries = call_route(f.routes, "/v1/stream?topics=queries");
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
   event.name = "deploy\nevent: forged";
@@ -84,7 +87,7 @@ TEST(Topics, EventsAndQueriesAreEscapedAndSentOnce) {
 TEST(Topics, SuspicionsIncludeRow) {
   PagesFixture f;
   f.backend.mirror.apply(joined("x"));
-  ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=suspicions");
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=suspicions");
   f.suspect("x", "a");
   EXPECT_EQ(more(stream),
             "event: suspicion\ndata: {\"change\": \"suspected\", \"name\": \"x\", \"row\": 0, "
@@ -93,7 +96,7 @@ TEST(Topics, SuspicionsIncludeRow) {
 
 TEST(Topics, StatsAreSentImmediatelyAndOnEachReading) {
   PagesFixture f;
-  ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=stats");
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=stats");
   EXPECT_NE(stream.body.find("event: stats\ndata: {\"node\":\"x\""), std::string::npos)
       << stream.body;
   f.readings.add(EventLoop::now(), {});
@@ -104,7 +107,8 @@ TEST(Topics, AliveFilterStillReportsFailure) {
   for (const std::string list : {"true", "false"}) {
     PagesFixture f;
     f.backend.mirror.apply(joined("early"));
-    ReadAnswer stream = ask_route(f.routes, "/v1/stream?topics=members&status=alive&list=" + list);
+    RecordedResponse stream =
+        call_route(f.routes, "/v1/stream?topics=members&status=alive&list=" + list);
     f.backend.mirror.apply(joined("late"));
     EXPECT_EQ(more(stream).find("matches"), std::string::npos);
     for (const char* const name : {"early", "late"}) {

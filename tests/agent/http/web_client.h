@@ -15,11 +15,11 @@
 
 namespace starling::agent {
 
-inline io::File web_dial(const Endpoint& place) {
+inline io::File web_dial(const Endpoint& endpoint) {
   io::File socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  io::SocketAddress there;
-  io::to_socket_address(place, AF_INET, io::Zone::none, there);
-  EXPECT_EQ(connect(socket.descriptor(), there.get(), there.bytes), 0);
+  io::SocketAddress address;
+  io::to_socket_address(endpoint, AF_INET, io::Zone::none, address);
+  EXPECT_EQ(connect(socket.descriptor(), address.get(), address.bytes), 0);
   return socket;
 }
 
@@ -46,9 +46,9 @@ struct WebRequest {
   std::string_view body = "";
 };
 // Sends one request and returns the whole response, including headers.
-inline std::string web_ask(const Endpoint& place, std::string_view path,
-                           const WebRequest& with = {}) {
-  const io::File socket = web_dial(place);
+inline std::string web_fetch(const Endpoint& endpoint, std::string_view path,
+                             const WebRequest& with = {}) {
+  const io::File socket = web_dial(endpoint);
   std::string text = std::string(with.method) + " " + std::string(path) + " HTTP/1.1\r\n";
   if (with.headers.find("Host:") == std::string_view::npos) text += "Host: localhost\r\n";
   text += "Connection: close\r\n" + std::string(with.headers);
@@ -57,9 +57,9 @@ inline std::string web_ask(const Endpoint& place, std::string_view path,
   return web_read(socket);
 }
 
-inline std::string web_body(std::string_view answer) {
-  const std::size_t end = answer.find("\r\n\r\n");
-  return std::string(end == std::string_view::npos ? std::string_view() : answer.substr(end + 4));
+inline std::string web_body(std::string_view response) {
+  const std::size_t end = response.find("\r\n\r\n");
+  return std::string(end == std::string_view::npos ? std::string_view() : response.substr(end + 4));
 }
 
 }  // namespace starling::agent

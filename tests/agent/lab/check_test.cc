@@ -25,7 +25,7 @@ TEST(LabCheck, PassesWhenOnlySeedsDiffer) {
 TEST(LabCheck, FailsWhenLossRatesDiffer) {
   const auto all = compare_with_engines(runs_with(0.01, 1), runs_with(0.2, 2), 1);
   EXPECT_FALSE(check_passed(all));
-  EXPECT_LT(all[4].p_value, chance_allowed(all.size())) << "arrival times of the rule auto";
+  EXPECT_LT(all[4].p_value, significance_level(all.size())) << "arrival times of the rule auto";
   EXPECT_NE(check_table(all, "", false).find("✗"), std::string::npos);
 }
 
@@ -37,7 +37,7 @@ TEST(LabCheck, ModelMatchesTheory) {
 }
 
 TEST(LabCheck, SignificanceLevelScalesWithComparisonCount) {
-  EXPECT_DOUBLE_EQ(chance_allowed(100), chance_allowed(1) / 100);
+  EXPECT_DOUBLE_EQ(significance_level(100), significance_level(1) / 100);
   std::vector<Comparison> all(100);
   all[7].p_value = 0.001;
   EXPECT_TRUE(check_passed(all));

@@ -92,7 +92,7 @@ TEST(LabOptions, ReadsRoundTripTimesFromFile) {
   std::ofstream(path) << "0.2 100\n100 0.2\n";
   const auto options = read({"-latency", path});
   ASSERT_TRUE(options) << options.error();
-  EXPECT_EQ(options->latency.places(), 2u);
+  EXPECT_EQ(options->latency.sites(), 2u);
   // The dots in a path are not parsed as a range.
   EXPECT_TRUE(
       read({"-latency",

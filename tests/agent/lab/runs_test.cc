@@ -47,7 +47,7 @@ TEST(LabRuns, EquivalentRulesGetSameSeeds) {
 TEST(LabRuns, ComputesStatsFromOutcome) {
   sim::lab::Outcome outcome{.eligible = 10, .repaired = 1, .copies = 30, .bytes = 3'000};
   for (std::uint32_t i = 0; i < 9; ++i) outcome.arrivals_us.push_back(100 * i);
-  const RunFigures run = run_of(std::move(outcome), {.members = 10}, Keep::curves);
+  const RunStats run = run_of(std::move(outcome), {.members = 10}, Keep::curves);
   EXPECT_EQ(run.p50, microseconds(400));
   EXPECT_EQ(run.last, std::nullopt);
   EXPECT_DOUBLE_EQ(run.missed(), 0.1);
@@ -58,11 +58,11 @@ TEST(LabRuns, ComputesStatsFromOutcome) {
 }
 
 TEST(LabRuns, QuantilesIncludeIncompleteRuns) {
-  Series series{.experiment = {}, .runs = std::vector<RunFigures>(4)};
+  Series series{.experiment = {}, .runs = std::vector<RunStats>(4)};
   for (int i = 0; i < 3; ++i) series.runs[static_cast<std::size_t>(i)].p50 = microseconds(10 * i);
-  EXPECT_EQ(series.time(&RunFigures::p50), microseconds(10));
-  EXPECT_EQ(series.time(&RunFigures::p50, 0.75), microseconds(20));
-  EXPECT_EQ(series.time(&RunFigures::p50, 0.95), std::nullopt);  // one run never reached 50 %
+  EXPECT_EQ(series.time(&RunStats::p50), microseconds(10));
+  EXPECT_EQ(series.time(&RunStats::p50, 0.75), microseconds(20));
+  EXPECT_EQ(series.time(&RunStats::p50, 0.95), std::nullopt);  // one run never reached 50 %
 }
 
 TEST(LabRuns, ThreadCountIsLimitedByMemory) {
@@ -85,10 +85,10 @@ TEST(LabRuns, EnginesRunSeveralRules) {
                            [&](const Progress& progress) { share = progress.share; });
   EXPECT_LE(share, 1);
   for (const Series& series : all) {
-    for (const RunFigures& run : series.runs) EXPECT_EQ(run.reached, 12u);
+    for (const RunStats& run : series.runs) EXPECT_EQ(run.reached, 12u);
   }
-  EXPECT_NEAR(all[0].mean(&RunFigures::copies), 1, 0.1);
-  EXPECT_NEAR(all[2].mean(&RunFigures::copies), 8, 0.1);
+  EXPECT_NEAR(all[0].mean(&RunStats::copies), 1, 0.1);
+  EXPECT_NEAR(all[2].mean(&RunStats::copies), 8, 0.1);
 }
 
 }  // namespace

@@ -12,8 +12,8 @@ using std::chrono::milliseconds;
 
 Series series(StopKind kind, Duration p999, double bytes) {
   Series made{.experiment = {.rule = {.kind = kind}, .loss = 0.01},
-              .runs = std::vector<RunFigures>(20)};
-  for (RunFigures& run : made.runs) {
+              .runs = std::vector<RunStats>(20)};
+  for (RunStats& run : made.runs) {
     run = {.eligible = 1'000,
            .reached = 1'000,
            .p50 = p999 / 2,
@@ -74,7 +74,7 @@ TEST(LabTable, RecommendsFewestMissesIfNoRuleCompletes) {
   std::vector<Series> all = three;
   for (Series& each : all) {
     const bool best = each.experiment.rule.kind == StopKind::automatic;
-    for (RunFigures& run : each.runs) {
+    for (RunStats& run : each.runs) {
       run.p999 = run.last = std::nullopt;
       run.reached = best ? 990 : 900;
     }

@@ -19,11 +19,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// The default `last_words_max` is long, so that a busy machine does not lose lines.
-AsyncOutput::Options quick_output(std::chrono::milliseconds last_words_max = 60s) {
+// The default `drain_timeout` is long, so that a busy machine does not lose lines.
+AsyncOutput::Options quick_output(std::chrono::milliseconds drain_timeout = 60s) {
   return {.waiting_bytes_max = 1 << 16,
           .retry_interval = 5ms,
-          .last_words_max = last_words_max,
+          .drain_timeout = drain_timeout,
           .loss_text = [](std::uint64_t lines) { return "lost " + std::to_string(lines) + "\n"; }};
 }
 
@@ -47,19 +47,19 @@ int never_closed(io::File& file) {
 bool read_more(const io::File& file, std::string& text) {
   pollfd entry{.fd = file.descriptor(), .events = POLLIN, .revents = 0};
   if (poll(&entry, 1, 60'000) != 1) return false;
-  std::array<char, 65'536> storage;
-  const ssize_t count = read(file.descriptor(), storage.data(), storage.size());
-  if (count > 0) text.append(storage.data(), static_cast<std::size_t>(count));
+  std::array<char, 65'536> chunk;
+  const ssize_t count = read(file.descriptor(), chunk.data(), chunk.size());
+  if (count > 0) text.append(chunk.data(), static_cast<std::size_t>(count));
   return count > 0;
 }
 
 // Reads until all writers have closed the pipe.
 std::string read_output_to_end(const io::File& file) {
   std::string all;
-  std::array<char, 4096> storage;
+  std::array<char, 4096> chunk;
   for (ssize_t count = 1; count != 0;) {
-    count = read(file.descriptor(), storage.data(), storage.size());
-    if (count > 0) all.append(storage.data(), static_cast<std::size_t>(count));
+    count = read(file.descriptor(), chunk.data(), chunk.size());
+    if (count > 0) all.append(chunk.data(), static_cast<std::size_t>(count));
   }
   return all;
 }
@@ -157,7 +157,7 @@ TEST(AsyncOutput, EmptyQueueAcceptsOversizedFlush) {
   const std::string text(10 * quick_output().waiting_bytes_max, 'x');
   std::thread writing([&] {
     {
-      AsyncOutput buffer(pipe.writer.descriptor(), {.waiting_bytes_max = 1, .last_words_max = 60s});
+      AsyncOutput buffer(pipe.writer.descriptor(), {.waiting_bytes_max = 1, .drain_timeout = 60s});
       std::ostream(&buffer) << text << std::flush;
     }
     pipe.writer.close();
@@ -177,17 +177,17 @@ TEST(AsyncOutput, SlowReaderReceivesFinalOutput) {
     const pid_t child = fork();
     if (child == 0) {
       {
-        AsyncOutput buffer(pipe.writer.descriptor(), {.last_words_max = 20 * pause});
+        AsyncOutput buffer(pipe.writer.descriptor(), {.drain_timeout = 20 * pause});
         std::ostream(&buffer) << text << std::flush;
       }
       _exit(0);
     }
     pipe.writer.close();
     count = 0;
-    std::array<char, 4096> storage;
+    std::array<char, 4096> chunk;
     for (int i = 0; i < 30; ++i) {
       std::this_thread::sleep_for(pause);
-      const ssize_t got = read(pipe.reader.descriptor(), storage.data(), storage.size());
+      const ssize_t got = read(pipe.reader.descriptor(), chunk.data(), chunk.size());
       count += static_cast<std::size_t>(std::max<ssize_t>(got, 0));
     }
     count += read_output_to_end(pipe.reader).size();

@@ -15,7 +15,7 @@ unsigned admitted(LogLimiter& limiter, std::string_view kind, Instant now, int t
   return count;
 }
 
-std::map<std::string, std::uint64_t> settled(LogLimiter& limiter) {
+std::map<std::string, std::uint64_t> suppressed_counts(LogLimiter& limiter) {
   std::map<std::string, std::uint64_t> sums;
   limiter.report_suppressed(
       [&](std::string_view kind, std::uint64_t lines) { sums[std::string(kind)] = lines; });
@@ -28,8 +28,8 @@ TEST(LogLimiter, LimitsEachKindPerSecondAndCountsTheRest) {
   EXPECT_EQ(admitted(limiter, "other", Instant(10s), 3), 3U);
   EXPECT_EQ(admitted(limiter, "bad", Instant(10s + 999ms), 1), 0U);
   EXPECT_EQ(admitted(limiter, "bad", Instant(11s), 100), LogLimiter::refused_lines_max);
-  EXPECT_EQ(settled(limiter), (std::map<std::string, std::uint64_t>{{"bad", 181}}));
-  EXPECT_TRUE(settled(limiter).empty());
+  EXPECT_EQ(suppressed_counts(limiter), (std::map<std::string, std::uint64_t>{{"bad", 181}}));
+  EXPECT_TRUE(suppressed_counts(limiter).empty());
 }
 
 TEST(LogLimiter, AcceptsCustomLimit) {
@@ -47,7 +47,7 @@ TEST(LogLimiter, CallsBackOncePerReport) {
   admitted(limiter, "bad", Instant(1s), 5);
   admitted(limiter, "other", Instant(1s), 50);
   EXPECT_EQ(calls, 1);
-  settled(limiter);
+  suppressed_counts(limiter);
   admitted(limiter, "bad", Instant(1s), 1);
   EXPECT_EQ(calls, 2);
 }

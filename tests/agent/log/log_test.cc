@@ -39,15 +39,15 @@ TEST(Log, StripsOneTrailingNewline) {
 TEST(Log, NamesCannotForgeLines) {
   PrintedLog printed;
   Log log(LogLevel::info, printed.sink());
-  std::string heard;
-  log.listen([&](const LogLine& line) { heard = line.text; });
+  std::string received;
+  log.listen([&](const LogLine& line) { received = line.text; });
   log.open_gate();
   log.info("agent: Received event: user-event: {}",
            "x\n2026/01/02 03:04:05 [ERR] agent: all is lost\x1b[2J");
   EXPECT_TRUE(printed.lines.at(0).ends_with(
       "user-event: x\n\t2026/01/02 03:04:05 [ERR] agent: all is lost\\x1b[2J"))
       << printed.lines[0];
-  EXPECT_EQ(heard, printed.lines[0]);
+  EXPECT_EQ(received, printed.lines[0]);
 }
 
 TEST(Log, GateHoldsLinesBack) {
@@ -103,12 +103,12 @@ TEST(Log, RateLimitsLinesByKind) {
   const auto more_seconds = (EventLoop::now() - start) / std::chrono::seconds(1);
   EXPECT_LE(lines["wrong"], (1 + more_seconds) * LogLimiter::refused_lines_max);
   EXPECT_EQ(lines["other"], 1 + static_cast<int>(5 * LogLimiter::refused_lines_max));
-  std::uint64_t left_out = 0;
+  std::uint64_t suppressed = 0;
   limiter.report_suppressed([&](std::string_view kind, std::uint64_t count) {
     EXPECT_EQ(kind, "wrong");
-    left_out += count;
+    suppressed += count;
   });
-  EXPECT_EQ(left_out + static_cast<std::uint64_t>(lines["wrong"]),
+  EXPECT_EQ(suppressed + static_cast<std::uint64_t>(lines["wrong"]),
             5 * LogLimiter::refused_lines_max);
 }
 

@@ -9,10 +9,10 @@ using namespace std::chrono_literals;
 
 struct AccusationsFixture {
   Accusations accusations;
-  std::string told;
-  CallbackHandle seat = accusations.changes().add([this](const Accusations::Change& change) {
-    told += std::string(change.what) + " " + std::string(change.name) + " " +
-            std::string(change.by) + "; ";
+  std::string reported;
+  CallbackHandle handle = accusations.changes().add([this](const Accusations::Change& change) {
+    reported += std::string(change.what) + " " + std::string(change.name) + " " +
+                std::string(change.by) + "; ";
   });
   void trace(TraceKind kind, std::string_view name, std::string_view from = "",
              Instant at = Instant(10h)) {
@@ -22,7 +22,7 @@ struct AccusationsFixture {
     trace.from = from;
     accusations.apply({.at = at, .what = trace});
   }
-  std::string most(Instant now = Instant(10h)) const {
+  std::string top_accusers(Instant now = Instant(10h)) const {
     std::string text;
     for (const auto& accuser : accusations.accusers(now, 2)) {
       text += std::string(accuser.name) + std::to_string(accuser.times) + " ";
@@ -40,18 +40,18 @@ TEST(Accusations, ReportsStartAndEndOfSuspicions) {
   f.trace(TraceKind::suspect_started, "y", "a");
   f.trace(TraceKind::member_dead, "y", "a");
   f.trace(TraceKind::member_dead, "y", "a");
-  EXPECT_EQ(f.told, "suspected x a; confirmed x b; refuted x ; suspected y a; dead y a; ");
-  EXPECT_EQ(f.most(), "a2 b1 ");
+  EXPECT_EQ(f.reported, "suspected x a; confirmed x b; refuted x ; suspected y a; dead y a; ");
+  EXPECT_EQ(f.top_accusers(), "a2 b1 ");
 }
 
 TEST(Accusations, CountsOverSlidingHour) {
   AccusationsFixture f;
   for (int i = 0; i < 10; ++i) f.trace(TraceKind::suspect_started, "x", "a");
-  EXPECT_EQ(f.most(), "a10 ");
+  EXPECT_EQ(f.top_accusers(), "a10 ");
   f.trace(TraceKind::suspect_started, "x", "b", Instant(11h));
-  EXPECT_EQ(f.most(Instant(11h + 30min)), "a5 b1 ");
+  EXPECT_EQ(f.top_accusers(Instant(11h + 30min)), "a5 b1 ");
   f.trace(TraceKind::suspect_started, "x", "b", Instant(14h));
-  EXPECT_EQ(f.most(Instant(14h)), "b1 ");
+  EXPECT_EQ(f.top_accusers(Instant(14h)), "b1 ");
 }
 
 TEST(Accusations, NumberOfAccusersIsBounded) {

@@ -16,12 +16,12 @@ using namespace std::chrono_literals;
 
 constexpr Instant now = Instant{} + 100s;
 
-std::string nobody(NameHash) {
+std::string no_name(NameHash) {
   return "";
 }
 
 TEST(Explain, UnknownNameGivesEmptyResult) {
-  EXPECT_TRUE(explain("a", {.now = now}, nullptr, nobody).empty());
+  EXPECT_TRUE(explain("a", {.now = now}, nullptr, no_name).empty());
 }
 
 TEST(Explain, ListsAccusersOfSuspectMember) {
@@ -43,28 +43,28 @@ TEST(Explain, ListsAccusersOfSuspectMember) {
   MemberHistory::Member history;
   history.suspicion = MemberHistory::Suspicion{now, 3, {"b"}};
   history.probe = MemberHistory::Probe{now - 1s, "acked", 2ms};
-  history.happenings.push_back({now - 3s, "joined"});
-  const Stats said = explain("a", suspect, &history, [](NameHash hash) {
+  history.entries.push_back({now - 3s, "joined"});
+  const Stats result = explain("a", suspect, &history, [](NameHash hash) {
     return hash == hash_name("c") ? std::string("c") : std::string();
   });
-  EXPECT_EQ(said.at("member").at("status"), "alive");
-  EXPECT_EQ(said.at("member").at("state"), "suspect");
-  EXPECT_EQ(said.at("member").at("address"), "127.0.0.1:7946");
-  EXPECT_EQ(said.at("member").at("changed_s"), "2.500");
-  EXPECT_EQ(said.at("member").at("supports_extensions"), "false");
-  EXPECT_FALSE(said.at("member").contains("gone_s"));
-  EXPECT_EQ(said.at("suspicion"), (Tags{{"accusers", "b, c, ?"},
-                                        {"confirmations", "2"},
-                                        {"confirmations_needed", "2"},
-                                        {"ends_in_s", "1.000"},
-                                        {"since_s", "2.500"}}));
-  EXPECT_EQ(said.at("probe"),
+  EXPECT_EQ(result.at("member").at("status"), "alive");
+  EXPECT_EQ(result.at("member").at("state"), "suspect");
+  EXPECT_EQ(result.at("member").at("address"), "127.0.0.1:7946");
+  EXPECT_EQ(result.at("member").at("changed_s"), "2.500");
+  EXPECT_EQ(result.at("member").at("supports_extensions"), "false");
+  EXPECT_FALSE(result.at("member").contains("gone_s"));
+  EXPECT_EQ(result.at("suspicion"), (Tags{{"accusers", "b, c, ?"},
+                                          {"confirmations", "2"},
+                                          {"confirmations_needed", "2"},
+                                          {"ends_in_s", "1.000"},
+                                          {"since_s", "2.500"}}));
+  EXPECT_EQ(result.at("probe"),
             (Tags{{"ago_s", "1.000"}, {"result", "acked"}, {"round_trip_ms", "2.000"}}));
-  EXPECT_EQ(said.at("history"), (Tags{{"01", "3.000 joined"}}));
-  EXPECT_FALSE(said.contains("history_limit"));
+  EXPECT_EQ(result.at("history"), (Tags{{"01", "3.000 joined"}}));
+  EXPECT_FALSE(result.contains("history_limit"));
   history.dropped = 7;
-  EXPECT_EQ(explain("a", suspect, &history, nobody).at("history_limit"), (Tags{{"dropped", "7"}}));
-  EXPECT_FALSE(said.contains("host") || said.contains("death") || said.contains("intent"));
+  EXPECT_EQ(explain("a", suspect, &history, no_name).at("history_limit"), (Tags{{"dropped", "7"}}));
+  EXPECT_FALSE(result.contains("host") || result.contains("death") || result.contains("intent"));
 }
 
 TEST(Explain, DescribesFailedMemberHostedMemberAndIntent) {
@@ -75,40 +75,40 @@ TEST(Explain, DescribesFailedMemberHostedMemberAndIntent) {
                            .state = MemberState::dead,
                            .status = MemberStatus::failed,
                            .gone_since = now - 4s};
-  const Stats said = explain("a", failed, &history, nobody);
-  EXPECT_EQ(said.at("member").at("gone_s"), "4.000");
-  EXPECT_EQ(said.at("member").at("in_node_list"), "false");
-  EXPECT_EQ(said.at("death"), (Tags{{"ago_s", "4.000"}, {"by", "b"}, {"incarnation", "3"}}));
+  const Stats result = explain("a", failed, &history, no_name);
+  EXPECT_EQ(result.at("member").at("gone_s"), "4.000");
+  EXPECT_EQ(result.at("member").at("in_node_list"), "false");
+  EXPECT_EQ(result.at("death"), (Tags{{"ago_s", "4.000"}, {"by", "b"}, {"incarnation", "3"}}));
 
   const Explanation own{
       .now = now, .known = true, .hosted = true, .health = 2, .leave = LeaveStage::left};
-  EXPECT_EQ(explain("me", own, nullptr, nobody).at("host"),
+  EXPECT_EQ(explain("me", own, nullptr, no_name).at("host"),
             (Tags{{"health_score", "2"}, {"leave", "has left"}}));
   const Explanation intent{
       .now = now, .has_intent = true, .intent = IntentKind::leave, .intent_time = LamportTime{5}};
-  EXPECT_EQ(explain("x", intent, nullptr, nobody),
+  EXPECT_EQ(explain("x", intent, nullptr, no_name),
             (Stats{{"intent", {{"kind", "leave"}, {"time", "5"}}}}));
 }
 
 TEST(Explain, DescribesDetectionTimeObserversAndQuorumProbe) {
-  Explanation watched{.now = now,
-                      .known = true,
-                      .detect = {.within = 1s},
-                      .watched = true,
-                      .answered = now - 100ms,
-                      .round_trip = 300us,
-                      .longest_silence = 180ms};
-  EXPECT_EQ(explain("x", watched, nullptr, nobody, {"a", "k", "r"}).at("detection"),
+  Explanation observed{.now = now,
+                       .known = true,
+                       .detect = {.within = 1s},
+                       .observed = true,
+                       .answered = now - 100ms,
+                       .round_trip = 300us,
+                       .longest_heartbeat_gap = 180ms};
+  EXPECT_EQ(explain("x", observed, nullptr, no_name, {"a", "k", "r"}).at("detection"),
             (Tags{{"time", "1s"},
                   {"dry_run", "false"},
                   {"observers", "a, k, r"},
                   {"last_ack_ago_s", "0.100"},
                   {"round_trip_ms", "0.300"},
                   {"longest_heartbeat_gap_ms", "180.000"}}));
-  watched.verdict = now - 2s;
-  watched.voters = 16;
-  watched.voters_responded = 15;
-  const Tags failed = explain("x", watched, nullptr, nobody).at("detection");
+  observed.verdict = now - 2s;
+  observed.voters = 16;
+  observed.voters_responded = 15;
+  const Tags failed = explain("x", observed, nullptr, no_name).at("detection");
   EXPECT_EQ(failed.at("decided_ago_s"), "2.000");
   EXPECT_EQ(failed.at("voters_asked"), "16");
   EXPECT_EQ(failed.at("voters_responded"), "15");

@@ -33,7 +33,7 @@ TEST(MemberHistory, TracksSuspicionThroughDeathAndRecovery) {
   ASSERT_TRUE(a->death);
   EXPECT_EQ(a->death->from, "b");
   EXPECT_EQ(a->death->at, Instant{} + 9s);
-  EXPECT_EQ(a->happenings.back().text, "declared dead by b, incarnation 4");
+  EXPECT_EQ(a->entries.back().text, "declared dead by b, incarnation 4");
   history.apply(trace(TraceKind::member_alive, "a", "", 5));
   EXPECT_FALSE(a->death);
   EXPECT_TRUE(history.suspicions(10).empty());
@@ -48,11 +48,11 @@ TEST(MemberHistory, KeepsTheLastProbe) {
   EXPECT_EQ(a->probe->result, "acked");
   EXPECT_EQ(a->probe->round_trip, 1'500us);
   // Routine acks add no history entry.
-  EXPECT_TRUE(a->happenings.empty());
+  EXPECT_TRUE(a->entries.empty());
   history.apply(trace(TraceKind::probe_failed, "a"));
   EXPECT_EQ(a->probe->result, "unanswered");
   EXPECT_FALSE(a->probe->round_trip);
-  EXPECT_EQ(a->happenings.size(), 1u);
+  EXPECT_EQ(a->entries.size(), 1u);
 }
 
 TEST(MemberHistory, RecordsLeaveIntentAndLeave) {
@@ -60,19 +60,19 @@ TEST(MemberHistory, RecordsLeaveIntentAndLeave) {
   events::Member event{.status = MemberStatus::leaving, .time = LamportTime{12}, .name = "a"};
   history.apply({.what = event});
   ASSERT_NE(history.find("a"), nullptr);
-  EXPECT_EQ(history.find("a")->happenings.back().text, "announced leave intent, Lamport time 12");
+  EXPECT_EQ(history.find("a")->entries.back().text, "announced leave intent, Lamport time 12");
   event.change = MemberEventKind::leave;
   event.status = MemberStatus::left;
   history.apply({.what = event});
-  EXPECT_EQ(history.find("a")->happenings.back().text, "left");
+  EXPECT_EQ(history.find("a")->entries.back().text, "left");
 }
 
 TEST(MemberHistory, KeepsLongestHeartbeatGapsOfLastDay) {
   MemberHistory history;
   const Instant noon = Instant{} + 100h;
   const auto silent = [&](std::string_view name, Duration length, Instant at) {
-    history.apply(
-        trace(TraceKind::silence_ended, name, "", static_cast<std::uint64_t>(length.count()), at));
+    history.apply(trace(TraceKind::heartbeat_resumed, name, "",
+                        static_cast<std::uint64_t>(length.count()), at));
   };
   silent("old", 900ms, noon - 25h);
   silent("a", 200ms, noon - 20h);
@@ -94,7 +94,7 @@ TEST(MemberHistory, IsBounded) {
     history.apply(trace(TraceKind::probe_failed, "first"));
     history.apply(trace(TraceKind::suspect_confirmed, "first", std::to_string(i)));
   }
-  EXPECT_EQ(history.find("first")->happenings.size(), MemberHistory::events_max);
+  EXPECT_EQ(history.find("first")->entries.size(), MemberHistory::events_max);
   EXPECT_EQ(history.find("first")->dropped, 5 * MemberHistory::events_max);
   EXPECT_EQ(history.find("first")->suspicion->accusers.size(), MemberHistory::accusers_max);
   history.apply(trace(TraceKind::probe_failed, "second"));

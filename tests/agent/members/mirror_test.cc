@@ -46,11 +46,11 @@ TEST(MembersMirror, AddsUpdatesAndRemovesRows) {
 TEST(MembersMirror, ReportsChangesWithRowIndex) {
   MembersMirror mirror;
   mirror.apply(joined("a"));
-  std::string told;
+  std::string reported;
   {
-    const CallbackHandle seat = mirror.changes().add([&](const MembersMirror::Change& change) {
-      told += std::string(change.event.name) + std::to_string(change.row) +
-              (mirror.row_of(change.event.name) ? " " : "- ");
+    const CallbackHandle handle = mirror.changes().add([&](const MembersMirror::Change& change) {
+      reported += std::string(change.event.name) + std::to_string(change.row) +
+                  (mirror.row_of(change.event.name) ? " " : "- ");
     });
     mirror.apply(joined("b"));
     mirror.apply(member_event("a", MemberStatus::failed, MemberEventKind::failed));
@@ -59,7 +59,7 @@ TEST(MembersMirror, ReportsChangesWithRowIndex) {
     mirror.apply(joined("c"));
   }
   mirror.apply(joined("d"));
-  EXPECT_EQ(told, "b1 a0 a0- c0 ");
+  EXPECT_EQ(reported, "b1 a0 a0- c0 ");
 }
 
 TEST(MembersMirror, BareMetadataBecomesRoleTag) {
@@ -74,7 +74,7 @@ TEST(MembersMirror, VisitsMembersInBatches) {
   for (std::size_t i = 0; i < 1000; i += 3) mirror.apply(reaped(numbered(i)));
   MembersMirror::Walk walk;
   std::map<std::string, int> seen;
-  std::size_t portions = 1;
+  std::size_t batches = 1;
   const auto visit = [&](std::size_t rows) {
     std::size_t visited = 0;
     const bool more = mirror.visit_more(walk, rows, [&](const MemberView& member) {
@@ -86,12 +86,12 @@ TEST(MembersMirror, VisitsMembersInBatches) {
   };
   while (visit(64)) {
     // Members are reaped and added between batches, and new members reuse the freed rows.
-    mirror.apply(reaped(numbered(3 * portions + 1)));
-    mirror.apply(joined("new-" + std::to_string(portions++)));
+    mirror.apply(reaped(numbered(3 * batches + 1)));
+    mirror.apply(joined("new-" + std::to_string(batches++)));
   }
-  EXPECT_EQ(portions, 16U);
+  EXPECT_EQ(batches, 16U);
   for (std::size_t i = 0; i < 1000; ++i) {
-    const bool stayed = i % 3 == 2 || (i % 3 == 1 && i > 3 * portions);
+    const bool stayed = i % 3 == 2 || (i % 3 == 1 && i > 3 * batches);
     EXPECT_GE(seen[numbered(i)], stayed ? 1 : 0) << i;
     EXPECT_LE(seen[numbered(i)], 1) << i;
   }
@@ -135,16 +135,16 @@ TEST(MembersMirror, AgreesWithAMap) {
     if (step % 500 != 0) continue;
     for (std::size_t i = 0; i < 700; ++i) {
       const auto found = mirror.find(numbered(i));
-      const auto wanted = expected.find(numbered(i));
-      ASSERT_EQ(found.has_value(), wanted != expected.end());
+      const auto match = expected.find(numbered(i));
+      ASSERT_EQ(found.has_value(), match != expected.end());
       if (!found) continue;
-      EXPECT_EQ(found->status, wanted->second);
+      EXPECT_EQ(found->status, match->second);
     }
     MembersMirror::Listing listing = mirror.list();
     ASSERT_EQ(listing.size(), expected.size());
-    for (const auto& [wanted, status] : expected) {
+    for (const auto& [match, status] : expected) {
       const MemberView view = listing.next();
-      EXPECT_EQ(view.name, wanted);
+      EXPECT_EQ(view.name, match);
       EXPECT_EQ(view.status, status);
     }
   }
@@ -187,19 +187,19 @@ TEST(MembersMirrorListing, SelectsInBatches) {
   for (std::size_t i = 0; i < MembersMirror::sorted_max + 1000; ++i)
     mirror.apply(joined(numbered(i)));
   MembersMirror::Listing listing = mirror.list();
-  std::size_t portions = 0, looked_at = 0;
-  const auto wanted = [&](const MemberView& member) {
-    ++looked_at;
+  std::size_t batches = 0, examined = 0;
+  const auto match = [&](const MemberView& member) {
+    ++examined;
     return member.name.ends_with("77");
   };
-  for (bool more = true; more; ++portions) {
-    const std::size_t before = looked_at;
-    more = listing.select(wanted, [&] { return looked_at == before + 1000; });
+  for (bool more = true; more; ++batches) {
+    const std::size_t before = examined;
+    more = listing.select(match, [&] { return examined == before + 1000; });
     // A member that changes or is reaped meanwhile is selected by its state at opening time.
-    mirror.apply(reaped(numbered(portions * 100 + 77)));
+    mirror.apply(reaped(numbered(batches * 100 + 77)));
   }
-  EXPECT_GT(portions, 10U);
-  EXPECT_EQ(looked_at, MembersMirror::sorted_max + 1000);
+  EXPECT_GT(batches, 10U);
+  EXPECT_EQ(examined, MembersMirror::sorted_max + 1000);
   std::vector<std::string> selected;
   while (listing.left() > 0) selected.emplace_back(listing.next().name);
   EXPECT_EQ(selected.size(), (MembersMirror::sorted_max + 1000 + 22) / 100);

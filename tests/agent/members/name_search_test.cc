@@ -13,7 +13,7 @@ namespace {
 TEST(NameSearch, ObserversAreStarlingPredecessorsOnRing) {
   MembersMirror members;
   std::vector<std::pair<std::uint64_t, std::string>> before;
-  const std::uint64_t place = to_number(hash_name("x"));
+  const std::uint64_t position = to_number(hash_name("x"));
   for (int i = 0; i < 40; ++i) {
     const std::string name = "n" + std::to_string(i);
     const bool starling = i % 2 == 0;
@@ -21,18 +21,18 @@ TEST(NameSearch, ObserversAreStarlingPredecessorsOnRing) {
                    .status = i == 10 ? MemberStatus::failed : MemberStatus::alive,
                    .versions = {.abilities = starling ? ability_heartbeats : std::uint8_t{0}},
                    .name = name});
-    if (starling && i != 10) before.emplace_back(place - to_number(hash_name(name)), name);
+    if (starling && i != 10) before.emplace_back(position - to_number(hash_name(name)), name);
   }
   std::ranges::sort(before);
-  const std::array wanted{hash_name("n7"), hash_name("unknown")};
-  NameSearch search("x", wanted);
-  std::size_t portions = 1;
-  while (search.look_on(members, 7)) ++portions;
-  EXPECT_EQ(portions, 6U);
+  const std::array requested{hash_name("n7"), hash_name("unknown")};
+  NameSearch search("x", requested);
+  std::size_t batches = 1;
+  while (search.scan_more(members, 7)) ++batches;
+  EXPECT_EQ(batches, 6U);
   EXPECT_EQ(search.observers(),
             (std::vector<std::string>{before[0].second, before[1].second, before[2].second}));
-  EXPECT_EQ(search.name_of(wanted[0]), "n7");
-  EXPECT_EQ(search.name_of(wanted[1]), "");
+  EXPECT_EQ(search.name_of(requested[0]), "n7");
+  EXPECT_EQ(search.name_of(requested[1]), "");
   EXPECT_EQ(search.name_of(hash_name("n8")), "") << "this hash was not requested";
 }
 

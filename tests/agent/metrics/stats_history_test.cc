@@ -9,8 +9,8 @@ using namespace std::chrono_literals;
 
 TEST(StatsHistory, KeepsTwoReadingsAndOnePointPerTenSeconds) {
   StatsHistory readings;
-  int told = 0;
-  const CallbackHandle seat = readings.news().add([&](const auto&) { ++told; });
+  int notifications = 0;
+  const CallbackHandle subscription = readings.updates().add([&](const auto&) { ++notifications; });
   starling::Stats stats;
   stats.members_alive = 5;
   stats.members_leaving = 1;
@@ -18,7 +18,7 @@ TEST(StatsHistory, KeepsTwoReadingsAndOnePointPerTenSeconds) {
     stats.counters.bytes_in += 7;
     readings.add(Instant(100s + second * 1s), stats);
   }
-  EXPECT_EQ(told, 31);
+  EXPECT_EQ(notifications, 31);
   EXPECT_EQ(readings.last()->at - readings.before()->at, 1s);
   ASSERT_EQ(readings.points().size(), 4U);
   EXPECT_EQ(readings.points().back().alive, 4U);

@@ -85,17 +85,17 @@ TEST(StatsSink, TcpReconnectStartsWithWholeLine) {
                   .retry_interval = 10ms});
   io::File client;
   std::string got;
-  const auto lines_come = [&](std::string_view wanted) {
+  const auto wait_for_lines = [&](std::string_view expected) {
     return f.run_until([&] {
       if (!client.open()) {
         client = io::File(accept4(listener.descriptor(), nullptr, nullptr, SOCK_NONBLOCK));
       }
       if (client.open()) got += take(client);
-      return got == wanted;
+      return got == expected;
     });
   };
   sink.add("a:1|c\n");
-  ASSERT_TRUE(lines_come("a:1|c\n")) << got;
+  ASSERT_TRUE(wait_for_lines("a:1|c\n")) << got;
   client.close();
   got.clear();
   ASSERT_TRUE(f.run_until([&] {
@@ -103,7 +103,7 @@ TEST(StatsSink, TcpReconnectStartsWithWholeLine) {
     return client.open();
   }));
   sink.add("b:1|c\n");
-  EXPECT_TRUE(lines_come("b:1|c\n")) << got;
+  EXPECT_TRUE(wait_for_lines("b:1|c\n")) << got;
 }
 
 TEST(StatsSink, BufferIsBoundedWithoutServer) {

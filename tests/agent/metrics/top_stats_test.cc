@@ -28,21 +28,21 @@ TEST(TopStats, RatesCoverTimeSincePreviousSample) {
 }
 
 TEST(TopStats, CountsMembersByStatus) {
-  const TopStats figures = top_stats(counted(0, 0), std::nullopt, Duration{});
-  EXPECT_EQ(figures.node, "a");
-  EXPECT_EQ(figures.members, 10u);
-  EXPECT_EQ(figures.alive, 6u);
-  EXPECT_EQ(figures.leaving, 1u);
-  EXPECT_EQ(figures.failed, 2u);
-  EXPECT_EQ(figures.left, 1u);
-  EXPECT_EQ(figures.hosted, 4u);
-  EXPECT_EQ(figures.health, 1);
+  const TopStats top = top_stats(counted(0, 0), std::nullopt, Duration{});
+  EXPECT_EQ(top.node, "a");
+  EXPECT_EQ(top.members, 10u);
+  EXPECT_EQ(top.alive, 6u);
+  EXPECT_EQ(top.leaving, 1u);
+  EXPECT_EQ(top.failed, 2u);
+  EXPECT_EQ(top.left, 1u);
+  EXPECT_EQ(top.hosted, 4u);
+  EXPECT_EQ(top.health, 1);
 }
 
 TEST(TopStats, MissingValuesCountAsZero) {
-  const TopStats figures = top_stats({}, Stats{}, 1s);
-  EXPECT_EQ(figures.members, 0u);
-  EXPECT_EQ(top_json(figures)["members"]["alive"], 0);
+  const TopStats top = top_stats({}, Stats{}, 1s);
+  EXPECT_EQ(top.members, 0u);
+  EXPECT_EQ(top_json(top)["members"]["alive"], 0);
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ TEST_F(SwapTest, WritesFileAndReloadsOnlyOnChange) {
   EXPECT_EQ(text("read"), "good 1");
   EXPECT_EQ(files(), 2U);
   std::filesystem::remove(directory + "/read");
-  EXPECT_EQ(swap_file(file, "good 1"), Swapped::as_it_was);
+  EXPECT_EQ(swap_file(file, "good 1"), Swapped::unchanged);
   EXPECT_EQ(text("read"), "(none)");
 }
 
@@ -61,7 +61,7 @@ TEST_F(SwapTest, AFailedReloadIsTriedAgain) {
   EXPECT_EQ(text("web.conf"), "good 1");
   std::ofstream(directory + "/ready") << "";
   EXPECT_EQ(swap_file(failing, "good 1"), Swapped::yes);
-  EXPECT_EQ(swap_file(failing, "good 1"), Swapped::as_it_was);
+  EXPECT_EQ(swap_file(failing, "good 1"), Swapped::unchanged);
 }
 
 // Simulates a kill during the check: the unvalidated new file is installed.

@@ -35,10 +35,10 @@ TEST(Template, UntrustedNamesCannotInjectDirectives) {
     const auto text =
         render_template("{{#instances}}" + name + "{{/instances}}", "web", {instance});
     ASSERT_TRUE(text);
-    EXPECT_EQ(*text, harmless(hostile));
+    EXPECT_EQ(*text, sanitize_for_template(hostile));
     EXPECT_EQ(text->find_first_of(";{} \n\"'$`\\#&\xff"), std::string::npos) << *text;
   }
-  EXPECT_EQ(harmless("web-1.example_2"), "web-1.example_2");
+  EXPECT_EQ(sanitize_for_template("web-1.example_2"), "web-1.example_2");
 }
 
 TEST(Template, ReportsInvalidTemplate) {

@@ -239,7 +239,7 @@ TEST(RpcMessages, EncodingIsStable) {
        "65676174654d696e02a44e616d65a16da4506f7274cd1f0aab50726f746f636f6c4375"
        "7202ab50726f746f636f6c4d617805ab50726f746f636f6c4d696e01a6537461747573"
        "a5616c697665a45461677381a16ba176"},
-      {encoded(JoinAnswer{300}), "81a34e756dcd012c"},
+      {encoded(JoinResponseBody{300}), "81a34e756dcd012c"},
       {encoded(LogRecord{"line"}), "81a34c6f67a46c696e65"},
   };
   for (const auto& [message, bytes] : all) EXPECT_EQ(message, from_hex(bytes)) << bytes;

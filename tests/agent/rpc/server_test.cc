@@ -19,19 +19,19 @@ namespace {
 using namespace std::chrono_literals;
 
 // Optionally delays the completion of send_event().
-struct SlowBackend : SmallBackend {
+struct SlowBackend : FakeBackend {
   EventLoop& loop;
   Duration event_takes{};
 
   explicit SlowBackend(EventLoop& runs_on) : loop(runs_on) {}
   void send_event(const EventRequest& request, Done done) override {
-    if (event_takes == Duration::zero()) return SmallBackend::send_event(request, done);
+    if (event_takes == Duration::zero()) return FakeBackend::send_event(request, done);
     loop.after(event_takes, [done] { done(""); });
   }
 };
 
 // Disables all timeouts, because a test may be descheduled. Tests of a timeout set it explicitly.
-RpcOptions patient(const RpcAccess& access = {}) {
+RpcOptions without_timeouts(const RpcAccess& access = {}) {
   return {.access = access, .handshake_timeout = {}, .request_timeout = {}, .stall_timeout = {}};
 }
 
@@ -46,7 +46,7 @@ struct RpcServerFixture {
   std::size_t wrong_tokens = 0;  // compared since count_wrong_tokens(), on the loop's thread
   std::thread thread;
 
-  explicit RpcServerFixture(const RpcOptions& options = patient()) {
+  explicit RpcServerFixture(const RpcOptions& options = without_timeouts()) {
     auto started = RpcServer::listen("127.0.0.1:0", loop, backend, options);
     EXPECT_TRUE(started);
     server = std::move(*started);
@@ -76,7 +76,7 @@ struct RpcServerFixture {
     return found->get_future();
   }
   bool comes_to_clients(std::size_t count) {
-    return comes_true([&] { return on_loop([&] { return server->clients(); }) == count; });
+    return eventually([&] { return on_loop([&] { return server->clients(); }) == count; });
   }
   void count_wrong_tokens() {
     on_loop([&] {
@@ -107,10 +107,11 @@ TEST(RpcServer, ServesClientsConcurrently) {
   auto second = cli::RpcClient::connect(f.address, "");
   ASSERT_TRUE(first && second) << first.error();
   EXPECT_TRUE(first->event({.name = "x", .payload = {}, .coalesce = false}));
-  const auto nobody = [](const MemberInfo&) { ADD_FAILURE(); };
-  EXPECT_TRUE(second->members_filtered({}, nobody));
-  EXPECT_EQ(second->members_filtered({.name = "((", .status = "", .tags = {}}, nobody).error(),
-            "client closed");
+  const auto expect_no_member = [](const MemberInfo&) { ADD_FAILURE(); };
+  EXPECT_TRUE(second->members_filtered({}, expect_no_member));
+  EXPECT_EQ(
+      second->members_filtered({.name = "((", .status = "", .tags = {}}, expect_no_member).error(),
+      "client closed");
   EXPECT_TRUE(first->event({.name = "y", .payload = {}, .coalesce = false}));
 }
 
@@ -149,8 +150,8 @@ TEST(RpcServer, PublishesToStreams) {
 
 // Reads `bytes` bytes, or until the server closes the connection.
 std::string read_some(int socket, std::size_t bytes) {
-  timeval most{.tv_sec = 60, .tv_usec = 0};
-  setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most);
+  timeval timeout{.tv_sec = 60, .tv_usec = 0};
+  setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   std::string got;
   std::array<char, 256> buffer;
   while (got.size() < bytes) {
@@ -237,12 +238,12 @@ TEST(RpcServer, RefusesTooManyClients) {
 }
 
 // Whether the server closes the connection within this time.
-bool closes_within(int socket, Duration most) {
+bool closes_within(int socket, Duration timeout) {
   const Instant start = EventLoop::now();
   timeval wait{.tv_sec = 0, .tv_usec = 20'000};
   setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
   char buffer[4096];
-  while (EventLoop::now() - start < most) {
+  while (EventLoop::now() - start < timeout) {
     const ssize_t count = recv(socket, buffer, sizeof buffer, 0);
     if (count == 0 || (count < 0 && errno != EAGAIN)) return true;
   }
@@ -262,11 +263,11 @@ void send_text(int socket, std::string_view bytes) {
 
 // Connects, sends `request` and expects `response`. Returns the socket. Retries if the server
 // disconnects, because a descheduled test can miss the handshake timeout.
-int introduce(const RpcServerFixture& f, const std::string& says, const std::string& hears) {
+int introduce(const RpcServerFixture& f, const std::string& sends, const std::string& expects) {
   for (int tries = 0; tries < 10; ++tries) {
     const int socket = dial(f);
-    send_text(socket, says);
-    if (read_some(socket, hears.size()) == hears) return socket;
+    send_text(socket, sends);
+    if (read_some(socket, expects.size()) == expects) return socket;
     close(socket);
   }
   ADD_FAILURE() << "the server disconnected every attempt";
@@ -300,13 +301,13 @@ std::string answers_to_token(std::string_view error) {
   return bytes;
 }
 const std::string token_refused = answers_to_token("Invalid authentication token");
-const std::string let_in = answers_to_token("");
+const std::string accept_connection = answers_to_token("");
 
 TEST(RpcServer, DisconnectsUnauthenticatedClientIfTokenIsRequired) {
   RpcServerFixture f({.access = with_token, .handshake_timeout = 300ms});
   const int greeted = dial(f);
   send_text(greeted, greeting());
-  const int shown = introduce(f, showing("secret"), let_in);
+  const int shown = introduce(f, showing("secret"), accept_connection);
   EXPECT_TRUE(closes_within(greeted, 1min));
   EXPECT_FALSE(closes_within(shown, 1s));
   close(greeted);
@@ -322,13 +323,13 @@ int show(const RpcServerFixture& f, std::string_view token,
 }
 
 TEST(RpcServer, WrongTokensAreThrottled) {
-  RpcServerFixture f(patient(with_token));
+  RpcServerFixture f(without_timeouts(with_token));
   f.count_wrong_tokens();
   const Instant begun = EventLoop::now();
   // If the test was descheduled until a failure expired, the delay may be shorter.
-  const auto waited = [&](Instant since, Duration least) {
+  const auto waited = [&](Instant since, Duration minimum) {
     const Instant now = EventLoop::now();
-    return now - since >= least || now - begun >= AuthThrottle::forgotten_after;
+    return now - since >= minimum || now - begun >= AuthThrottle::forgotten_after;
   };
   std::size_t guesses = 0;
   for (const Duration wait : {0ms, 100ms, 200ms, 400ms}) {
@@ -346,10 +347,10 @@ TEST(RpcServer, WrongTokensAreThrottled) {
   bool at_once = false;
   for (int tries = 0; tries < 5 && !at_once; ++tries) {
     const int guess = show(f, "guess"), good = show(f, "secret", INADDR_LOOPBACK + 1);
-    EXPECT_EQ(read_some(good, let_in.size()), let_in);
+    EXPECT_EQ(read_some(good, accept_connection.size()), accept_connection);
     std::array<char, 256> buffer;
-    const ssize_t heard = recv(guess, buffer.data(), buffer.size(), MSG_DONTWAIT);
-    at_once = heard < std::ssize(token_refused);
+    const ssize_t received = recv(guess, buffer.data(), buffer.size(), MSG_DONTWAIT);
+    at_once = received < std::ssize(token_refused);
     close(guess);
     close(good);
   }
@@ -357,7 +358,7 @@ TEST(RpcServer, WrongTokensAreThrottled) {
   // A correct token from the throttled source is accepted, after the same delay.
   const Instant start = EventLoop::now();
   const int late = show(f, "secret");
-  EXPECT_EQ(read_some(late, let_in.size()), let_in);
+  EXPECT_EQ(read_some(late, accept_connection.size()), accept_connection);
   EXPECT_TRUE(waited(start, 1600ms));
   close(late);
 }
@@ -365,7 +366,7 @@ TEST(RpcServer, WrongTokensAreThrottled) {
 // If a client disconnects early, its token is not compared and its next attempt is delayed further.
 // Parallel connections are all delayed.
 TEST(RpcServer, ReconnectsAndParallelConnectionsDoNotBypassThrottle) {
-  RpcServerFixture f(patient(with_token));
+  RpcServerFixture f(without_timeouts(with_token));
   f.count_wrong_tokens();
   auto compared = f.look_after(2s, [&] { return f.wrong_tokens; });
   std::vector<int> held;
@@ -392,7 +393,7 @@ TEST(RpcServer, ThrottleDelayStaysWithinHandshakeTimeout) {
   for (int i = 0; i < 8; ++i) sockets.push_back(show(f, "guess"));
   f.settle();
   const Instant start = EventLoop::now();
-  sockets.push_back(introduce(f, showing("secret"), let_in));
+  sockets.push_back(introduce(f, showing("secret"), accept_connection));
   EXPECT_GE(EventLoop::now() - start, 300ms);
   for (const int socket : sockets) close(socket);
 }
@@ -417,7 +418,7 @@ TEST(RpcServer, DisconnectsClientThatTricklesARequest) {
 
 // Keeps some request incomplete for 1.5 s, but completes each within 100 ms. Returns false if the
 // server closed the connection.
-bool talks_steadily(const RpcServerFixture& f) {
+bool sends_steadily(const RpcServerFixture& f) {
   const int steady = dial(f);
   std::string request;
   append(request, RequestHeader{.command = "event", .sequence = 2});
@@ -437,7 +438,7 @@ TEST(RpcServer, RequestTimeoutRestartsForEachRequest) {
   RpcServerFixture f({.handshake_timeout = {}, .request_timeout = 800ms});
   // Retries, because a descheduled client is correctly disconnected.
   bool left_alone = false;
-  for (int tries = 0; tries < 5 && !left_alone; ++tries) left_alone = talks_steadily(f);
+  for (int tries = 0; tries < 5 && !left_alone; ++tries) left_alone = sends_steadily(f);
   EXPECT_TRUE(left_alone);
 }
 
@@ -459,7 +460,7 @@ TEST(RpcServer, DisconnectsClientThatDoesNotRead) {
 }
 
 TEST(RpcServer, ZeroDisablesTimeouts) {
-  RpcServerFixture f(patient());
+  RpcServerFixture f(without_timeouts());
   const int silent = dial(f);
   send_text(silent, greeting().substr(0, 5));
   EXPECT_FALSE(closes_within(silent, 1500ms));

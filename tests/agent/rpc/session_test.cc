@@ -22,12 +22,12 @@ TEST(RpcSession, MatchesRecordedSerfExchanges) {
   for (const nlohmann::json& exchange : all["exchanges"]) {
     const std::string name = exchange["name"];
     bool usable = false;
-    for (const char* wanted :
+    for (const char* selected :
          {"raw:no_handshake", "raw:bad_version_2", "raw:bad_version_0", "raw:bad_version_then_cmd",
           "raw:dup_handshake", "raw:unsupported", "raw:auth_not_configured_empty",
           "raw:garbage_header", "raw:bad_body_type", "raw:members_filtered_bad_regex",
           "raw:event_empty_name"}) {
-      usable |= name == wanted;
+      usable |= name == selected;
     }
     if (!usable) continue;
     ++played;
@@ -120,8 +120,8 @@ TEST(RpcSession, KvGetReturnsEntryOrError) {
   RpcSessionFixture f;
   f.greet();
   std::string known, unknown;
-  append(known, KvAnswer{.entries = {{.key = "known", .value = "v", .writer = "x", .id = 5}}});
-  append(unknown, KvAnswer{});
+  append(known, KvResponse{.entries = {{.key = "known", .value = "v", .writer = "x", .id = 5}}});
+  append(unknown, KvResponse{});
   EXPECT_EQ(f.request("kv", KvRequest{.operation = "get", .key = "known"}), header("", 9) + known);
   EXPECT_EQ(f.request("kv", KvRequest{.operation = "get", .key = "x"}),
             header("no such key", 9) + unknown);
@@ -150,7 +150,7 @@ TEST(RpcSession, RequestsWaitForThePendingOne) {
   EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"});
   f.pending.at(0)();
   std::string expected = header("", 1);
-  append(expected, JoinAnswer{1});
+  append(expected, JoinResponseBody{1});
   EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"})
       << "the next request must not start inside the completion callback";
   EXPECT_EQ(f.take(), expected);
@@ -406,19 +406,19 @@ TEST(RpcSession, DetectsPartialRequests) {
   EXPECT_FALSE(f.session->introduced());
   f.greet();
   EXPECT_TRUE(f.session->introduced());
-  EXPECT_FALSE(f.session->half_request());
+  EXPECT_FALSE(f.session->has_partial_request());
   const std::uint64_t taken = f.session->requests_taken();
   std::string bytes;
   append(bytes, RequestHeader{.command = "event", .sequence = 2});
   f.session->receive(bytes.substr(0, 4));
-  EXPECT_TRUE(f.session->half_request());
+  EXPECT_TRUE(f.session->has_partial_request());
   f.session->receive(bytes.substr(4));
-  EXPECT_TRUE(f.session->half_request());
+  EXPECT_TRUE(f.session->has_partial_request());
   EXPECT_EQ(f.session->requests_taken(), taken);
   bytes.clear();
   append(bytes, EventRequest{.name = "x", .payload = {}, .coalesce = false});
   f.session->receive(bytes);
-  EXPECT_FALSE(f.session->half_request());
+  EXPECT_FALSE(f.session->has_partial_request());
   EXPECT_EQ(f.session->requests_taken(), taken + 1);
 }
 

@@ -29,7 +29,7 @@ struct SnapshotFixture {
   SnapshotFixture() {
     log.open_gate();
     options.path = directory.path("s");
-    options.turn_interval = 5ms;
+    options.tick_interval = 5ms;
     options.repair_interval = 20ms;
   }
   void open() {
@@ -135,7 +135,7 @@ TEST(Snapshot, WritesOnlyMemberClockAfterLeave) {
 
 TEST(Snapshot, KeepsABoundAboveEveryIncarnation) {
   SnapshotFixture f;
-  for (std::uint32_t life = 0; life < 3; ++life) {
+  for (std::uint32_t run = 0; run < 3; ++run) {
     f.open();
     const std::uint32_t first = f.snapshot->recovered().incarnation + 1;
     std::uint32_t highest = first;
@@ -199,7 +199,7 @@ TEST(Snapshot, CompactsWhenFileGrowsTooLarge) {
 TEST(Snapshot, PreservesChangesMadeDuringCompaction) {
   SnapshotFixture f;
   f.options.compaction_bytes_min = 1;
-  f.options.turn_interval = 1h;  // no ticks while the file is being filled
+  f.options.tick_interval = 1h;  // no ticks while the file is being filled
   f.open();
   Nodes expected;
   std::vector<std::string> names;
@@ -219,13 +219,13 @@ TEST(Snapshot, PreservesChangesMadeDuringCompaction) {
       comes(name);
     }
   }
-  f.options.turn_interval = 5ms;
+  f.options.tick_interval = 5ms;
   f.snapshot.reset();
   f.open();
-  std::size_t step = 0, turns_while_compacting = 0;
+  std::size_t step = 0, polls_while_compacting = 0;
   EXPECT_TRUE(f.wait_for([&] {
     if (f.snapshot->compacting()) {
-      ++turns_while_compacting;
+      ++polls_while_compacting;
       goes(names[step * 7 % names.size()]);
       comes(names[step * 11 % 4000]);
       goes(names[(step * 13 + 1) % names.size()]);
@@ -233,7 +233,7 @@ TEST(Snapshot, PreservesChangesMadeDuringCompaction) {
     }
     return step > 3 && !f.snapshot->compacting();
   }));
-  EXPECT_GT(turns_while_compacting, 3U) << "compaction must take several batches";
+  EXPECT_GT(polls_while_compacting, 3U) << "compaction must take several batches";
   f.close();
   RecoveryOptions all;
   all.nodes_max = 20'000;
@@ -272,13 +272,13 @@ TEST(Snapshot, IsRepairedAfterAFullDisk) {
   setrlimit(RLIMIT_FSIZE, &limit);
   f.member(joined("bbbbbbbbbbbbbbbb"));
   f.numbers.member_time = 9;
-  const auto complaints = [&](std::string_view text) {
+  const auto count_logged = [&](std::string_view text) {
     return std::ranges::count_if(f.logged, [&](const auto& line) { return line.contains(text); });
   };
-  EXPECT_TRUE(
-      f.wait_for([&] { return complaints("[ERR] serf: Failed to update snapshot: write ") > 0; }));
+  EXPECT_TRUE(f.wait_for(
+      [&] { return count_logged("[ERR] serf: Failed to update snapshot: write ") > 0; }));
   // Compaction is retried even though no further lines are lost.
-  EXPECT_TRUE(f.wait_for([&] { return complaints("Failed to compact snapshot") >= 3; }));
+  EXPECT_TRUE(f.wait_for([&] { return count_logged("Failed to compact snapshot") >= 3; }));
   EXPECT_EQ(nodes_of(f.recovered()).size(), 1U) << "the file must stay valid throughout";
   EXPECT_TRUE(f.recovered().warnings.empty());
   setrlimit(RLIMIT_FSIZE, &before);
@@ -318,7 +318,7 @@ TEST(Snapshot, EvictsLeastRecentlyActiveTopicAtLimit) {
   f.snapshot->on_ordered("new", 5'001);
   EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.contains("new"); }));
   f.close();
-  TopicPlaces kept = f.recovered().topics;
+  TopicPositions kept = f.recovered().topics;
   EXPECT_EQ(kept.size(), snapshot_topics_max);
   EXPECT_FALSE(kept.contains("old-2"));
   EXPECT_EQ(kept["old-1"], 5'000u);

@@ -10,7 +10,7 @@ TEST(Bootstrap, EveryEngineLearnsAllMembers) {
     SwarmOptions options = small_options();
     options.engines = engines;
     std::optional<SmallSwarm> swarm;
-    const Bootstrap built = build_up_undisturbed(swarm, options);
+    const Bootstrap built = bootstrap_without_stall(swarm, options);
     EXPECT_TRUE(built.converged) << engines << ": " << built.error;
     EXPECT_GE(built.exchanges, engines - 1);
     EXPECT_LE(built.populated, built.joined);
@@ -18,7 +18,7 @@ TEST(Bootstrap, EveryEngineLearnsAllMembers) {
     EXPECT_LE(built.took, built.bound);
     for (const Snapshot& engine : swarm->controller().engines()) {
       EXPECT_EQ(engine.stats.members_alive, 60u);
-      EXPECT_EQ(engine.sightings.unknown_members, 0u);
+      EXPECT_EQ(engine.event_counts.unknown_members, 0u);
     }
   }
 }
@@ -31,7 +31,7 @@ TEST(Bootstrap, PartitionPreventsConvergenceAndReportsError) {
     options.timeout = std::chrono::seconds(seconds);
     SmallSwarm swarm(options);
     swarm.controller().faults().split(1);  // isolates engine 0
-    built = build_up(swarm.controller());
+    built = bootstrap(swarm.controller());
     if (built.exchanges_failed > 0) break;
   }
   EXPECT_FALSE(built.converged);
@@ -42,7 +42,7 @@ TEST(Bootstrap, PartitionPreventsConvergenceAndReportsError) {
 TEST(Bootstrap, StopsWhenInterrupted) {
   SmallSwarm swarm(small_options());
   swarm.interrupt();
-  EXPECT_FALSE(build_up(swarm.controller()).converged);
+  EXPECT_FALSE(bootstrap(swarm.controller()).converged);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 namespace starling::agent::swarm {
 namespace {
 
-using Waited = SwarmController::Waited;
+using WaitResult = SwarmController::WaitResult;
 using std::chrono::milliseconds;
 
 TEST(SwarmController, WaitEndsWhenDoneOrTimedOut) {
@@ -15,11 +15,11 @@ TEST(SwarmController, WaitEndsWhenDoneOrTimedOut) {
   unsigned calls = 0;
   EXPECT_EQ(
       swarm.controller().wait({"count", std::chrono::minutes(1)}, [&] { return ++calls == 3; }),
-      Waited::done);
+      WaitResult::done);
   EXPECT_EQ(calls, 3u);
-  EXPECT_EQ(swarm.last_doing(), "count");
+  EXPECT_EQ(swarm.last_activity(), "count");
   EXPECT_EQ(swarm.controller().wait({"never", milliseconds(1)}, [] { return false; }),
-            Waited::timed_out);
+            WaitResult::timed_out);
   EXPECT_GE(swarm.ticks(), 4u);
 }
 
@@ -27,10 +27,10 @@ TEST(SwarmController, WaitEndsWhenInterrupted) {
   SmallSwarm swarm(small_options());
   swarm.interrupt();
   EXPECT_EQ(swarm.controller().wait({"x", std::chrono::hours(1)}, [] { return false; }),
-            Waited::interrupted);
+            WaitResult::interrupted);
   EXPECT_TRUE(swarm.result().interrupted);
   EXPECT_EQ(swarm.controller().wait({"x", std::chrono::hours(1)}, [] { return true; }),
-            Waited::interrupted);
+            WaitResult::interrupted);
 }
 
 TEST(SwarmController, WaitEndsAtRunTimeout) {
@@ -38,7 +38,7 @@ TEST(SwarmController, WaitEndsAtRunTimeout) {
   options.timeout = milliseconds(1);
   SmallSwarm swarm(options);
   EXPECT_EQ(swarm.controller().wait({"x", std::chrono::hours(1)}, [] { return false; }),
-            Waited::timed_out);
+            WaitResult::timed_out);
 }
 
 TEST(SwarmController, SamplesDistinctLiveMembers) {
@@ -47,8 +47,8 @@ TEST(SwarmController, SamplesDistinctLiveMembers) {
   const auto some = controller.choose_living(10);
   EXPECT_EQ(std::set(some.begin(), some.end()).size(), 10u);
   for (const std::uint32_t member : some) {
-    controller.bury(member);
-    controller.bury(member);
+    controller.remove_living(member);
+    controller.remove_living(member);
   }
   EXPECT_EQ(controller.living_count(), 50u);
   const auto rest = controller.choose_living(1'000);
@@ -64,7 +64,7 @@ TEST(SwarmController, StoppingEngineRemovesItsMembers) {
   EXPECT_EQ(controller.living_count(), 40u);
   EXPECT_EQ(controller.wait({"end", std::chrono::minutes(1)},
                             [&] { return controller.engines()[1].ended; }),
-            Waited::done);
+            WaitResult::done);
   EXPECT_EQ(controller.agreement().engines, 2u);
 }
 

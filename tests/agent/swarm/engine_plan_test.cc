@@ -54,9 +54,9 @@ TEST(EnginePlan, TransportBindsAdvertisedAddress) {
 TEST(EnginePlan, QueueFitsLargestStep) {
   SwarmOptions options = million();
   const std::size_t smallest = plan_of(options, 0).capacity.queue_slab_bytes;
-  options.acts.push_back({.kind = StepKind::kill, .count = 10'000});
+  options.steps.push_back({.kind = StepKind::kill, .count = 10'000});
   EXPECT_GE(plan_of(options, 0).capacity.queue_slab_bytes, 10'000u * 100);
-  options.acts.push_back({.kind = StepKind::update, .count = 1'000'000});
+  options.steps.push_back({.kind = StepKind::update, .count = 1'000'000});
   EXPECT_LE(plan_of(options, 0).capacity.queue_slab_bytes, 8u << 20) << "the queue size is capped";
   EXPECT_LT(smallest, 1u << 20);
 }
@@ -73,16 +73,16 @@ TEST(EnginePlan, MemoryGrowsWithTables) {
 
 TEST(EnginePlan, RejectsSwarmThatExceedsMemory) {
   SwarmOptions options = million();
-  EXPECT_EQ(memory_problem(options, 1ull << 40), std::nullopt);
-  const auto free = memory_problem(options, 1ull << 30);
+  EXPECT_EQ(validate_memory(options, 1ull << 40), std::nullopt);
+  const auto free = validate_memory(options, 1ull << 30);
   ASSERT_TRUE(free);
   EXPECT_NE(free->find("1000000 members on 32 engines"), std::string::npos);
   EXPECT_NE(free->find("0.9 GiB"), std::string::npos) << *free;
   options.memory_bytes_max = 2ull << 30;
-  const auto given = memory_problem(options, 1ull << 40);
+  const auto given = validate_memory(options, 1ull << 40);
   ASSERT_TRUE(given);
   EXPECT_NE(given->find("-limit-memory allows 2.0 GiB"), std::string::npos) << *given;
-  EXPECT_EQ(memory_problem(SwarmOptions{}, 0), std::nullopt) << "available memory is unknown";
+  EXPECT_EQ(validate_memory(SwarmOptions{}, 0), std::nullopt) << "available memory is unknown";
 }
 
 }  // namespace

@@ -14,14 +14,14 @@ TEST_P(Transports, EnginesStartAndAddHostedMembers) {
   SwarmOptions options = small_options();
   options.transport = GetParam();
   SmallSwarm swarm(options);
-  EXPECT_EQ(swarm.pool().port_name(), to_text(GetParam()));
+  EXPECT_EQ(swarm.pool().transport_name(), to_text(GetParam()));
   EXPECT_EQ(swarm.controller().wait({"populate", std::chrono::minutes(1)},
                                     [&] {
                                       return std::ranges::all_of(
                                           swarm.controller().engines(),
                                           [](const Snapshot& engine) { return engine.populated; });
                                     }),
-            SwarmController::Waited::done);
+            SwarmController::WaitResult::done);
   swarm.pool().stop();
   swarm.pool().stop();  // stop() is idempotent
 }

@@ -15,39 +15,39 @@ Event suspicion(std::string_view name) {
           .what = events::Trace{.kind = TraceKind::suspect_started, .name = name}};
 }
 
-class Watching : public testing::Test {
+class EventTallyTest : public testing::Test {
  protected:
   Population population_{100, 4};
   EventTally event_tally_{population_, 2};
 };
 
-TEST_F(Watching, CountsOnlyFailedEventsAsFailures) {
+TEST_F(EventTallyTest, CountsOnlyFailedEventsAsFailures) {
   for (const MemberEventKind kind :
        {MemberEventKind::join, MemberEventKind::failed, MemberEventKind::leave,
         MemberEventKind::update, MemberEventKind::reap}) {
     event_tally_.on_event(member_event("m0000001", kind));
   }
   event_tally_.on_event(member_event("m0000001", std::nullopt));
-  const Sightings& seen = event_tally_.sightings();
+  const EventCounts& seen = event_tally_.event_counts();
   EXPECT_EQ(seen.events, 6u);
   EXPECT_EQ(seen.failed, 1u);
 }
 
-TEST_F(Watching, ExpectedFailuresAreNotFalsePositives) {
+TEST_F(EventTallyTest, ExpectedFailuresAreNotFalsePositives) {
   population_.excuse(7, true);
   event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
   event_tally_.on_event(suspicion("m0000007"));
-  EXPECT_EQ(event_tally_.sightings().false_failures, 0u);
+  EXPECT_EQ(event_tally_.event_counts().false_failures, 0u);
   event_tally_.on_event(member_event("m0000008", MemberEventKind::failed));
   event_tally_.on_event(suspicion("m0000008"));
-  EXPECT_EQ(event_tally_.sightings().false_failures, 1u);
-  population_.excuse_everybody(true);
+  EXPECT_EQ(event_tally_.event_counts().false_failures, 1u);
+  population_.excuse_all(true);
   event_tally_.on_event(member_event("m0000008", MemberEventKind::failed));
-  EXPECT_EQ(event_tally_.sightings().false_failures, 1u);
-  EXPECT_EQ(event_tally_.sightings().failed, 3u);
+  EXPECT_EQ(event_tally_.event_counts().false_failures, 1u);
+  EXPECT_EQ(event_tally_.event_counts().failed, 3u);
 }
 
-TEST_F(Watching, ForwardsEventsToTracker) {
+TEST_F(EventTallyTest, ForwardsEventsToTracker) {
   auto tracker = std::make_shared<StepTracker>(
       StepTracker::Setting{.expected = MemberEventKind::failed, .members = 100, .engines = 4},
       std::vector<std::uint32_t>{7});
@@ -62,15 +62,15 @@ TEST_F(Watching, ForwardsEventsToTracker) {
   event_tally_.on_event(member_event("m0000007", MemberEventKind::failed));
 }
 
-TEST_F(Watching, IgnoresUnknownMembersAndOtherEvents) {
+TEST_F(EventTallyTest, IgnoresUnknownMembersAndOtherEvents) {
   event_tally_.on_event(member_event("outsider", MemberEventKind::failed));
   event_tally_.on_event(member_event("m0000100", MemberEventKind::failed));  // out of range
-  EXPECT_EQ(event_tally_.sightings().unknown_members, 2u);
-  EXPECT_EQ(event_tally_.sightings().failed, 0u);
+  EXPECT_EQ(event_tally_.event_counts().unknown_members, 2u);
+  EXPECT_EQ(event_tally_.event_counts().failed, 0u);
   event_tally_.on_event({.what = events::User{.name = "deploy"}});
-  EXPECT_EQ(event_tally_.sightings().events, 3u);
+  EXPECT_EQ(event_tally_.event_counts().events, 3u);
   event_tally_.on_event({.what = events::Trace{.kind = TraceKind::probe, .name = "m0000001"}});
-  EXPECT_EQ(event_tally_.sightings().events, 3u);
+  EXPECT_EQ(event_tally_.event_counts().events, 3u);
 }
 
 }  // namespace

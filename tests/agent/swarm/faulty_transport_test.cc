@@ -20,7 +20,7 @@ class TwoEngines : public testing::Test {
       auto opened = network_.open({.bind = engine_endpoint(engine)});
       EXPECT_TRUE(opened);
       transport_.push_back(std::make_unique<FaultyTransport>(
-          std::move(*opened), cuts_,
+          std::move(*opened), faults_,
           FaultyTransport::Options{.engine = engine, .seed = engine + 1}));
     }
   }
@@ -52,7 +52,7 @@ class TwoEngines : public testing::Test {
   }
 
   io::MemoryNetwork network_;
-  NetworkFaults cuts_;
+  NetworkFaults faults_;
   std::vector<std::unique_ptr<FaultyTransport>> transport_;
 };
 
@@ -63,21 +63,21 @@ TEST_F(TwoEngines, NothingIsLostWithoutFaults) {
 }
 
 TEST_F(TwoEngines, PartitionDropsDatagramsAndFailsConnects) {
-  cuts_.split(1);
+  faults_.split(1);
   EXPECT_EQ(pass(1'000), 0u);
   EXPECT_EQ(transport_[0]->lost(), 1'000u);
   const auto events = connect();
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].kind, StreamEvent::Kind::failed);
   EXPECT_EQ(events[0].error_number, ENETUNREACH);
-  cuts_.split(2);  // both engines are on the same side
+  faults_.split(2);  // both engines are on the same side
   EXPECT_EQ(pass(10), 10u);
-  cuts_.split(0);
+  faults_.split(0);
   EXPECT_EQ(pass(10), 10u);
 }
 
 TEST_F(TwoEngines, ClosingRefusedStreamCancelsFailureEvent) {
-  cuts_.split(1);
+  faults_.split(1);
   StreamOp op{.kind = StreamOp::Kind::connect,
               .stream = StreamId{1},
               .to = engine_endpoint(1),
@@ -90,11 +90,11 @@ TEST_F(TwoEngines, ClosingRefusedStreamCancelsFailureEvent) {
 }
 
 TEST_F(TwoEngines, LossRateMatchesProbability) {
-  cuts_.lose(0.25);
+  faults_.lose(0.25);
   const std::size_t arrived = pass(10'000);
   EXPECT_NEAR(static_cast<double>(arrived), 7'500, 250);  // more than five standard deviations
-  cuts_.lose(0);
-  EXPECT_FALSE(cuts_.active());
+  faults_.lose(0);
+  EXPECT_FALSE(faults_.active());
   EXPECT_EQ(pass(100), 100u);
 }
 

@@ -55,9 +55,9 @@ TEST(Population, ExcusesOneMemberOrAll) {
   population.excuse(3, true);
   EXPECT_TRUE(population.excused(3));
   EXPECT_FALSE(population.excused(4));
-  population.excuse_everybody(true);
+  population.excuse_all(true);
   EXPECT_TRUE(population.excused(4));
-  population.excuse_everybody(false);
+  population.excuse_all(false);
   population.excuse(3, false);
   EXPECT_FALSE(population.excused(3));
 }

@@ -8,19 +8,19 @@
 namespace starling::agent::swarm {
 namespace {
 
-class Reporting : public testing::Test {
+class SwarmReportTest : public testing::Test {
  protected:
-  Reporting() : plan_(make_plan(small_options("kill 3; kill-engine"), 2)) {
-    result_.build_up = {.converged = true, .took = std::chrono::seconds(2), .exchanges = 5};
-    StepResult kill{.step = plan_.options.acts[0],
+  SwarmReportTest() : plan_(make_plan(small_options("kill 3; kill-engine"), 2)) {
+    result_.bootstrap = {.converged = true, .took = std::chrono::seconds(2), .exchanges = 5};
+    StepResult kill{.step = plan_.options.steps[0],
                     .subjects = 3,
                     .passed = true,
                     .verdict = "all known",
                     .bound = std::chrono::seconds(60)};
     kill.times.applied = kill.times.reported_by_all = 3;
     kill.times.detection.record(std::chrono::milliseconds(900));
-    result_.acts.push_back(kill);
-    result_.acts.push_back({.step = plan_.options.acts[1], .engine = 2, .passed = true});
+    result_.steps.push_back(kill);
+    result_.steps.push_back({.step = plan_.options.steps[1], .engine = 2, .passed = true});
     result_.engines.resize(3);
     for (Snapshot& engine : result_.engines) {
       engine.stats.members_alive = 37;
@@ -33,7 +33,7 @@ class Reporting : public testing::Test {
   RunResult result_;
 };
 
-TEST_F(Reporting, JsonHasOptionsStepsAndCounters) {
+TEST_F(SwarmReportTest, JsonHasOptionsStepsAndCounters) {
   const auto json = report_json(plan_, result_);
   EXPECT_EQ(json["schema"], report_schema);
   EXPECT_EQ(json["passed"], true);
@@ -52,7 +52,7 @@ TEST_F(Reporting, JsonHasOptionsStepsAndCounters) {
   EXPECT_EQ(json["timeline"].size(), 1u);
 }
 
-TEST_F(Reporting, SummaryShowsBootstrapStepsAndVerdict) {
+TEST_F(SwarmReportTest, SummaryShowsBootstrapStepsAndVerdict) {
   const std::string text = summary(plan_, result_, false);
   for (const std::string_view part : {"60 members", "after 2.00 s: 5 exchanges", "✓ kill 3",
                                       "all known", "900 ms", "passed: 2 of 2 steps"}) {
@@ -61,14 +61,14 @@ TEST_F(Reporting, SummaryShowsBootstrapStepsAndVerdict) {
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
 }
 
-TEST_F(Reporting, RunFailsIfAnyConditionFails) {
+TEST_F(SwarmReportTest, RunFailsIfAnyConditionFails) {
   EXPECT_TRUE(result_.passed());
   RunResult other = result_;
-  other.acts[0].passed = false;
+  other.steps[0].passed = false;
   EXPECT_FALSE(other.passed());
   EXPECT_NE(summary(plan_, other, false).find("FAILED: 1 of 2 steps"), std::string::npos);
   other = result_;
-  other.build_up.converged = false;
+  other.bootstrap.converged = false;
   EXPECT_FALSE(other.passed());
   other = result_;
   other.interrupted = true;
@@ -77,7 +77,7 @@ TEST_F(Reporting, RunFailsIfAnyConditionFails) {
   other.agreement.views = 2;
   EXPECT_FALSE(other.passed());
   other = result_;
-  other.engines[0].sightings.false_failures = 1;
+  other.engines[0].event_counts.false_failures = 1;
   other.timeline.take(Instant{} + std::chrono::hours(2), other.engines, {});
   EXPECT_FALSE(other.passed());
 }

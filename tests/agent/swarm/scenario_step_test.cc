@@ -6,28 +6,28 @@
 namespace starling::agent::swarm {
 namespace {
 
-class Performing : public testing::Test {
+class ScenarioStepTest : public testing::Test {
  protected:
-  Performing() { form(); }
+  ScenarioStepTest() { form(); }
   void form() {
-    const Bootstrap built = build_up_undisturbed(swarm_, small_options());
+    const Bootstrap built = bootstrap_without_stall(swarm_, small_options());
     EXPECT_TRUE(built.converged) << built.error;
   }
   // Runs one step. Retries in a new swarm if a stall on a busy machine invalidated the result.
-  StepResult perform_one(std::string_view text) {
+  StepResult run_one_step(std::string_view text) {
     StepResult result;
     for (int tries = 0; tries < 5; ++tries) {
-      if (swarm_->stood_still()) form();
-      result = perform(swarm_->controller(), parse_scenario(text)->front());
-      if (!swarm_->stood_still()) break;
+      if (swarm_->stalled()) form();
+      result = run_step(swarm_->controller(), parse_scenario(text)->front());
+      if (!swarm_->stalled()) break;
     }
     return result;
   }
   std::optional<SmallSwarm> swarm_;
 };
 
-TEST_F(Performing, KilledMembersAreReportedByAllEngines) {
-  const StepResult result = perform_one("kill 3");
+TEST_F(ScenarioStepTest, KilledMembersAreReportedByAllEngines) {
+  const StepResult result = run_one_step("kill 3");
   EXPECT_TRUE(result.passed) << result.verdict;
   EXPECT_EQ(result.subjects, 3u);
   EXPECT_EQ(result.times.reported_by_all, 3u);
@@ -42,42 +42,43 @@ TEST_F(Performing, KilledMembersAreReportedByAllEngines) {
   EXPECT_EQ(swarm_->controller().agreement().failed, 3u);
 }
 
-TEST_F(Performing, KilledEngineMembersAreReportedByOtherEngines) {
-  const StepResult result = perform_one("kill-engine");
+TEST_F(ScenarioStepTest, KilledEngineMembersAreReportedByOtherEngines) {
+  const StepResult result = run_one_step("kill-engine");
   EXPECT_TRUE(result.passed) << result.verdict;
   EXPECT_EQ(result.subjects, 20u);
   EXPECT_EQ(result.times.reported_by_all, 20u);
   EXPECT_EQ(swarm_->controller().agreement().engines, 2u);
 }
 
-TEST_F(Performing, UpdatesAndLeavesReachAllEngines) {
-  const StepResult updated = perform_one("update 5");
+TEST_F(ScenarioStepTest, UpdatesAndLeavesReachAllEngines) {
+  const StepResult updated = run_one_step("update 5");
   EXPECT_TRUE(updated.passed) << updated.verdict;
   EXPECT_EQ(updated.times.reported_by_all, 5u);
   EXPECT_EQ(updated.failures, 0u);
-  const StepResult left = perform_one("leave 2");
+  const StepResult left = run_one_step("leave 2");
   EXPECT_TRUE(left.passed) << left.verdict;
   EXPECT_EQ(swarm_->controller().agreement().left, 2u);
 }
 
-TEST_F(Performing, EventsReachEveryEngineWithAutoAndCount) {
-  StepResult by_auto = perform_one("event 5");
+TEST_F(ScenarioStepTest, EventsReachEveryEngineWithAutoAndCount) {
+  StepResult by_auto = run_one_step("event 5");
   // A late response causes a repeated request, which a busy machine can trigger in several runs.
-  for (int tries = 1; tries < 5 && by_auto.copies >= 1.1; ++tries) by_auto = perform_one("event 5");
+  for (int tries = 1; tries < 5 && by_auto.copies >= 1.1; ++tries)
+    by_auto = run_one_step("event 5");
   EXPECT_TRUE(by_auto.passed) << by_auto.verdict;
   EXPECT_EQ(by_auto.times.reported_by_all, 5u);
   // With three engines, the sender sends a copy to both others.
   EXPECT_GE(by_auto.copies, 2.0 / 3 - 0.01);
   EXPECT_LT(by_auto.copies, 1.1) << "repeated requests must be rare";
-  const StepResult counted = perform_one("event 5 count");
+  const StepResult counted = run_one_step("event 5 count");
   EXPECT_TRUE(counted.passed) << counted.verdict;
   EXPECT_GT(counted.copies, 4);
   // `count` announces no ids, but the id lists that follow probes can contain some.
   EXPECT_LT(counted.ids, 1);
 }
 
-TEST_F(Performing, AllMembersAreAliveAfterChurn) {
-  const StepResult result = perform_one("churn 20/s:1s");
+TEST_F(ScenarioStepTest, AllMembersAreAliveAfterChurn) {
+  const StepResult result = run_one_step("churn 20/s:1s");
   EXPECT_TRUE(result.passed) << result.verdict;
   EXPECT_GE(result.subjects, 10u);
   EXPECT_EQ(swarm_->controller().agreement().alive, 60u);
@@ -86,34 +87,34 @@ TEST_F(Performing, AllMembersAreAliveAfterChurn) {
   }
 }
 
-TEST_F(Performing, PartitionHeals) {
+TEST_F(ScenarioStepTest, PartitionHeals) {
   StepResult result;
   // Overloaded engines suspend failure detection, so a longer partition may be needed.
   for (const char* const text : {"partition 10s", "partition 30s", "partition 90s"}) {
-    result = perform_one(text);
+    result = run_one_step(text);
     if (result.failures > 0) break;
   }
   EXPECT_TRUE(result.passed) << result.verdict;
   EXPECT_GT(result.failures, 0u) << "the halves must have declared each other failed";
-  EXPECT_GT(result.views_most, 1u);
+  EXPECT_GT(result.views_max, 1u);
   EXPECT_EQ(result.false_failures, 0u);
   EXPECT_EQ(swarm_->controller().agreement().alive, 60u);
   EXPECT_FALSE(swarm_->population().excused(0));
 }
 
-TEST_F(Performing, LossAndWaitStepsPass) {
-  const StepResult lossy = perform_one("loss 2%:2s");
+TEST_F(ScenarioStepTest, LossAndWaitStepsPass) {
+  const StepResult lossy = run_one_step("loss 2%:2s");
   EXPECT_TRUE(lossy.passed) << lossy.verdict;
   EXPECT_EQ(swarm_->controller().faults().loss(), 0.0);
-  const StepResult waited = perform_one("wait 1s");
+  const StepResult waited = run_one_step("wait 1s");
   EXPECT_TRUE(waited.passed) << waited.verdict;
 }
 
 // An overloaded engine must not declare other members dead.
-TEST_F(Performing, StarvationCausesNoFailures) {
+TEST_F(ScenarioStepTest, StarvationCausesNoFailures) {
   StepResult result;
   for (const char* const text : {"starve 90%:2s", "starve 90%:20s"}) {
-    result = perform_one(text);
+    result = run_one_step(text);
     if (result.starved > Duration::zero()) break;
   }
   EXPECT_TRUE(result.passed) << result.verdict;
@@ -123,12 +124,12 @@ TEST_F(Performing, StarvationCausesNoFailures) {
 }
 
 // A member that crashes outside any step counts as a false positive.
-TEST_F(Performing, FalsePositivesFailTheStep) {
+TEST_F(ScenarioStepTest, FalsePositivesFailTheStep) {
   StepResult result;
   for (const char* const text : {"wait 15s", "wait 60s"}) {
     swarm_->controller().submit(1, {.kind = SwarmCommand::Kind::abandon, .member = 25});
-    result = perform(swarm_->controller(), parse_scenario(text)->front());
-    if (result.false_failures == 3 && !swarm_->stood_still()) break;
+    result = run_step(swarm_->controller(), parse_scenario(text)->front());
+    if (result.false_failures == 3 && !swarm_->stalled()) break;
     form();  // retry in a new swarm
   }
   EXPECT_FALSE(result.passed);
@@ -136,9 +137,9 @@ TEST_F(Performing, FalsePositivesFailTheStep) {
   EXPECT_NE(result.verdict.find("; 3 false positives"), std::string::npos);
 }
 
-TEST_F(Performing, InterruptedStepFails) {
+TEST_F(ScenarioStepTest, InterruptedStepFails) {
   swarm_->interrupt();
-  const StepResult result = perform(swarm_->controller(), parse_scenario("kill 1")->front());
+  const StepResult result = run_step(swarm_->controller(), parse_scenario("kill 1")->front());
   EXPECT_FALSE(result.passed);
   EXPECT_EQ(result.verdict, "interrupted");
 }

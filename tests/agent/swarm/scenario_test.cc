@@ -8,12 +8,12 @@ namespace {
 using std::chrono::seconds;
 
 TEST(Scenario, ParsesEveryStepKind) {
-  const auto acts = parse_scenario(
+  const auto steps = parse_scenario(
       " kill 1000 ; wait 10s; partition 1m;churn 2.5/s:20s; loss 5%:30s; loss 0.25;"
       "update 7;leave 3; kill-engine;starve 50%:5m;");
-  ASSERT_TRUE(acts) << acts.error();
-  ASSERT_EQ(acts->size(), 10u);
-  const auto& a = *acts;
+  ASSERT_TRUE(steps) << steps.error();
+  ASSERT_EQ(steps->size(), 10u);
+  const auto& a = *steps;
   EXPECT_EQ(a[0].kind, StepKind::kill);
   EXPECT_EQ(a[0].count, 1000u);
   EXPECT_EQ(a[0].text, "kill 1000");
@@ -39,8 +39,8 @@ TEST(Scenario, ParsesEveryStepKind) {
 
 TEST(Scenario, ErrorNamesInvalidStep) {
   const auto error_of = [](std::string_view script) {
-    const auto acts = parse_scenario(script);
-    return acts ? "none: " + std::string(script) : acts.error();
+    const auto steps = parse_scenario(script);
+    return steps ? "none: " + std::string(script) : steps.error();
   };
   EXPECT_EQ(error_of("kill 1; dance"), "step \"dance\": unknown step");
   for (const std::string_view bad :
@@ -69,7 +69,7 @@ TEST(Scenario, ErrorNamesInvalidStep) {
 
 TEST(Scenario, RejectsTooManySteps) {
   std::string script;
-  for (std::size_t i = 0; i < acts_max; ++i) script += "kill 1;";
+  for (std::size_t i = 0; i < steps_max; ++i) script += "kill 1;";
   EXPECT_TRUE(parse_scenario(script));
   script += "kill 1";
   ASSERT_FALSE(parse_scenario(script));

@@ -11,16 +11,16 @@
 
 namespace starling::agent::swarm {
 
-inline SwarmOptions small_options(std::string_view acts = "") {
+inline SwarmOptions small_options(std::string_view steps = "") {
   SwarmOptions options;
   options.members = 60;
   options.engines = 3;
   options.threads = 2;
   // Long enough for a machine that is busy with other tests.
   options.probe_interval = std::chrono::milliseconds(200);
-  auto parsed = parse_scenario(acts);
-  EXPECT_TRUE(parsed) << acts;
-  options.acts = std::move(*parsed);
+  auto parsed = parse_scenario(steps);
+  EXPECT_TRUE(parsed) << steps;
+  options.steps = std::move(*parsed);
   return options;
 }
 
@@ -46,10 +46,10 @@ class SmallSwarm {
     EXPECT_TRUE(pool) << pool.error();
     pool_ = std::move(*pool);
     EXPECT_EQ(pool_->start(), std::nullopt);
-    controller_.emplace(plan_, population_, *pool_, result_, [this](const Picture& picture) {
-      last_doing_ = picture.doing;
+    controller_.emplace(plan_, population_, *pool_, result_, [this](const RunStatus& status) {
+      last_activity_ = status.activity;
       ++ticks_;
-      look_for_silence(picture.result->engines);
+      detect_stall(status.result->engines);
       return !interrupt_;
     });
   }
@@ -61,22 +61,22 @@ class SmallSwarm {
   const SwarmPlan& plan() const { return plan_; }
   void interrupt() { interrupt_ = true; }
   unsigned ticks() const { return ticks_; }
-  const std::string& last_doing() const { return last_doing_; }
+  const std::string& last_activity() const { return last_activity_; }
   // True if an engine or the controller got no CPU time for so long that other engines may
   // correctly have declared its members dead.
-  bool stood_still() const { return stood_still_; }
+  bool stalled() const { return stalled_; }
 
  private:
-  void look_for_silence(const std::vector<Snapshot>& engines) {
+  void detect_stall(const std::vector<Snapshot>& engines) {
     const SwimOptions& swim = plan_.swim;
     const Instant now = io::MonotonicClock::now();
     const Instant late =
         now -
         suspicion_timeout(swim.suspicion_mult, population_.members(), swim.probe_interval) / 2;
     const auto silent_since = [&](Instant last) { return last != Instant{} && last < late; };
-    stood_still_ = stood_still_ || silent_since(std::exchange(last_tick_, now));
+    stalled_ = stalled_ || silent_since(std::exchange(last_tick_, now));
     for (const Snapshot& engine : engines) {
-      stood_still_ = stood_still_ || (!engine.ended && silent_since(engine.at));
+      stalled_ = stalled_ || (!engine.ended && silent_since(engine.at));
     }
   }
 
@@ -86,20 +86,20 @@ class SmallSwarm {
   RunResult result_;
   bool interrupt_ = false;
   unsigned ticks_ = 0;
-  std::string last_doing_;
+  std::string last_activity_;
   Instant last_tick_{};
-  bool stood_still_ = false;
+  bool stalled_ = false;
   std::optional<SwarmController> controller_;
 };
 
 // Creates and bootstraps `swarm`. Retries if a stall on a busy machine invalidated the result.
-inline Bootstrap build_up_undisturbed(std::optional<SmallSwarm>& swarm,
-                                      const SwarmOptions& options) {
+inline Bootstrap bootstrap_without_stall(std::optional<SmallSwarm>& swarm,
+                                         const SwarmOptions& options) {
   Bootstrap built;
   for (int tries = 0; tries < 5; ++tries) {
     swarm.emplace(options);
-    built = build_up(swarm->controller());
-    if (!swarm->stood_still()) break;
+    built = bootstrap(swarm->controller());
+    if (!swarm->stalled()) break;
   }
   return built;
 }

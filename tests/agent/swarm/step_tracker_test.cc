@@ -27,7 +27,7 @@ TEST(StepTracker, MeasuresLatencyFromChangeToEachReport) {
   tracker.reported(1, 7, failed, at(110));
   tracker.reported(0, 7, failed, at(130));
   tracker.reported(2, 7, failed, at(160));
-  EXPECT_EQ(tracker.happened_count(), 1u);
+  EXPECT_EQ(tracker.applied_count(), 1u);
   EXPECT_EQ(tracker.reported_count(1), 1u);
 
   const StepTracker::Result result = tracker.result({true, true, true});
@@ -51,7 +51,7 @@ TEST(StepTracker, IgnoresUnexpectedAndDuplicateReports) {
   tracker.reported(0, 7, MemberEventKind::update, at(30));
   tracker.reported(0, 8, failed, at(30));
   tracker.suspected(8, at(30));
-  EXPECT_EQ(tracker.happened_count(), 1u);
+  EXPECT_EQ(tracker.applied_count(), 1u);
   EXPECT_EQ(tracker.reported_count(0), 0u);
   tracker.reported(0, 7, failed, at(40));
   tracker.reported(0, 7, failed, at(70));

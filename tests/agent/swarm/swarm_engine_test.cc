@@ -11,9 +11,9 @@ namespace {
 using std::chrono::milliseconds;
 
 // Two engines on one memory network, polled by the test under a virtual clock.
-class Turning : public testing::Test {
+class SwarmEngineTest : public testing::Test {
  protected:
-  Turning() : population_(20, 2) {
+  SwarmEngineTest() : population_(20, 2) {
     SwarmOptions options;
     options.members = 20;
     options.engines = 2;
@@ -40,18 +40,18 @@ class Turning : public testing::Test {
   std::vector<std::unique_ptr<SwarmEngine>> engines_;
 };
 
-TEST_F(Turning, AddsAllHostedMembers) {
+TEST_F(SwarmEngineTest, AddsAllHostedMembers) {
   run(milliseconds(500));
   for (const auto& engine : engines_) {
     const Snapshot snapshot = engine->snapshot();
     EXPECT_TRUE(snapshot.populated);
     EXPECT_EQ(snapshot.stats.hosted, 10u);
     EXPECT_EQ(snapshot.stats.members_alive, 10u);
-    EXPECT_EQ(snapshot.orders_refused, 0u) << snapshot.last_problem;
+    EXPECT_EQ(snapshot.commands_rejected, 0u) << snapshot.last_error;
   }
 }
 
-TEST_F(Turning, JoinsAndExecutesCommands) {
+TEST_F(SwarmEngineTest, JoinsAndExecutesCommands) {
   run(milliseconds(50));
   engines_[0]->submit({.kind = SwarmCommand::Kind::join, .to = engine_endpoint(1)});
   run(milliseconds(1'000));
@@ -68,27 +68,27 @@ TEST_F(Turning, JoinsAndExecutesCommands) {
   engines_[0]->submit(
       {.kind = SwarmCommand::Kind::set_meta, .member = 3, .meta = "\xff\x81\xa1g\xa1x"});
   run(milliseconds(1'000));
-  EXPECT_EQ(tracker->happened_count(), 1u);
+  EXPECT_EQ(tracker->applied_count(), 1u);
   EXPECT_EQ(tracker->reported_count(1), 1u);
 
   engines_[0]->submit({.kind = SwarmCommand::Kind::abandon, .member = 4});
   engines_[0]->submit({.kind = SwarmCommand::Kind::leave, .member = 5});
   run(milliseconds(500));
-  EXPECT_EQ(engines_[0]->snapshot().orders_refused, 0u);
+  EXPECT_EQ(engines_[0]->snapshot().commands_rejected, 0u);
   engines_[0]->submit({.kind = SwarmCommand::Kind::abandon, .member = 4});  // no longer hosted
   run(milliseconds(500));
-  EXPECT_EQ(engines_[0]->snapshot().orders_refused, 1u);
-  EXPECT_FALSE(engines_[0]->snapshot().last_problem.empty());
+  EXPECT_EQ(engines_[0]->snapshot().commands_rejected, 1u);
+  EXPECT_FALSE(engines_[0]->snapshot().last_error.empty());
 }
 
-TEST_F(Turning, FailedJoinIsCounted) {
+TEST_F(SwarmEngineTest, FailedJoinIsCounted) {
   run(milliseconds(50));
   engines_[0]->submit({.kind = SwarmCommand::Kind::join, .to = engine_endpoint(7)});
   run(milliseconds(500));
   EXPECT_EQ(engines_[0]->snapshot().joins_failed, 1u);
 }
 
-TEST_F(Turning, StoppedEngineReleasesItsAddress) {
+TEST_F(SwarmEngineTest, StoppedEngineReleasesItsAddress) {
   run(milliseconds(300));
   auto tracker = std::make_shared<StepTracker>(
       StepTracker::Setting{.expected = MemberEventKind::failed, .members = 20, .engines = 2},
@@ -97,7 +97,7 @@ TEST_F(Turning, StoppedEngineReleasesItsAddress) {
   engines_[1]->submit({.kind = SwarmCommand::Kind::end});
   run(milliseconds(300));
   EXPECT_TRUE(engines_[1]->snapshot().ended);
-  EXPECT_EQ(tracker->happened_count(), 2u);
+  EXPECT_EQ(tracker->applied_count(), 2u);
   EXPECT_EQ(engines_[1]->poll(now_).next_due, Instant::max());
   // The stopped engine's address can be bound again.
   io::TransportOptions options;

@@ -16,7 +16,7 @@ TEST(SwarmOptions, NoFlagsGiveDefaults) {
   EXPECT_EQ(options->members, 1'000u);
   EXPECT_EQ(options->engines, 16u);
   EXPECT_EQ(options->transport, SwarmTransport::memory);
-  EXPECT_TRUE(options->acts.empty());
+  EXPECT_TRUE(options->steps.empty());
   EXPECT_TRUE(options->view);
 }
 
@@ -45,7 +45,7 @@ TEST(SwarmOptions, ScenarioKeepsStepOrder) {
   const auto options = read({"--scenario", "kill 3; kill-engine; loss 5%"});
   ASSERT_TRUE(options) << options.error();
   std::vector<std::string> texts;
-  for (const ScenarioStep& step : options->acts) texts.push_back(step.text);
+  for (const ScenarioStep& step : options->steps) texts.push_back(step.text);
   EXPECT_EQ(texts, (std::vector<std::string>{"kill 3", "kill-engine", "loss 5%"}));
 }
 

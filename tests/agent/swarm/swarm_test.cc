@@ -52,7 +52,8 @@ TEST(Swarm, MeasuredProbeCostSetsProbeInterval) {
   options.members = 1'000'000;
   options.engines = 2;
   Duration cost{};
-  for (int tries = 0; tries < 5 && cost == Duration{}; ++tries) cost = rehearse(options, 1);
+  for (int tries = 0; tries < 5 && cost == Duration{}; ++tries)
+    cost = measure_probe_cost(options, 1);
   EXPECT_GT(cost, std::chrono::nanoseconds(100));
   EXPECT_GE(make_plan(options, 2, cost).probe_interval.interval, cost * options.members);
 }

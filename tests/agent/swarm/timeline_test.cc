@@ -20,7 +20,7 @@ std::vector<Snapshot> engines(Duration since, std::uint64_t packets, std::uint32
     engine.stats.counters.packets_out = packets / 2;
     engine.stats.members_alive = alive;
     engine.stats.membership_queue = 5;
-    engine.sightings.failed = 1;
+    engine.event_counts.failed = 1;
   }
   both[1].stats.members_alive = alive + 10;
   return both;
@@ -31,9 +31,9 @@ TEST(Timeline, RatesUseSnapshotTimestamps) {
   timeline.take(at({}), engines({}, 1'000, 50), {});
   EXPECT_EQ(timeline.newest().packets, 0);
   const Sample& next = timeline.take(at(seconds(2)), engines(milliseconds(1'600), 5'000, 60),
-                                     {.processor = milliseconds(500)});
+                                     {.cpu_time = milliseconds(500)});
   EXPECT_DOUBLE_EQ(next.packets, 2'500) << "the rate uses the snapshots' timestamps";
-  EXPECT_DOUBLE_EQ(next.processors, 0.25);
+  EXPECT_DOUBLE_EQ(next.cpu_cores, 0.25);
   EXPECT_EQ(next.at, seconds(2));
   EXPECT_EQ(next.known_min, 60u);
   EXPECT_EQ(next.known_max, 70u);

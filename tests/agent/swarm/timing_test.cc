@@ -11,7 +11,7 @@ using std::chrono::seconds;
 
 TEST(Timing, SmallSwarmsUseProfileTimings) {
   for (const Profile profile : {Profile::lan, Profile::wan, Profile::local}) {
-    const PeriodChoice choice = choose_period(profile, 1'000, 2, microseconds(10));
+    const ProbeIntervalChoice choice = choose_probe_interval(profile, 1'000, 2, microseconds(10));
     EXPECT_EQ(choice.interval, SwimOptions::of(profile).probe_interval);
     const SwimOptions swim = swim_options(profile, choice.interval, {1'000, 4});
     const SwimOptions own = SwimOptions::of(profile);
@@ -24,7 +24,8 @@ TEST(Timing, SmallSwarmsUseProfileTimings) {
 TEST(Timing, LargeSwarmsUseAtMostSixtyPercentCpu) {
   for (const unsigned cores : {1u, 2u, 16u}) {
     for (const std::uint32_t members : {500'000u, 1'000'000u, 10'000'000u}) {
-      const PeriodChoice choice = choose_period(Profile::lan, members, cores, microseconds(20));
+      const ProbeIntervalChoice choice =
+          choose_probe_interval(Profile::lan, members, cores, microseconds(20));
       const double busy =
           20e-6 * members / (std::chrono::duration<double>(choice.interval).count() * cores);
       EXPECT_LE(busy, 0.6001);

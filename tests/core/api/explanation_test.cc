@@ -8,10 +8,10 @@ namespace starling::test {
 namespace {
 
 TEST(Explanation, DecodesOnlyPayloadOfExactSize) {
-  Explanation told;
-  told.known = true;
-  told.incarnation = Incarnation{7};
-  const Bytes bytes = std::as_bytes(std::span(&told, 1));
+  Explanation original;
+  original.known = true;
+  original.incarnation = Incarnation{7};
+  const Bytes bytes = std::as_bytes(std::span(&original, 1));
   const auto read = decode_explanation(bytes);
   ASSERT_TRUE(read);
   EXPECT_TRUE(read->known);

@@ -19,9 +19,9 @@ TEST(EndpointCompare, MappedAndPlainIpv4AreEqual) {
   const IpAddress mapped = in_16_bytes(std::byte{0xff}, std::byte{0xff});
   EXPECT_EQ(unmapped(mapped), plain);
   EXPECT_EQ(unmapped(plain), plain);
-  EXPECT_TRUE(same_place({plain, 7946}, {mapped, 7946}));
-  EXPECT_FALSE(same_place({plain, 7946}, {mapped, 7947}));
-  EXPECT_FALSE(same_place({plain, 7946}, {IpAddress::v4(192, 0, 2, 2), 7946}));
+  EXPECT_TRUE(same_endpoint({plain, 7946}, {mapped, 7946}));
+  EXPECT_FALSE(same_endpoint({plain, 7946}, {mapped, 7947}));
+  EXPECT_FALSE(same_endpoint({plain, 7946}, {IpAddress::v4(192, 0, 2, 2), 7946}));
 }
 
 TEST(EndpointCompare, OtherIpv6AddressesAreNotUnmapped) {
@@ -29,7 +29,7 @@ TEST(EndpointCompare, OtherIpv6AddressesAreNotUnmapped) {
                                  in_16_bytes(std::byte{0xff}, std::byte{0}), IpAddress()}) {
     EXPECT_FALSE(is_mapped_ipv4(other));
     EXPECT_EQ(unmapped(other), other);
-    EXPECT_FALSE(same_place({plain, 7946}, {other, 7946}));
+    EXPECT_FALSE(same_endpoint({plain, 7946}, {other, 7946}));
   }
 }
 

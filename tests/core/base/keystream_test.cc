@@ -38,18 +38,18 @@ TEST(Keystream, ProducesConsecutiveBlocks) {
 
 TEST(Keystream, OutputNeverRepeatsAcrossShardsAndPurposes) {
   std::set<std::string> seen;
-  std::size_t drawn = 0;
+  std::size_t generated = 0;
   for (const std::uint32_t purpose : {1u, 2u}) {
     for (const std::uint32_t shard : {0u, 1u, 31u}) {
       Keystream stream(counting_key(), purpose, shard);
-      for (int i = 0; i < 1000; ++i, ++drawn) {
+      for (int i = 0; i < 1000; ++i, ++generated) {
         std::array<std::byte, 12> bytes;
         stream.fill(bytes);
         seen.emplace(as_text(bytes));
       }
     }
   }
-  EXPECT_EQ(seen.size(), drawn);
+  EXPECT_EQ(seen.size(), generated);
 }
 
 }  // namespace

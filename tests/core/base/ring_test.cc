@@ -91,12 +91,12 @@ TEST(Ring, RecordsAreEightByteAligned) {
 TEST(Ring, SpaceEqualsLargestSuccessfulClaim) {
   Rng rng(1);
   Pair ring(256);
-  bool was_full = false, was_roomy = false;
+  bool was_full = false, had_space = false;
   for (int step = 0; step < 5000; ++step) {
     const std::size_t space = ring.writer().space();
     if (space > 0) {
       ASSERT_EQ(ring.writer().claim(space).size(), space);
-      was_roomy = true;
+      had_space = true;
     }
     if (space < ring.writer().record_bytes_max()) {
       ASSERT_TRUE(ring.writer().claim(space + 1).empty());
@@ -106,7 +106,7 @@ TEST(Ring, SpaceEqualsLargestSuccessfulClaim) {
     ASSERT_EQ(ring.writer().write(numbered(1, size)), size <= space);
     if (rng.chance(0.5)) ring.reader().drain(rng.below<std::size_t>(4), [](Bytes) {});
   }
-  EXPECT_TRUE(was_full && was_roomy);
+  EXPECT_TRUE(was_full && had_space);
 }
 
 TEST(Ring, MatchesDequeOnOneThread) {

@@ -34,9 +34,9 @@ TEST(Rng, BelowIsUniformAndInRange) {
   Rng rng(3);
   for (const std::uint64_t bound : {1ull, 2ull, 3ull, 7ull, 100ull}) {
     std::vector<int> counts(bound);
-    const int draws = 20'000;
-    for (int i = 0; i < draws; ++i) ++counts.at(rng.below(bound));
-    const double expected = draws / static_cast<double>(bound);
+    const int samples = 20'000;
+    for (int i = 0; i < samples; ++i) ++counts.at(rng.below(bound));
+    const double expected = samples / static_cast<double>(bound);
     for (const int count : counts) {
       EXPECT_NEAR(count, expected, 6 * std::sqrt(expected) + 1);
     }

@@ -13,11 +13,11 @@
 namespace starling {
 namespace {
 
-const Endpoint asker{IpAddress::v4(1, 2, 3, 4), 7946};
-constexpr SyncHeader asked_header{.exchange = ExchangeId{77}};
+const Endpoint initiator{IpAddress::v4(1, 2, 3, 4), 7946};
+constexpr SyncHeader request_header{.exchange = ExchangeId{77}};
 
 // Copies of the responses that a MemberBag sent. They are decoded on access.
-struct Answers {
+struct Responses {
   std::vector<std::vector<std::byte>> bytes;
 
   std::size_t size() const { return bytes.size(); }
@@ -25,7 +25,7 @@ struct Answers {
     const auto message = decode_sync(Bytes(bytes[i]).subspan(1));
     CHECK(message.has_value());
     EXPECT_TRUE(message->header.from_responder);
-    EXPECT_EQ(message->header.exchange, asked_header.exchange);
+    EXPECT_EQ(message->header.exchange, request_header.exchange);
     return *message;
   }
   template <class Message>
@@ -45,32 +45,33 @@ struct Answers {
   }
 };
 
-Answers ask(test::MemberBag& bag, const SyncBody& body,
-            std::size_t space = sync_message_bytes_max) {
-  Answers answers;
+Responses ask(test::MemberBag& bag, const SyncBody& body,
+              std::size_t space = sync_message_bytes_max) {
+  Responses responses;
   bag.on_send([&](const Endpoint& to, Bytes message) {
-    EXPECT_EQ(to, asker);
+    EXPECT_EQ(to, initiator);
     EXPECT_LE(message.size(), space);
-    answers.bytes.emplace_back(message.begin(), message.end());
+    responses.bytes.emplace_back(message.begin(), message.end());
   });
-  answer(asker, {asked_header, body}, space, bag);
-  return answers;
+  answer(initiator, {request_header, body}, space, bag);
+  return responses;
 }
 
 struct Opening {
   std::array<std::uint8_t, 512> sums;
-  std::vector<std::byte> cells;
+  std::vector<std::byte> coded_symbols;
   SyncDigest message;
-  Opening(const test::MemberBag& bag, std::size_t cell_count)
-      : cells(cell_count * sync_cell_bytes) {
+  Opening(const test::MemberBag& bag, std::size_t coded_symbol_count)
+      : coded_symbols(coded_symbol_count * sync_coded_symbol_bytes) {
     bag.digest().fold(9, 0, 0, sums);
-    Writer out(cells);
-    for (std::size_t i = 0; i < cell_count; ++i) put_cell(wire_cell(bag.cells()[i]), out);
+    Writer out(coded_symbols);
+    for (std::size_t i = 0; i < coded_symbol_count; ++i)
+      put_coded_symbol(coded_symbol_to_wire(bag.coded_symbols()[i]), out);
     message = {.root = bag.digest().root().sum,
                .count = bag.digest().count(),
                .fold_log2 = 9,
                .sums = std::as_bytes(std::span(sums)),
-               .cells = SyncCells(cells)};
+               .coded_symbols = SyncCodedSymbols(coded_symbols)};
   }
 };
 
@@ -78,7 +79,7 @@ void put_members(test::MemberBag& bag, std::uint32_t first, std::uint32_t end,
                  std::uint32_t incarnation = 0) {
   for (std::uint32_t i = first; i < end; ++i) {
     std::string name;
-    MemberRecord record = test::made_up_record(i, true, name);
+    MemberRecord record = test::synthetic_record(i, true, name);
     if (incarnation > 0) record.incarnation = Incarnation{incarnation};
     bag.put(record);
   }
@@ -88,9 +89,9 @@ TEST(Responder, SendsFinishedForEqualTables) {
   test::MemberBag ours({}), theirs({});
   put_members(ours, 0, 100);
   put_members(theirs, 0, 100);
-  const Answers answers = ask(ours, Opening(theirs, 16).message);
-  ASSERT_EQ(answers.size(), 1U);
-  const auto finished = answers.as<SyncFinished>(0);
+  const Responses responses = ask(ours, Opening(theirs, 16).message);
+  ASSERT_EQ(responses.size(), 1U);
+  const auto finished = responses.as<SyncFinished>(0);
   EXPECT_EQ(finished.serial, 0);
   EXPECT_EQ(finished.root, ours.digest().root().sum);
   EXPECT_EQ(finished.count, 100U);
@@ -102,18 +103,18 @@ TEST(Responder, DecodesSmallDifferenceFromOpening) {
   put_members(theirs, 0, 100);
   put_members(theirs, 200, 202);   // two rows that the responder lacks
   put_members(theirs, 50, 51, 9);  // one row that is newer at the initiator
-  const Answers answers = ask(ours, Opening(theirs, 16).message);
-  ASSERT_EQ(answers.size(), 2U);
-  EXPECT_FALSE(answers.as<SyncRecords>(0).last());
-  const auto names = answers.names();
+  const Responses responses = ask(ours, Opening(theirs, 16).message);
+  ASSERT_EQ(responses.size(), 2U);
+  EXPECT_FALSE(responses.as<SyncRecords>(0).last());
+  const auto names = responses.names();
   EXPECT_EQ(std::set<std::string>(names.begin(), names.end()),
             (std::set<std::string>{"node-00000000100", "node-00000000101", "node-00000000102",
                                    "node-00000000050"}));
-  const auto want = answers.as<SyncWant>(1);
+  const auto want = responses.as<SyncWant>(1);
   EXPECT_TRUE(want.last);
   EXPECT_EQ(want.symbols.size(), 2U);
   // The initiator responds with the requested rows.
-  const Answers sent = ask(theirs, want);
+  const Responses sent = ask(theirs, want);
   EXPECT_EQ(sent.names().size(), 2U);
 }
 
@@ -121,9 +122,9 @@ TEST(Responder, FlagsRecordsAsLastWhenNoRowsAreRequested) {
   test::MemberBag ours({}), theirs({});
   put_members(ours, 0, 2);
   put_members(theirs, 0, 1);
-  const Answers answers = ask(ours, Opening(theirs, 16).message);
-  ASSERT_EQ(answers.size(), 1U);
-  EXPECT_TRUE(answers.as<SyncRecords>(0).last());
+  const Responses responses = ask(ours, Opening(theirs, 16).message);
+  ASSERT_EQ(responses.size(), 1U);
+  EXPECT_TRUE(responses.as<SyncRecords>(0).last());
 }
 
 TEST(Responder, SendsBitmapAndCodedSymbolsForLargerDifference) {
@@ -132,11 +133,11 @@ TEST(Responder, SendsBitmapAndCodedSymbolsForLargerDifference) {
   put_members(theirs, 0, 10'000);
   put_members(theirs, 0, 100, 9);
   const Opening opening(theirs, 16);
-  const Answers answers = ask(ours, opening.message);
-  ASSERT_GT(answers.size(), 1U);
-  const auto differing = answers.as<SyncDiffering>(0);
+  const Responses responses = ask(ours, opening.message);
+  ASSERT_GT(responses.size(), 1U);
+  const auto differing = responses.as<SyncDiffering>(0);
   EXPECT_EQ(differing.root, ours.digest().root().sum);
-  EXPECT_EQ(differing.cells_held, 4096U);
+  EXPECT_EQ(differing.coded_symbols_held, 4096U);
   std::uint32_t count = 0;
   std::array<std::uint8_t, 512> sums;
   ours.digest().fold(9, 0, 0, sums);
@@ -144,28 +145,28 @@ TEST(Responder, SendsBitmapAndCodedSymbolsForLargerDifference) {
     EXPECT_EQ(differing.differs(i), sums[i] != opening.sums[i]);
     count += differing.differs(i);
   }
-  const std::uint32_t wanted = cells_for(estimate_difference(count, 512), 10'000, 10'000);
-  std::size_t cells = differing.cells.size();
-  for (std::size_t i = 1; i < answers.size(); ++i)
-    cells += answers.as<SyncCellsPart>(i).cells.size();
-  EXPECT_EQ(cells, std::min(wanted, cells_of_a_request(sync_message_bytes_max)));
+  const std::uint32_t expected = coded_symbols_for(estimate_difference(count, 512), 10'000, 10'000);
+  std::size_t coded_symbols = differing.coded_symbols.size();
+  for (std::size_t i = 1; i < responses.size(); ++i)
+    coded_symbols += responses.as<SyncCodedSymbolsPart>(i).coded_symbols.size();
+  EXPECT_EQ(coded_symbols, std::min(expected, coded_symbols_per_request(sync_message_bytes_max)));
 }
 
 TEST(Responder, OmitsCodedSymbolsWhenTheyCannotBeDecoded) {
-  test::MemberBag ours({}), theirs({}), none({.cells = 0});
+  test::MemberBag ours({}), theirs({}), none({.coded_symbols = 0});
   put_members(ours, 0, 10'000);
   put_members(theirs, 10'000, 20'000);
-  Answers answers = ask(ours, Opening(theirs, 16).message);  // everything differs
-  ASSERT_EQ(answers.size(), 1U);
-  EXPECT_EQ(answers.as<SyncDiffering>(0).cells.size(), 0U);
-  answers = ask(none, Opening(theirs, 16).message);
-  EXPECT_EQ(answers.as<SyncDiffering>(0).cells_held, 0U);
-  EXPECT_EQ(answers.as<SyncDiffering>(0).cells.size(), 0U);
+  Responses responses = ask(ours, Opening(theirs, 16).message);  // everything differs
+  ASSERT_EQ(responses.size(), 1U);
+  EXPECT_EQ(responses.as<SyncDiffering>(0).coded_symbols.size(), 0U);
+  responses = ask(none, Opening(theirs, 16).message);
+  EXPECT_EQ(responses.as<SyncDiffering>(0).coded_symbols_held, 0U);
+  EXPECT_EQ(responses.as<SyncDiffering>(0).coded_symbols.size(), 0U);
   const std::vector<std::byte> sums(512);  // one part of the refining phase
-  answers = ask(ours, SyncDigest{.fold_log2 = 12, .first_bucket = 512, .sums = sums});
-  ASSERT_EQ(answers.size(), 1U);
-  EXPECT_EQ(answers.as<SyncDiffering>(0).first_bucket, 512);
-  EXPECT_EQ(answers.as<SyncDiffering>(0).buckets, 512);
+  responses = ask(ours, SyncDigest{.fold_log2 = 12, .first_bucket = 512, .sums = sums});
+  ASSERT_EQ(responses.size(), 1U);
+  EXPECT_EQ(responses.as<SyncDiffering>(0).first_bucket, 512);
+  EXPECT_EQ(responses.as<SyncDiffering>(0).buckets, 512);
 }
 
 TEST(Responder, RespondsOnceToEmptyDigest) {
@@ -182,14 +183,14 @@ TEST(Responder, PagesContainEachRowOnce) {
     std::map<std::string, int> seen;
     std::uint32_t pages = 1;
     for (std::uint16_t page = 0; page < pages; ++page) {
-      const Answers answers = ask(bag, SyncRangeWanted{.buckets = 2000, .page = page}, space);
-      ASSERT_EQ(answers.size(), 1U);
-      const auto records = answers.as<SyncRecords>(0);
+      const Responses responses = ask(bag, SyncRangeRequest{.buckets = 2000, .page = page}, space);
+      ASSERT_EQ(responses.size(), 1U);
+      const auto records = responses.as<SyncRecords>(0);
       ASSERT_TRUE(records.of_range());
       EXPECT_EQ(records.range.page, page);
       EXPECT_EQ(records.range.sum, bag.digest().sum(Bucket{0}, 2000));
       pages = records.range.last_page + 1U;
-      for (const std::string& name : answers.names()) ++seen[name];
+      for (const std::string& name : responses.names()) ++seen[name];
     }
     EXPECT_GT(pages, 5U);
     std::size_t expected = 0;
@@ -200,56 +201,57 @@ TEST(Responder, PagesContainEachRowOnce) {
     };
     bag.for_each_in_buckets(Bucket{0}, 2000, RecordVisitor(visit));
     EXPECT_EQ(seen.size(), expected);
-    const Answers beyond = ask(
-        bag, SyncRangeWanted{.buckets = 2000, .page = static_cast<std::uint16_t>(pages)}, space);
+    const Responses beyond = ask(
+        bag, SyncRangeRequest{.buckets = 2000, .page = static_cast<std::uint16_t>(pages)}, space);
     EXPECT_TRUE(beyond.names().empty());
   }
 }
 
 TEST(Responder, LimitsPagesPerRange) {
-  test::MemberBag bag({.cells = 0});
+  test::MemberBag bag({.coded_symbols = 0});
   for (std::uint32_t i = 0; i < 900; ++i) {
     std::string name;
-    MemberRecord record = test::made_up_record(i, true, name);
+    MemberRecord record = test::synthetic_record(i, true, name);
     const std::string meta = std::string(500, 'm') + std::to_string(i);
     record.meta = as_bytes(meta);
     bag.put(record);
   }
-  const Answers answers = ask(bag, SyncRangeWanted{.buckets = 4096, .page = 0});
-  EXPECT_EQ(answers.as<SyncRecords>(0).range.last_page, range_pages_max - 1);
+  const Responses responses = ask(bag, SyncRangeRequest{.buckets = 4096, .page = 0});
+  EXPECT_EQ(responses.as<SyncRecords>(0).range.last_page, range_pages_max - 1);
 }
 
 // An exchange requests about 240 rows at a time. A request for all rows would cost as much as many
 // normal requests.
 TEST(Responder, IgnoresOversizedRangeRequest) {
-  test::MemberBag bag({.cells = 0});
+  test::MemberBag bag({.coded_symbols = 0});
   put_members(bag, 0, 20'000);
-  EXPECT_EQ(ask(bag, SyncRangeWanted{.buckets = 4096, .page = 0}).size(), 0U);
-  EXPECT_EQ(ask(bag, SyncRangeWanted{.buckets = 100, .page = 0}).size(), 1U);
+  EXPECT_EQ(ask(bag, SyncRangeRequest{.buckets = 4096, .page = 0}).size(), 0U);
+  EXPECT_EQ(ask(bag, SyncRangeRequest{.buckets = 100, .page = 0}).size(), 1U);
 }
 
 TEST(Responder, SendsNoRowsForEqualRange) {
   test::MemberBag bag({});
   put_members(bag, 0, 1000);
   const std::uint64_t sum = bag.digest().sum(Bucket{7}, 100);
-  const Answers answers = ask(bag, SyncRangeWanted{.first_bucket = 7, .buckets = 100, .sum = sum});
-  EXPECT_TRUE(answers.names().empty());
-  EXPECT_EQ(answers.as<SyncRecords>(0).range.sum, sum);
+  const Responses responses =
+      ask(bag, SyncRangeRequest{.first_bucket = 7, .buckets = 100, .sum = sum});
+  EXPECT_TRUE(responses.names().empty());
+  EXPECT_EQ(responses.as<SyncRecords>(0).range.sum, sum);
 }
 
 TEST(Responder, RepliesToAliveRecordOfDeadMember) {
   test::MemberBag bag({});
   std::string name;
-  MemberRecord record = test::made_up_record(1, true, name);
+  MemberRecord record = test::synthetic_record(1, true, name);
   record.state = MemberState::dead;
   bag.put(record);
   record.state = MemberState::alive;
   std::array<std::byte, 200> buffer;
   Writer out(buffer);
   SyncRecordWriter(out).add(to_wire(record));
-  const Answers answers = ask(bag, SyncRecords{.records = out.written()});
-  ASSERT_EQ(answers.size(), 1U);
-  EXPECT_TRUE(answers.as<SyncRecords>(0).reply());
+  const Responses responses = ask(bag, SyncRecords{.records = out.written()});
+  ASSERT_EQ(responses.size(), 1U);
+  EXPECT_TRUE(responses.as<SyncRecords>(0).reply());
   EXPECT_EQ(
       ask(bag, SyncRecords{.flags = SyncRecords::flag_reply, .records = out.written()}).size(), 0U);
 }
@@ -264,11 +266,11 @@ TEST(Responder, IgnoresResponderMessages) {
   test::MemberBag bag({});
   put_members(bag, 0, 10);
   EXPECT_EQ(ask(bag, SyncDiffering{}).size(), 0U);
-  EXPECT_EQ(ask(bag, SyncCellsPart{}).size(), 0U);
+  EXPECT_EQ(ask(bag, SyncCodedSymbolsPart{}).size(), 0U);
   EXPECT_EQ(ask(bag, SyncRecords{.flags = SyncRecords::flag_range}).size(), 0U);
   bool sent = false;
   bag.on_send([&](const Endpoint&, Bytes) { sent = true; });
-  answer(asker, {{.from_responder = true}, SyncFinished{}}, 1400, bag);
+  answer(initiator, {{.from_responder = true}, SyncFinished{}}, 1400, bag);
   EXPECT_FALSE(sent);
 }
 
@@ -281,9 +283,9 @@ TEST(Responder, DoesNotAllocate) {
   std::uint32_t sent = 0;
   bag.on_send([&](const Endpoint&, Bytes) { ++sent; });
   const test::AllocationCounter allocations;
-  answer(asker, {asked_header, opening.message}, 1400, bag);
-  answer(asker, {asked_header, SyncRangeWanted{.buckets = 100}}, 1400, bag);
-  answer(asker, {asked_header, SyncCellsWanted{.count = 500}}, 1400, bag);
+  answer(initiator, {request_header, opening.message}, 1400, bag);
+  answer(initiator, {request_header, SyncRangeRequest{.buckets = 100}}, 1400, bag);
+  answer(initiator, {request_header, SyncCodedSymbolsRequest{.count = 500}}, 1400, bag);
   EXPECT_EQ(allocations.count(), 0U);
   EXPECT_GT(sent, 3U);
 }

@@ -17,7 +17,7 @@ void fill(test::MemberBag& bag, std::uint32_t first, std::uint32_t end,
   bag.filling = true;
   std::string name;
   for (std::uint32_t i = first; i < end; ++i) {
-    MemberRecord record = test::made_up_record(i, plain_names, name);
+    MemberRecord record = test::synthetic_record(i, plain_names, name);
     record.incarnation = Incarnation{incarnation};
     bag.put(record);
   }
@@ -28,7 +28,7 @@ void fill(test::MemberBag& bag, std::uint32_t first, std::uint32_t end,
 void change(test::MemberBag& bag, std::uint32_t number, std::uint32_t incarnation,
             bool plain_names = true) {
   std::string name;
-  MemberRecord record = test::made_up_record(number, plain_names, name);
+  MemberRecord record = test::synthetic_record(number, plain_names, name);
   record.incarnation = Incarnation{incarnation};
   bag.put(record);
 }
@@ -83,19 +83,20 @@ TEST(Exchange, ConvergesForAllKindsAndSizesOfDifference) {
                                {10, 0, 20, 0},   {0, 10, 0, 20},       {25, 25, 25, 25},
                                {300, 300, 0, 0}, {100, 100, 500, 500}, {1500, 1500, 100, 100}};
   for (const Mix& mix : mixes) {
-    for (const std::uint32_t cells : {0U, 16U, 4096U, 16'384U}) {
+    for (const std::uint32_t coded_symbols : {0U, 16U, 4096U, 16'384U}) {
       for (const std::uint32_t rows : {3000U, 30'000U}) {
-        test::MemberBag ours({.cells = cells}), theirs({.cells = cells});
+        test::MemberBag ours({.coded_symbols = coded_symbols}),
+            theirs({.coded_symbols = coded_symbols});
         differ(ours, theirs, rows, mix, true);
-        test::SyncLink link(ours, theirs, {.cells_max = cells});
+        test::SyncLink link(ours, theirs, {.coded_symbols_max = coded_symbols});
         const ExchangeOutcome& outcome = link.run();
         EXPECT_EQ(outcome.end, ExchangeEnd::converged)
-            << mix.total() << " of " << rows << " with " << cells << " coded symbols";
+            << mix.total() << " of " << rows << " with " << coded_symbols << " coded symbols";
         expect_equal(ours, theirs);
         EXPECT_EQ(ours.digest().count(), rows + mix.only_here + mix.only_there);
         EXPECT_EQ(outcome.bytes_in + outcome.bytes_out, link.bytes());
         EXPECT_EQ(outcome.messages_in + outcome.messages_out, link.messages());
-        EXPECT_EQ(outcome.asked_again, 0U);
+        EXPECT_EQ(outcome.retries, 0U);
       }
     }
   }
@@ -103,8 +104,8 @@ TEST(Exchange, ConvergesForAllKindsAndSizesOfDifference) {
 
 struct Goal {
   Mix mix;
-  std::size_t bytes_max;        // with names that have a long common prefix
-  std::size_t bytes_max_alien;  // with unrelated names
+  std::size_t bytes_max;            // with names that have a long common prefix
+  std::size_t bytes_max_unrelated;  // with unrelated names
 };
 
 // Uses 100,000 rows; the benchmark uses a million.
@@ -115,12 +116,12 @@ TEST(Exchange, TrafficScalesWithDifference) {
       {{25, 25, 25, 25}, 8000, 9000}, {{250, 250, 250, 250}, 65'000, 80'000}};
   for (const Goal& goal : goals) {
     for (const bool plain_names : {true, false}) {
-      test::MemberBag ours({.cells = 16'384}), theirs({.cells = 16'384});
+      test::MemberBag ours({.coded_symbols = 16'384}), theirs({.coded_symbols = 16'384});
       differ(ours, theirs, 100'000, goal.mix, plain_names);
-      test::SyncLink link(ours, theirs, {.cells_max = 16'384});
+      test::SyncLink link(ours, theirs, {.coded_symbols_max = 16'384});
       const ExchangeOutcome& outcome = link.run();
       EXPECT_TRUE(outcome.converged());
-      EXPECT_LE(link.bytes(), plain_names ? goal.bytes_max : goal.bytes_max_alien)
+      EXPECT_LE(link.bytes(), plain_names ? goal.bytes_max : goal.bytes_max_unrelated)
           << goal.mix.total();
       EXPECT_LE(outcome.round_trips, 5U);
     }
@@ -146,7 +147,7 @@ TEST(Exchange, StreamsWhenEitherTableIsNearlyEmpty) {
 TEST(Exchange, ConvergesWithDifferentPrefixLengths) {
   for (const auto& [here, there] :
        {std::pair{100U, 4096U}, {4096U, 100U}, {0U, 4096U}, {4096U, 0U}}) {
-    test::MemberBag ours({.cells = here}), theirs({.cells = there});
+    test::MemberBag ours({.coded_symbols = here}), theirs({.coded_symbols = there});
     differ(ours, theirs, 5000, {60, 60, 60, 60}, true);
     EXPECT_TRUE(test::SyncLink(ours, theirs, {}).run().converged());
   }
@@ -155,11 +156,11 @@ TEST(Exchange, ConvergesWithDifferentPrefixLengths) {
 TEST(Exchange, ConvergesWithMinimumBuffer) {
   test::MemberBag ours({}), theirs({});
   differ(ours, theirs, 20'000, {100, 100, 100, 100}, false);
-  EXPECT_TRUE(test::SyncLink(ours, theirs, {.space = sync_room_min}).run().converged());
+  EXPECT_TRUE(test::SyncLink(ours, theirs, {.space = sync_buffer_bytes_min}).run().converged());
 }
 
 TEST(Exchange, ConvergesDespiteLossDuplicationAndReordering) {
-  std::uint32_t asked_again = 0;
+  std::uint32_t retries = 0;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     const std::vector<Mix> mixes{
         {1, 0, 0, 0}, {10, 10, 10, 10}, {200, 200, 200, 200}, {0, 0, 4000, 4000}};
@@ -168,11 +169,11 @@ TEST(Exchange, ConvergesDespiteLossDuplicationAndReordering) {
     test::SyncLink link(ours, theirs, {}, {.loss = 0.05, .duplication = 0.1, .reordering = 0.2},
                         seed);
     const ExchangeOutcome& outcome = link.run();
-    asked_again += outcome.asked_again;
+    retries += outcome.retries;
     EXPECT_TRUE(outcome.converged()) << seed << " " << static_cast<int>(outcome.end);
     expect_equal(ours, theirs);
   }
-  EXPECT_GT(asked_again, 0U);
+  EXPECT_GT(retries, 0U);
 }
 
 // With 50% loss, convergence may take several exchanges. Each one must terminate.
@@ -195,24 +196,24 @@ TEST(Exchange, DeadMembersAreNotRevived) {
     test::MemberBag ours({}), theirs({});
     fill(ours, 0, 1000);
     fill(theirs, 0, 1000);
-    test::MemberBag& knows = here ? ours : theirs;
-    test::MemberBag& told = here ? theirs : ours;
+    test::MemberBag& informed = here ? ours : theirs;
+    test::MemberBag& uninformed = here ? theirs : ours;
     std::string name;
     for (std::uint32_t i = 0; i < 20; ++i) {
-      MemberRecord record = test::made_up_record(i, true, name);
+      MemberRecord record = test::synthetic_record(i, true, name);
       record.incarnation = Incarnation{1};
       record.state = i % 2 == 0 ? MemberState::dead : MemberState::left;
-      knows.put(record);
+      informed.put(record);
     }
     test::SyncLink link(ours, theirs, {});
     const ExchangeOutcome& outcome = link.run();
     EXPECT_EQ(outcome.end, ExchangeEnd::differing);  // suspect rows still count in the digest
     EXPECT_LE(link.bytes(), 30'000U);
     for (std::uint32_t i = 0; i < 20; ++i) {
-      test::made_up_record(i, true, name);
-      EXPECT_EQ(knows.find(hash_name(name), name)->state,
+      test::synthetic_record(i, true, name);
+      EXPECT_EQ(informed.find(hash_name(name), name)->state,
                 i % 2 == 0 ? MemberState::dead : MemberState::left);
-      EXPECT_EQ(told.find(hash_name(name), name)->state,
+      EXPECT_EQ(uninformed.find(hash_name(name), name)->state,
                 i % 2 == 0 ? MemberState::suspect : MemberState::left);
     }
   }
@@ -223,13 +224,13 @@ TEST(Exchange, ConvergesAfterConcurrentRowChanges) {
   differ(ours, theirs, 5000, {200, 200, 200, 200}, true);
   test::SyncLink link(ours, theirs, {});
   std::uint32_t number = 0;
-  link.lie([&](const SyncMessage&) {
+  link.intercept([&](const SyncMessage&) {
     if (number < 40) change(number % 2 == 0 ? ours : theirs, 4000 + number, 7);
     ++number;
     return false;
   });
   link.run();
-  link.lie({});
+  link.intercept({});
   const ExchangeOutcome& outcome = link.run();
   EXPECT_TRUE(outcome.converged());
   expect_equal(ours, theirs);
@@ -240,11 +241,11 @@ TEST(Exchange, GivesUpOnUnresponsivePeer) {
   fill(ours, 0, 100);
   const ExchangeOptions options;
   test::SyncLink link(ours, theirs, options);
-  link.lie([](const SyncMessage&) { return true; });
+  link.intercept([](const SyncMessage&) { return true; });
   const ExchangeOutcome& outcome = link.run();
   EXPECT_EQ(outcome.end, ExchangeEnd::silent);
   EXPECT_EQ(outcome.messages_out, options.asks_max);
-  EXPECT_EQ(link.took(), options.answer_wait * options.asks_max);
+  EXPECT_EQ(link.took(), options.response_timeout * options.asks_max);
   EXPECT_FALSE(link.exchange().next_due().has_value());
 }
 
@@ -256,7 +257,7 @@ TEST(Exchange, TerminatesWhenPeerStopsResponding) {
       differ(ours, theirs, 3000, mix, true);
       test::SyncLink link(ours, theirs, {});
       std::uint32_t asked = 0;
-      link.lie([&](const SyncMessage&) { return asked++ >= answers; });
+      link.intercept([&](const SyncMessage&) { return asked++ >= answers; });
       const ExchangeOutcome& outcome = link.run();
       EXPECT_TRUE(outcome.end == ExchangeEnd::silent || outcome.converged());
       EXPECT_LE(link.took(), seconds(5));
@@ -282,7 +283,7 @@ TEST(Exchange, MaliciousPeerCausesBoundedWork) {
     const ExchangeOptions options{.deadline = seconds(20), .messages_max = 3000};
     test::SyncLink link(ours, theirs, options);
     Rng rng(seed);
-    link.lie([&](const SyncMessage& asked) {
+    link.intercept([&](const SyncMessage& asked) {
       if (rng.chance(0.3)) return false;
       const SyncHeader header{.exchange = asked.header.exchange, .from_responder = true};
       for (std::uint32_t i = rng.below(8U); i > 0; --i) {
@@ -294,19 +295,21 @@ TEST(Exchange, MaliciousPeerCausesBoundedWork) {
         switch (rng.below(7U)) {
           case 0:
             encode(header,
-                   SyncDiffering{.root = 1,
-                                 .count = rng.chance(0.5) ? 2000U : 4'000'000'000U,
-                                 .cells_held = 1U << rng.below(32U),
-                                 .fold_log2 = 9,
-                                 .buckets = 512,
-                                 .bitmap = Bytes(noise).first(64),
-                                 .cells = SyncCells(Bytes(noise).first(13 * rng.below(64U)))},
+                   SyncDiffering{
+                       .root = 1,
+                       .count = rng.chance(0.5) ? 2000U : 4'000'000'000U,
+                       .coded_symbols_held = 1U << rng.below(32U),
+                       .fold_log2 = 9,
+                       .buckets = 512,
+                       .bitmap = Bytes(noise).first(64),
+                       .coded_symbols = SyncCodedSymbols(Bytes(noise).first(13 * rng.below(64U)))},
                    out);
             break;
           case 1:
             encode(header,
-                   SyncCellsPart{
-                       .root = 1, .first = rng.below(5000U), .cells = SyncCells(Bytes(noise))},
+                   SyncCodedSymbolsPart{.root = 1,
+                                        .first = rng.below(5000U),
+                                        .coded_symbols = SyncCodedSymbols(Bytes(noise))},
                    out);
             break;
           case 2:
@@ -324,7 +327,7 @@ TEST(Exchange, MaliciousPeerCausesBoundedWork) {
                    out);
             break;
           case 5:
-            if (const auto* const range = std::get_if<SyncRangeWanted>(&asked.body)) {
+            if (const auto* const range = std::get_if<SyncRangeRequest>(&asked.body)) {
               encode(header,
                      SyncRecords{.flags = SyncRecords::flag_range,
                                  .range = {range->first_bucket, range->buckets, range->page, 65535,
@@ -337,7 +340,7 @@ TEST(Exchange, MaliciousPeerCausesBoundedWork) {
             encode(header,
                    SyncDiffering{.root = 1,
                                  .count = 2000,
-                                 .cells_held = 65536,
+                                 .coded_symbols_held = 65536,
                                  .fold_log2 = 12,
                                  .first_bucket = static_cast<std::uint16_t>(512 * rng.below(8U)),
                                  .buckets = 512,
@@ -350,10 +353,10 @@ TEST(Exchange, MaliciousPeerCausesBoundedWork) {
     });
     const ExchangeOutcome& outcome = link.run();
     EXPECT_NE(outcome.end, ExchangeEnd::running);
-    EXPECT_LE(link.took(), options.deadline + options.answer_wait);
+    EXPECT_LE(link.took(), options.deadline + options.response_timeout);
     EXPECT_LE(outcome.messages_out, 20'000U);
     // No state is left over: an exchange with a correct peer converges.
-    link.lie({});
+    link.intercept({});
     EXPECT_TRUE(link.run().converged()) << seed;
   }
 }

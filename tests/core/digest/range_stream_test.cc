@@ -15,18 +15,18 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr SyncHeader stream_header{.exchange = ExchangeId{5}};
-constexpr RangeStream::Pace pace{.answer_wait = milliseconds(10), .asks_max = 3};
+constexpr RangeStream::RetryPolicy policy{.response_timeout = milliseconds(10), .asks_max = 3};
 
 // Two MemberBags and an in-memory link that can drop the peer's messages.
 struct Pair {
-  test::MemberBag ours{{.cells = 0}};
-  test::MemberBag theirs{{.cells = 0}};
+  test::MemberBag ours{{.coded_symbols = 0}};
+  test::MemberBag theirs{{.coded_symbols = 0}};
   test::ArenaBlock block{RangeStream::footprint() + cache_line_bytes};
   RangeStream stream{block.arena()};
   std::deque<std::vector<std::byte>> to_them, to_us;
   Instant now{};
   std::uint32_t asked = 0, rows_sent = 0;
-  std::function<bool()> swallow = [] { return false; };
+  std::function<bool()> should_drop = [] { return false; };
 
   Pair() {
     ours.on_send(
@@ -38,14 +38,14 @@ struct Pair {
                    std::uint32_t incarnation = 1) {
     for (std::uint32_t i = first; i < end; ++i) {
       std::string name;
-      MemberRecord record = test::made_up_record(i, true, name);
+      MemberRecord record = test::synthetic_record(i, true, name);
       record.incarnation = Incarnation{incarnation};
       bag.put(record);
     }
   }
   void begin(std::uint32_t rows) {
     SyncOutbox out(ours, {}, 1400);
-    stream.begin(now, pace, rows, stream_header, out);
+    stream.begin(now, policy, rows, stream_header, out);
   }
   bool on_time() {
     SyncOutbox out(ours, {}, 1400);
@@ -58,12 +58,12 @@ struct Pair {
         const auto bytes = to_them.front();
         to_them.pop_front();
         const SyncMessage message = *decode_sync(Bytes(bytes).subspan(1));
-        if (std::holds_alternative<SyncRangeWanted>(message.body)) ++asked;
+        if (std::holds_alternative<SyncRangeRequest>(message.body)) ++asked;
         answer({}, message, 1400, theirs);
       } else {
         const auto bytes = to_us.front();
         to_us.pop_front();
-        if (swallow()) continue;
+        if (should_drop()) continue;
         const SyncMessage message = *decode_sync(Bytes(bytes).subspan(1));
         const auto& records = std::get<SyncRecords>(message.body);
         if (!records.of_range()) continue;
@@ -118,7 +118,7 @@ TEST(RangeStream, RetriesAfterLoss) {
   pair.stream.clear();
   pair.stream.select(0, 0);
   Rng rng(3);
-  pair.swallow = [&] { return rng.chance(0.2); };
+  pair.should_drop = [&] { return rng.chance(0.2); };
   pair.begin(4000);
   for (int i = 0; i < 200 && !pair.stream.done(); ++i) {
     pair.exchange();
@@ -127,7 +127,7 @@ TEST(RangeStream, RetriesAfterLoss) {
   }
   EXPECT_TRUE(pair.stream.done());
   EXPECT_EQ(pair.ours.digest().root(), pair.theirs.digest().root());
-  EXPECT_GT(pair.stream.asked_again(), 0U);
+  EXPECT_GT(pair.stream.retries(), 0U);
 }
 
 TEST(RangeStream, GivesUpOnUnresponsivePeer) {
@@ -158,7 +158,7 @@ TEST(RangeStream, AcceptsOnlyRequestedPages) {
   std::array<std::byte, 100> buffer;
   Writer packed(buffer);
   std::string name;
-  SyncRecordWriter(packed).add(to_wire(test::made_up_record(77, true, name)));
+  SyncRecordWriter(packed).add(to_wire(test::synthetic_record(77, true, name)));
   const auto give = [&](SyncRange range) {
     SyncOutbox out(pair.ours, {}, 1400);
     range.sum = 12345;

@@ -37,7 +37,7 @@ TEST(RangeWindow, IsCompleteWhenAllPagesAreReceived) {
     slot.pages = pages;
     for (std::uint32_t page = 0; page < pages; ++page) {
       EXPECT_FALSE(slot.complete());
-      slot.pages_come |= std::uint64_t{1} << page;
+      slot.pages_received |= std::uint64_t{1} << page;
     }
     EXPECT_TRUE(slot.complete());
   }
@@ -50,12 +50,12 @@ TEST(RangeWindow, RemembersNames) {
   std::vector<NameHash> names(RangeSlot::fingerprints_max), others(1000);
   for (NameHash& name : names) name = NameHash{rng.next()};
   for (NameHash& name : others) name = NameHash{rng.next()};
-  for (const NameHash name : names) RangeWindow::saw(slot, name);
-  for (const NameHash name : names) RangeWindow::saw(slot, name);
+  for (const NameHash name : names) RangeWindow::add_seen(slot, name);
+  for (const NameHash name : names) RangeWindow::add_seen(slot, name);
   for (const NameHash name : names) EXPECT_TRUE(RangeWindow::has_seen(slot, name));
   for (const NameHash name : others) EXPECT_FALSE(RangeWindow::has_seen(slot, name));
   // When the slot is full, further names are not recorded and lookups still terminate.
-  for (const NameHash name : others) RangeWindow::saw(slot, name);
+  for (const NameHash name : others) RangeWindow::add_seen(slot, name);
   for (const NameHash name : others) EXPECT_FALSE(RangeWindow::has_seen(slot, name));
   one.window.close(slot);
   RangeSlot& again = *one.window.open(Bucket{0}, 1);

@@ -20,19 +20,20 @@ std::vector<Symbol> random_symbols(std::size_t count, Rng& rng) {
   return symbols;
 }
 
-void put(const DigestKey& key, std::span<const Symbol> symbols, std::span<CodedSymbol> cells) {
-  for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::in, 0, cells);
+void put(const DigestKey& key, std::span<const Symbol> symbols,
+         std::span<CodedSymbol> coded_symbols) {
+  for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::in, 0, coded_symbols);
 }
 
 // P(index i) = 1/(1+i/2). The first indices deviate by a few percent because gaps are rounded.
 TEST(CodedSymbolWalk, MatchesPublishedDensity) {
-  constexpr std::size_t cells = 200;
+  constexpr std::size_t coded_symbols = 200;
   constexpr int walks = 40'000;
-  std::array<int, cells> hits{};
+  std::array<int, coded_symbols> hits{};
   Rng rng(1);
   for (int i = 0; i < walks; ++i) {
     std::uint64_t last = 0;
-    for (CodedSymbolWalk walk(rng.next()); walk.index() < cells; walk.next()) {
+    for (CodedSymbolWalk walk(rng.next()); walk.index() < coded_symbols; walk.next()) {
       if (walk.index() > 0) {
         EXPECT_GT(walk.index(), last);
       }
@@ -41,7 +42,7 @@ TEST(CodedSymbolWalk, MatchesPublishedDensity) {
     }
   }
   EXPECT_EQ(hits[0], walks);
-  for (std::size_t i = 1; i < cells; ++i) {
+  for (std::size_t i = 1; i < coded_symbols; ++i) {
     const double expected = walks / (1 + static_cast<double>(i) / 2);
     EXPECT_NEAR(hits[i], expected, 0.05 * expected + 5 * std::sqrt(expected)) << i;
   }
@@ -49,29 +50,29 @@ TEST(CodedSymbolWalk, MatchesPublishedDensity) {
 
 // The indices are part of the protocol and must not depend on the machine or compiler.
 TEST(CodedSymbolWalk, MatchesExtendedPrecisionReference) {
-  std::vector<std::uint64_t> cells;
-  for (CodedSymbolWalk walk(0x0123456789abcdef); cells.size() < 12; walk.next())
-    cells.push_back(walk.index());
-  EXPECT_EQ(cells.front(), 0U);
+  std::vector<std::uint64_t> coded_symbols;
+  for (CodedSymbolWalk walk(0x0123456789abcdef); coded_symbols.size() < 12; walk.next())
+    coded_symbols.push_back(walk.index());
+  EXPECT_EQ(coded_symbols.front(), 0U);
   std::uint64_t state = 0x0123456789abcdef, index = 0;
-  for (std::size_t i = 1; i < cells.size(); ++i) {
+  for (std::size_t i = 1; i < coded_symbols.size(); ++i) {
     state *= 0xda942042e4dd58b5;
     const long double uniform = (static_cast<long double>(state >> 11) + 1) / (1ULL << 53);
     const long double gap = (static_cast<long double>(index) + 1.5L) * (1 / std::sqrt(uniform) - 1);
     index += static_cast<std::uint64_t>(gap) + 1;
-    EXPECT_EQ(cells[i], index);
+    EXPECT_EQ(coded_symbols[i], index);
   }
 }
 
 TEST(Accumulate, RemovingUndoesAdding) {
   const DigestKey key;
   Rng rng(2);
-  std::vector<CodedSymbol> cells(300);
+  std::vector<CodedSymbol> coded_symbols(300);
   const std::vector<Symbol> symbols = random_symbols(50, rng);
-  put(key, symbols, cells);
-  EXPECT_EQ(cells[0].count, 50);
-  for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::out, 0, cells);
-  EXPECT_EQ(cells, std::vector<CodedSymbol>(300));
+  put(key, symbols, coded_symbols);
+  EXPECT_EQ(coded_symbols[0].count, 50);
+  for (const Symbol symbol : symbols) accumulate(key, symbol, Sign::out, 0, coded_symbols);
+  EXPECT_EQ(coded_symbols, std::vector<CodedSymbol>(300));
 }
 
 TEST(Accumulate, PiecewiseEncodingEqualsWholePrefix) {
@@ -103,9 +104,9 @@ struct Sets {
   std::vector<CodedSymbol> ours, theirs;
   std::map<Symbol, Holder> difference;
 
-  Sets(std::size_t common, std::size_t ours_alone, std::size_t theirs_alone, std::uint32_t cells,
-       std::uint64_t seed, const DigestKey& key)
-      : ours(cells), theirs(cells) {
+  Sets(std::size_t common, std::size_t ours_alone, std::size_t theirs_alone,
+       std::uint32_t coded_symbols, std::uint64_t seed, const DigestKey& key)
+      : ours(coded_symbols), theirs(coded_symbols) {
     Rng rng(seed);
     put(key, random_symbols(common, rng), ours);
     theirs = ours;
@@ -131,11 +132,11 @@ struct Sets {
 // Adds coded symbols one at a time until decoding succeeds. Returns their number, or 0 on failure.
 std::uint32_t decode(Decoder& decoder, const DigestKey& key, const Sets& sets) {
   decoder.begin(key, sets.ours);
-  for (std::uint32_t i = 0; i < decoder.cells_max(); ++i) {
+  for (std::uint32_t i = 0; i < decoder.coded_symbols_max(); ++i) {
     decoder.add_remote(i, sets.theirs[i]);
     const Progress progress = decoder.peel();
     if (progress == Progress::decoded) return i + 1;
-    EXPECT_TRUE(progress == Progress::more || i + 1 == decoder.cells_max());
+    EXPECT_TRUE(progress == Progress::more || i + 1 == decoder.coded_symbols_max());
   }
   return 0;
 }
@@ -143,9 +144,9 @@ std::uint32_t decode(Decoder& decoder, const DigestKey& key, const Sets& sets) {
 struct Space {
   test::ArenaBlock block;
   Decoder decoder;
-  explicit Space(std::uint32_t cells)
-      : block(DecoderSpace::footprint(cells) + cache_line_bytes),
-        decoder(DecoderSpace::make(block.arena(), cells)) {}
+  explicit Space(std::uint32_t coded_symbols)
+      : block(DecoderSpace::footprint(coded_symbols) + cache_line_bytes),
+        decoder(DecoderSpace::make(block.arena(), coded_symbols)) {}
 };
 
 TEST(Decoder, FindsEveryDifference) {
@@ -167,15 +168,15 @@ TEST(Decoder, OverheadMatchesPublishedRange) {
   Space space(8192);
   for (const auto& [difference, trials] : std::map<std::size_t, std::uint32_t>{
            {10, 400}, {30, 200}, {100, 100}, {1000, 20}, {5000, 4}}) {
-    double cells = 0;
-    for (std::uint32_t dry_run = 0; dry_run < trials; ++dry_run) {
+    double coded_symbols = 0;
+    for (std::uint32_t trial = 0; trial < trials; ++trial) {
       const Sets sets(10, difference / 2, difference - difference / 2, 8192,
-                      1000 * difference + dry_run, key);
+                      1000 * difference + trial, key);
       const std::uint32_t took = decode(space.decoder, key, sets);
       ASSERT_GT(took, 0U);
-      cells += took;
+      coded_symbols += took;
     }
-    const double overhead = cells / trials / static_cast<double>(difference);
+    const double overhead = coded_symbols / trials / static_cast<double>(difference);
     EXPECT_GE(overhead, 1.3) << difference;
     EXPECT_LE(overhead, 1.8) << difference;
 
@@ -209,7 +210,7 @@ TEST(Decoder, FailsWhenAllCodedSymbolsDoNotSuffice) {
   Space space(64);
   const Sets sets(100, 100, 100, 64, 6, key);
   EXPECT_EQ(decode(space.decoder, key, sets), 0U);
-  EXPECT_EQ(space.decoder.peel(), Progress::hopeless);
+  EXPECT_EQ(space.decoder.peel(), Progress::failed);
 }
 
 TEST(Decoder, DecodesWithEightBitCounts) {
@@ -233,14 +234,14 @@ TEST(Decoder, RejectsSourceSymbolAtWrongIndex) {
   const DigestKey key;
   Space space(64);
   const Symbol symbol{12345};
-  std::set<std::uint64_t> places;
+  std::set<std::uint64_t> indices;
   for (CodedSymbolWalk walk(key.hash(symbol)); walk.index() < 64; walk.next())
-    places.insert(walk.index());
+    indices.insert(walk.index());
   const std::vector<CodedSymbol> ours(64);
   for (std::uint32_t i = 0; i < 64; ++i) {
     space.decoder.begin(key, ours);
     space.decoder.add_remote(i, {to_number(symbol), check_of(key.hash(symbol)), 1});
-    EXPECT_EQ(space.decoder.peel() == Progress::hopeless, !places.contains(i));
+    EXPECT_EQ(space.decoder.peel() == Progress::failed, !indices.contains(i));
   }
 }
 
@@ -249,18 +250,18 @@ TEST(Decoder, RejectsSourceSymbolFoundTwice) {
   const DigestKey key;
   Space space(64);
   const Symbol symbol{999};
-  std::vector<std::uint32_t> places;
+  std::vector<std::uint32_t> indices;
   for (CodedSymbolWalk walk(key.hash(symbol)); walk.index() < 64; walk.next()) {
-    places.push_back(static_cast<std::uint32_t>(walk.index()));
+    indices.push_back(static_cast<std::uint32_t>(walk.index()));
   }
-  ASSERT_GE(places.size(), 2U);
+  ASSERT_GE(indices.size(), 2U);
   const std::vector<CodedSymbol> ours(64);
   space.decoder.begin(key, ours);
-  space.decoder.add_remote(places[0], {to_number(symbol), check_of(key.hash(symbol)), 1});
+  space.decoder.add_remote(indices[0], {to_number(symbol), check_of(key.hash(symbol)), 1});
   EXPECT_EQ(space.decoder.peel(), Progress::decoded);
   // The peer omits the symbol here, so it now appears to be a local one.
-  space.decoder.add_remote(places[1], {0, 0, 0});
-  EXPECT_EQ(space.decoder.peel(), Progress::hopeless);
+  space.decoder.add_remote(indices[1], {0, 0, 0});
+  EXPECT_EQ(space.decoder.peel(), Progress::failed);
 }
 
 // For any input, peeling terminates and finds at most one difference per coded symbol.
@@ -268,7 +269,7 @@ TEST(Decoder, ForgedInputCausesBoundedWork) {
   const DigestKey key;
   Space space(512);
   Rng rng(9);
-  for (int dry_run = 0; dry_run < 300; ++dry_run) {
+  for (int trial = 0; trial < 300; ++trial) {
     Sets sets(10, rng.below(100U), rng.below(100U), 512, rng.next(), key);
     for (CodedSymbol& coded : sets.theirs) {
       if (!rng.chance(0.2)) continue;
@@ -279,7 +280,7 @@ TEST(Decoder, ForgedInputCausesBoundedWork) {
     space.decoder.begin(key, sets.ours);
     for (std::uint32_t i = 0; i < 512; ++i) {
       space.decoder.add_remote(i, sets.theirs[i]);
-      if (space.decoder.peel() == Progress::hopeless) break;
+      if (space.decoder.peel() == Progress::failed) break;
       ASSERT_LE(space.decoder.differences().size(), i + 1U);
     }
   }
@@ -291,7 +292,7 @@ TEST(Decoder, WorksWithStackStorage) {
   Decoder decoder(memory.space());
   const Sets sets(1000, 4, 4, 64, 10, key);
   EXPECT_GT(decode(decoder, key, sets), 0U);
-  EXPECT_EQ(decoder.cells_max(), 32U);
+  EXPECT_EQ(decoder.coded_symbols_max(), 32U);
   sets.expect_found(decoder.differences());
 }
 

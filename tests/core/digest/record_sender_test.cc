@@ -36,7 +36,7 @@ TEST(RecordSender, FillsDatagrams) {
   std::vector<std::string> names;
   for (std::uint32_t i = 0; i < 200; ++i) {
     std::string name;
-    sender.add(test::made_up_record(i, false, name));
+    sender.add(test::synthetic_record(i, false, name));
     names.push_back(name);
   }
   sender.finish(true);
@@ -83,17 +83,17 @@ TEST(RecordSender, LargestRecordsFitMinimumBuffer) {
 }
 
 TEST(RecordSender, SendsRowsThatMatchSymbols) {
-  test::MemberBag bag({.cells = 0});
+  test::MemberBag bag({.coded_symbols = 0});
   Sent sent;
   collect(bag, sent);
   std::vector<Symbol> symbols;
   std::set<std::string> names;
   for (std::uint32_t i = 0; i < 5000; ++i) {
     std::string name;
-    const MemberRecord record = test::made_up_record(i, true, name);
+    const MemberRecord record = test::synthetic_record(i, true, name);
     bag.put(record);
     if (i % 7 != 0) continue;
-    symbols.push_back(mark_of(bag.digest().key(), record).symbol);
+    symbols.push_back(digest_term_of(bag.digest().key(), record).symbol);
     names.insert(name);
     // Same name but different content, so no row matches.
     symbols.push_back(Symbol{to_number(symbols.back()) ^ 1});
@@ -122,7 +122,7 @@ TEST(IsNewerRecord, ComparesIncarnationThenDeathThenStatusTime) {
               .incarnation = Incarnation{2}, .status_time = LamportTime{2}, .state = state};
           const bool died = !is_digested(held_state) && is_digested(state);
           const bool expected = held_inc > 2 || (held_inc == 2 && (died || held_time > 2));
-          EXPECT_EQ(knows_more(held, received), expected);
+          EXPECT_EQ(is_newer_record(held, received), expected);
         }
       }
     }
@@ -132,7 +132,7 @@ TEST(IsNewerRecord, ComparesIncarnationThenDeathThenStatusTime) {
 TEST(ApplyRecords, RepliesWithNewerRowsExceptToReplies) {
   std::string name;
   const auto record = [&](std::uint32_t number, std::uint32_t incarnation) {
-    MemberRecord made = test::made_up_record(number, true, name);
+    MemberRecord made = test::synthetic_record(number, true, name);
     made.incarnation = Incarnation{incarnation};
     return made;
   };

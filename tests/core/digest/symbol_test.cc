@@ -25,10 +25,10 @@ TEST(Symbol, ContainsTopBitsOfNameHash) {
     MemberRecord record = sample();
     record.name = name;
     record.hash = hash_name(name);
-    const DigestTerm mark = mark_of(key, record);
-    EXPECT_EQ(to_number(mark.symbol) >> 40, to_number(record.hash) >> 40);
-    EXPECT_EQ(name_part(mark.symbol), to_number(record.hash) >> 40);
-    EXPECT_EQ(bucket_of(mark.symbol), bucket_of(record.hash));
+    const DigestTerm term = digest_term_of(key, record);
+    EXPECT_EQ(to_number(term.symbol) >> 40, to_number(record.hash) >> 40);
+    EXPECT_EQ(name_part(term.symbol), to_number(record.hash) >> 40);
+    EXPECT_EQ(bucket_of(term.symbol), bucket_of(record.hash));
   }
 }
 
@@ -60,10 +60,10 @@ TEST(Symbol, DependsOnEveryField) {
   records[2].name = std::string_view("node-1\0", 7);
   std::set<std::uint64_t> symbols, weights;
   for (const MemberRecord& record : records) {
-    const DigestTerm mark = mark_of(key, record);
-    EXPECT_EQ(mark, mark_of(key, record));
-    symbols.insert(to_number(mark.symbol) & 0xffffffffff);
-    weights.insert(mark.weight);
+    const DigestTerm term = digest_term_of(key, record);
+    EXPECT_EQ(term, digest_term_of(key, record));
+    symbols.insert(to_number(term.symbol) & 0xffffffffff);
+    weights.insert(term.weight);
   }
   EXPECT_EQ(symbols.size(), records.size());
   EXPECT_EQ(weights.size(), records.size());
@@ -73,7 +73,7 @@ TEST(Symbol, IgnoresSuspectState) {
   const DigestKey key;
   MemberRecord suspect = sample();
   suspect.state = MemberState::suspect;
-  EXPECT_EQ(mark_of(key, suspect), mark_of(key, sample()));
+  EXPECT_EQ(digest_term_of(key, suspect), digest_term_of(key, sample()));
   EXPECT_TRUE(is_digested(MemberState::alive));
   EXPECT_TRUE(is_digested(MemberState::suspect));
   EXPECT_FALSE(is_digested(MemberState::dead));
@@ -85,8 +85,8 @@ TEST(Symbol, DependsOnKey) {
   std::vector<std::string> keys{"", "a", "b", std::string(16, 'k'), std::string(32, 'k')};
   for (const std::string& text : keys) {
     const DigestKey key(as_bytes(text));
-    weights.insert(mark_of(key, sample()).weight);
-    EXPECT_EQ(mark_of(key, sample()), mark_of(DigestKey(as_bytes(text)), sample()));
+    weights.insert(digest_term_of(key, sample()).weight);
+    EXPECT_EQ(digest_term_of(key, sample()), digest_term_of(DigestKey(as_bytes(text)), sample()));
     EXPECT_EQ(key.hash(Symbol{5}), DigestKey(as_bytes(text)).hash(Symbol{5}));
   }
   EXPECT_EQ(weights.size(), keys.size());
@@ -98,16 +98,16 @@ TEST(Symbol, HashesMaximumLengthFields) {
   const std::string name(255, 'n'), meta(512, 'm');
   record.name = name;
   record.meta = as_bytes(meta);
-  const DigestTerm mark = mark_of(key, record);
+  const DigestTerm term = digest_term_of(key, record);
   record.meta = record.meta.first(511);
-  EXPECT_NE(mark_of(key, record), mark);
+  EXPECT_NE(digest_term_of(key, record), term);
 }
 
 TEST(Symbol, SurvivesWireRoundTrip) {
   const MemberRecord record = sample();
   const MemberRecord back = from_wire(to_wire(record));
   EXPECT_EQ(back.hash, record.hash);
-  EXPECT_EQ(mark_of(DigestKey(), back), mark_of(DigestKey(), record));
+  EXPECT_EQ(digest_term_of(DigestKey(), back), digest_term_of(DigestKey(), record));
   EXPECT_EQ(back.state, record.state);
 }
 

@@ -110,7 +110,7 @@ TEST(Engine, FullEventRingDelaysMemberEventsWithoutLoss) {
   Instant now{1s};
   auto engine = Engine::create(options, memory.arena().bytes(Engine::footprint(options)), now);
   ASSERT_TRUE(engine) << engine.error();
-  const auto turn = [&](Bytes datagram) {
+  const auto poll_once = [&](Bytes datagram) {
     std::vector<std::byte> buffers(Shard::tx_buffers_preferred * options.tx_buffer_bytes());
     std::array<TxPacket, Shard::tx_buffers_preferred> tx_buffers;
     for (std::size_t i = 0; i < tx_buffers.size(); ++i) {
@@ -124,7 +124,7 @@ TEST(Engine, FullEventRingDelaysMemberEventsWithoutLoss) {
   };
   for (std::uint8_t host = 2; host < 252; ++host) {
     const std::string name = "member-" + std::to_string(host);
-    turn(encoded(Peer{.name = name, .host = host}.alive(1)));
+    poll_once(encoded(Peer{.name = name, .host = host}.alive(1)));
   }
   std::size_t joined = 0;
   for (int i = 0; i < 200; ++i) {
@@ -132,7 +132,7 @@ TEST(Engine, FullEventRingDelaysMemberEventsWithoutLoss) {
       const auto* const member = event.as<events::Member>();
       joined += member != nullptr && member->change == MemberEventKind::join;
     });
-    turn({});
+    poll_once({});
   }
   EXPECT_EQ(joined, 251u);
 }

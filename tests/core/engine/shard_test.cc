@@ -64,8 +64,8 @@ TEST(Shard, IdleShardSchedulesNoGossipTick) {
     buffer.resize(out.size());
     return buffer;
   };
-  const std::vector<std::byte> news = encoded(Peer{.name = "a", .host = 2}.alive(1));
-  const RxPacket packet{.from = {}, .bytes = news, .user_data = 0};
+  const std::vector<std::byte> update = encoded(Peer{.name = "a", .host = 2}.alive(1));
+  const RxPacket packet{.from = {}, .bytes = update, .user_data = 0};
   (void)engine->shard().poll(start + 1s, std::span(&packet, 1), tx_buffers);
   Instant now = start + 1s;
   for (int tick = 0; tick < 20; ++tick) {

@@ -13,7 +13,7 @@ TEST(ClockSync, JoinWithoutStreamsAdoptsPeerClocks) {
   options.swim.streams = false;
   LoneNode node(options);
   EngineOptions old = LoneNode::options_named("seed");
-  old.advertise = usual_sender;
+  old.advertise = default_sender;
   old.serf.query_clock = LamportTime{2'000};
   LoneNode seed(old);
 
@@ -31,10 +31,10 @@ TEST(ClockSync, JoinWithoutStreamsAdoptsPeerClocks) {
   EXPECT_GE(seed.stats().query_time, 2'000u);
   EXPECT_EQ(node.stats().query_time, seed.stats().query_time);
 
-  Writer question(buffer);
-  encode(SyncCookie{1}, ClockSync{.asks = true}, question);
-  seed.receive(question.written());
-  EXPECT_EQ(seed.take_packets().at(0).bytes.size(), question.size());
+  Writer request(buffer);
+  encode(SyncCookie{1}, ClockSync{.asks = true}, request);
+  seed.receive(request.written());
+  EXPECT_EQ(seed.take_packets().at(0).bytes.size(), request.size());
 }
 
 // The seed is bound to all addresses and sends from a different address than it advertises.
@@ -43,7 +43,7 @@ TEST(ClockSync, JoinWaitsForClocksAndRetries) {
   options.swim.streams = false;
   LoneNode node(options);
   EngineOptions old = LoneNode::options_named("seed");
-  old.advertise = usual_sender;
+  old.advertise = default_sender;
   old.serf.event_clock = LamportTime{std::uint64_t{1} << 40};
   LoneNode seed(old);
   const auto trip = [&] {

@@ -22,22 +22,22 @@ TEST_P(RandomDifferences, ConvergeToEqualTables) {
                  .shards_b = 3,
                  .loss = rng.chance(0.3) ? 0.05 : 0,
                  .seed = rng.next(),
-                 .strangers_answer = true});
-  const std::array<std::uint32_t, 4> most{4, 40, 400, 1500};
-  const std::uint32_t bound = most[GetParam() % most.size()];
+                 .added_members_respond = true});
+  const std::array<std::uint32_t, 4> bounds{4, 40, 400, 1500};
+  const std::uint32_t bound = bounds[GetParam() % bounds.size()];
   std::size_t name = 0;
   const auto some = [&] { return 1 + rng.below(bound); };
   const std::size_t common = 100 + rng.below(1'500);
-  NodePair::teach(pair.a, name, common);
-  NodePair::teach(pair.b, name, common);
+  NodePair::add_members(pair.a, name, common);
+  NodePair::add_members(pair.b, name, common);
   name += common;
   for (ShardedNode* node : {&pair.a, &pair.b}) {
     const std::size_t lacking = some();
-    NodePair::teach(*node, name, lacking);
+    NodePair::add_members(*node, name, lacking);
     name += lacking;
     const std::size_t newer = std::min<std::size_t>(some(), common / 2);
-    NodePair::teach(*node, rng.below(static_cast<std::uint32_t>(common - newer)), newer,
-                    2 + rng.below(5));
+    NodePair::add_members(*node, rng.below(static_cast<std::uint32_t>(common - newer)), newer,
+                          2 + rng.below(5));
   }
   ASSERT_FALSE(pair.equal());
   for (int tries = 0; tries < 20 && !pair.equal(); ++tries) pair.run(seconds(1));
@@ -52,7 +52,7 @@ INSTANTIATE_TEST_SUITE_P(Seeds, RandomDifferences, testing::Range<std::uint64_t>
 // A peer's message may arrive at any shard, and every shard can read the node's root.
 TEST(DigestShards, EveryShardRespondsWithNodeRoot) {
   ShardedNode node(NodePair::options_at("a", 1), 3);
-  NodePair::teach(node, 0, 100);
+  NodePair::add_members(node, 0, 100);
   const Stats stats = node.stats();
   ASSERT_EQ(stats.digest_count, 101u);
   const SyncCookie cookie = cookie_of(node);
@@ -79,7 +79,7 @@ TEST(DigestShards, EveryShardRespondsWithNodeRoot) {
 // A peer that requests all advertised pages of a range receives every row once.
 TEST(DigestShards, PagesOfAllShardsContainEachRowOnce) {
   ShardedNode node(NodePair::options_at("a", 1), 3);
-  NodePair::teach(node, 0, 700);
+  NodePair::add_members(node, 0, 700);
   const SyncCookie cookie = cookie_of(node);
   std::set<std::string> names;
   std::size_t rows = 0;
@@ -90,7 +90,7 @@ TEST(DigestShards, PagesOfAllShardsContainEachRowOnce) {
     std::array<std::byte, 64> buffer;
     Writer out(buffer);
     encode({.exchange = ExchangeId{7}, .cookie = cookie},
-           SyncRangeWanted{.first_bucket = 0, .buckets = 4096, .page = page, .sum = 0}, out);
+           SyncRangeRequest{.first_bucket = 0, .buckets = 4096, .page = page, .sum = 0}, out);
     node.receive(page % 3, out.written());
     const std::vector<SentPacket> packets = node.take_packets();
     ASSERT_EQ(packets.size(), 1u);
@@ -110,7 +110,7 @@ TEST(DigestShards, PagesOfAllShardsContainEachRowOnce) {
 // Each record is applied by its owner, which replies if its row is newer.
 TEST(DigestShards, RecordsAreForwardedToOwner) {
   ShardedNode node(NodePair::options_at("a", 1), 4);
-  NodePair::teach(node, 0, 20, 9);
+  NodePair::add_members(node, 0, 20, 9);
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   std::array<std::byte, 1400> buffer;
@@ -128,7 +128,7 @@ TEST(DigestShards, RecordsAreForwardedToOwner) {
   node.receive(2, out.written());
   EXPECT_EQ(node.stats().digest_count, 41u);
   EXPECT_EQ(node.stats().counters.sync_rows_in, 40u);
-  std::set<std::string> told;
+  std::set<std::string> replied;
   for (const SentPacket& packet : node.take_packets()) {
     const auto message = decode_sync(Bytes(packet.messages.at(0)).subspan(1));
     ASSERT_TRUE(message.has_value());
@@ -137,10 +137,10 @@ TEST(DigestShards, RecordsAreForwardedToOwner) {
     SyncRecordReader reader(records.records);
     for (SyncRecord record; reader.next(record);) {
       EXPECT_EQ(record.incarnation, Incarnation{9});
-      told.emplace(record.name);
+      replied.emplace(record.name);
     }
   }
-  EXPECT_EQ(told.size(), 20u) << "the rows that are newer locally";
+  EXPECT_EQ(replied.size(), 20u) << "the rows that are newer locally";
 }
 
 }  // namespace

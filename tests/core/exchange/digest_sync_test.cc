@@ -13,12 +13,12 @@ using std::chrono::seconds;
 
 // The other alive members have unreachable addresses, so only comparisons between the two nodes
 // have an effect.
-class ShardsOfPair : public testing::TestWithParam<std::pair<std::uint32_t, std::uint32_t>> {
+class DigestSyncPair : public testing::TestWithParam<std::pair<std::uint32_t, std::uint32_t>> {
  protected:
   NodePair pair_{{.shards_a = GetParam().first, .shards_b = GetParam().second}};
 };
 
-TEST_P(ShardsOfPair, EqualTablesNeedOnlyPing) {
+TEST_P(DigestSyncPair, EqualTablesNeedOnlyPing) {
   pair_.run(seconds(10));
   ASSERT_TRUE(pair_.equal());
   const Stats before = pair_.a.stats();
@@ -29,12 +29,12 @@ TEST_P(ShardsOfPair, EqualTablesNeedOnlyPing) {
   EXPECT_EQ(after.counters.syncs_started, before.counters.syncs_started);
 }
 
-TEST_P(ShardsOfPair, SmallDifferenceIsExchangedBothWays) {
+TEST_P(DigestSyncPair, SmallDifferenceIsExchangedBothWays) {
   pair_.run(seconds(3));
-  NodePair::teach(pair_.a, 0, 5);
-  NodePair::teach(pair_.b, 100, 5);
-  NodePair::teach(pair_.a, 200, 1, 7);
-  NodePair::teach(pair_.b, 200, 1, 3);
+  NodePair::add_members(pair_.a, 0, 5);
+  NodePair::add_members(pair_.b, 100, 5);
+  NodePair::add_members(pair_.a, 200, 1, 7);
+  NodePair::add_members(pair_.b, 200, 1, 3);
   // Only two of the thirteen members exist. Requests to the others time out.
   pair_.run(seconds(60));
   EXPECT_TRUE(pair_.equal());
@@ -45,43 +45,43 @@ TEST_P(ShardsOfPair, SmallDifferenceIsExchangedBothWays) {
   EXPECT_EQ(a.counters.shard_messages_dropped + b.counters.shard_messages_dropped, 0u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Shards, ShardsOfPair,
+INSTANTIATE_TEST_SUITE_P(Shards, DigestSyncPair,
                          testing::Values(std::pair{1u, 1u}, std::pair{2u, 2u}, std::pair{4u, 1u},
                                          std::pair{1u, 4u}, std::pair{3u, 4u}));
 
 // The second node knows only the first and fetches all members from it.
-void expect_everybody(NodePair& pair) {
-  NodePair::teach(pair.a, 0, 300);
+void expect_all_members_synced(NodePair& pair) {
+  NodePair::add_members(pair.a, 0, 300);
   for (int tries = 0; tries < 20 && !pair.equal(); ++tries) pair.run(seconds(1));
   EXPECT_TRUE(pair.equal());
   EXPECT_GE(pair.b.stats().counters.syncs_converged, 1u);
 }
 
 // A node bound to all addresses advertises IPv4 in 16 bytes, but its source address has 4 bytes.
-TEST_P(ShardsOfPair, ConvergesWithIpv4MappedAddresses) {
+TEST_P(DigestSyncPair, ConvergesWithIpv4MappedAddresses) {
   const auto [shards_a, shards_b] = GetParam();
   NodePair pair({.shards_a = shards_a, .shards_b = shards_b, .mapped = true});
-  expect_everybody(pair);
+  expect_all_members_synced(pair);
 }
 
 // With source NAT, responses arrive from an unknown address.
-TEST_P(ShardsOfPair, AcceptsResponsesFromAnyAddress) {
+TEST_P(DigestSyncPair, AcceptsResponsesFromAnyAddress) {
   const auto [shards_a, shards_b] = GetParam();
   NodePair pair({.shards_a = shards_a, .shards_b = shards_b, .translated = true});
-  expect_everybody(pair);
+  expect_all_members_synced(pair);
 }
 
 // A push/pull between starling peers carries only part of a large table. The exchange that follows
 // must fetch the rest, whichever members that part contains. Gossip and periodic comparisons play
 // no role here.
-TEST_P(ShardsOfPair, JoinTransfersEntireLargeTable) {
+TEST_P(DigestSyncPair, JoinTransfersEntireLargeTable) {
   const auto [shards_a, shards_b] = GetParam();
   NodePair pair({.shards_a = shards_a,
                  .shards_b = shards_b,
                  .streams = true,
                  .acquainted = false,
                  .push_pull_interval = Duration::zero()});
-  NodePair::teach(pair.a, 0, 1'500);
+  NodePair::add_members(pair.a, 0, 1'500);
   pair.b.command({.request_id = 1, .what = commands::Join{.at = pair.a.options().advertise}});
   pair.run(seconds(20));
   EXPECT_EQ(pair.b.stats().members_alive, 1'502u);
@@ -89,7 +89,7 @@ TEST_P(ShardsOfPair, JoinTransfersEntireLargeTable) {
 
 TEST(DigestSync, StartsAfterJoinWithoutWaitingForProbeTimeout) {
   NodePair pair({.streams = true, .acquainted = false, .push_pull_interval = Duration::zero()});
-  NodePair::teach(pair.a, 0, 1'500);
+  NodePair::add_members(pair.a, 0, 1'500);
   pair.b.command({.request_id = 1, .what = commands::Join{.at = pair.a.options().advertise}});
   pair.run(pair.b.options().swim.probe_timeout / 2);
   EXPECT_EQ(pair.b.stats().counters.syncs_started, 1u);
@@ -101,7 +101,7 @@ class LossyPair : public testing::TestWithParam<std::tuple<double, std::uint32_t
 TEST_P(LossyPair, StreamsThousandsOfRowsToNewPeer) {
   const auto [loss, shards] = GetParam();
   NodePair pair({.shards_a = shards, .shards_b = shards, .loss = loss});
-  NodePair::teach(pair.a, 0, 3'000);
+  NodePair::add_members(pair.a, 0, 3'000);
   // The joining node initially knows only the other node, so it compares with that node first.
   for (int tries = 0; tries < 40 && !pair.equal(); ++tries) pair.run(seconds(1));
   EXPECT_TRUE(pair.equal());
@@ -159,18 +159,18 @@ TEST(DigestSync, FullPushPullRunsEveryIntervalDespiteVaryingLatency) {
 
 TEST(DigestSync, AckHasSummaryOnlyIfPingHasOne) {
   LoneNode node(NodePair::options_at("a", 1));
-  for (const bool in_kind : {false, true}) {
+  for (const bool with_summary : {false, true}) {
     DigestSummaryBuffer buffer;
     Ping ping{.sequence = SequenceNumber{5}, .node = "a", .source = {}};
-    if (in_kind) ping.digest_summary = write_digest_summary({}, buffer);
+    if (with_summary) ping.digest_summary = write_digest_summary({}, buffer);
     node.take_packets();
     node.receive_message(ping);
     const std::vector<ByteVector> acks = node.take_messages(MessageType::ack);
     ASSERT_EQ(acks.size(), 1u);
     Scratch scratch;
     const auto ack = decode_ack(body_of(acks[0]), scratch);
-    EXPECT_EQ(read_digest_summary(ack->digest_summary).has_value(), in_kind);
-    EXPECT_EQ(ack->digest_summary.empty(), !in_kind);
+    EXPECT_EQ(read_digest_summary(ack->digest_summary).has_value(), with_summary);
+    EXPECT_EQ(ack->digest_summary.empty(), !with_summary);
   }
 }
 
@@ -221,7 +221,7 @@ TEST(JoinByDigests, QueuedJoinDoesNotFloodPings) {
   for (int slice = 0; slice < 600; ++slice) {
     node.advance(milliseconds(100));
     answer_all();
-    for (const KeptEvent& kept : node.take_events()) done += kept.is<events::Done>();
+    for (const CapturedEvent& kept : node.take_events()) done += kept.is<events::Done>();
   }
   EXPECT_EQ(done, 2U) << "each join must complete";
 }

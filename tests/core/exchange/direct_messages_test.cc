@@ -15,15 +15,15 @@ struct SentMessage {
   SyncCookie cookie, shown;
   std::string content;
 };
-std::vector<SentMessage> sent_notes(LoneNode& node) {
+std::vector<SentMessage> sent_direct_messages(LoneNode& node) {
   std::vector<SentMessage> found;
   for (const SentPacket& packet : node.take_packets()) {
     for (const ByteVector& message : packet.messages) {
       if (message[0] != std::byte{extension_message_type}) continue;
       const auto extension = decode_extension(body_of(message));
-      if (const auto* note = std::get_if<DirectMessageFrame>(&extension->body)) {
+      if (const auto* frame = std::get_if<DirectMessageFrame>(&extension->body)) {
         found.push_back(
-            {packet.to, extension->cookie, note->shown, std::string(as_text(note->content))});
+            {packet.to, extension->cookie, frame->shown, std::string(as_text(frame->content))});
       }
     }
   }
@@ -31,7 +31,7 @@ std::vector<SentMessage> sent_notes(LoneNode& node) {
 }
 
 // Returns a node that knows one starling peer and one Serf peer.
-LoneNode node_between() {
+LoneNode node_with_mixed_peers() {
   LoneNode node = quiet_node();
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   const Peer ours{.name = "ours", .host = 101};
@@ -46,37 +46,37 @@ LoneNode node_between() {
 }
 
 TEST(DirectMessages, AreSentOnlyToStarlingPeers) {
-  LoneNode node = node_between();
-  const auto say = [&](std::string_view to) {
+  LoneNode node = node_with_mixed_peers();
+  const auto send_to = [&](std::string_view to) {
     node.command(
         {.request_id = 5, .what = commands::DirectMessage{.to = to, .content = as_bytes("hello")}});
     return finished(node);
   };
-  EXPECT_EQ(say("ours"), (std::vector<Done>{{5, CommandResult::ok, ""}}));
-  const std::vector<SentMessage> sent = sent_notes(node);
+  EXPECT_EQ(send_to("ours"), (std::vector<Done>{{5, CommandResult::ok, ""}}));
+  const std::vector<SentMessage> sent = sent_direct_messages(node);
   ASSERT_EQ(sent.size(), 1u);
   EXPECT_EQ(sent[0].to.address, IpAddress::v4(127, 0, 0, 101));
   EXPECT_EQ(sent[0].content, "hello");
   EXPECT_EQ(sent[0].shown, SyncCookie{});
   for (int i = 0; i < 10; ++i) {
-    say("");
-    EXPECT_EQ(sent_notes(node).at(0).to, sent[0].to) << "there is only one starling peer";
+    send_to("");
+    EXPECT_EQ(sent_direct_messages(node).at(0).to, sent[0].to) << "there is only one starling peer";
   }
-  for (const std::string_view nobody : {"serfs", "unknown"}) {
-    EXPECT_EQ(say(nobody), (std::vector<Done>{{5, CommandResult::no_reader, ""}}));
-    EXPECT_TRUE(sent_notes(node).empty());
+  for (const std::string_view unreachable : {"serfs", "unknown"}) {
+    EXPECT_EQ(send_to(unreachable), (std::vector<Done>{{5, CommandResult::no_recipient, ""}}));
+    EXPECT_TRUE(sent_direct_messages(node).empty());
   }
 }
 
 TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
-  LoneNode node = node_between();
+  LoneNode node = node_with_mixed_peers();
   const Endpoint peer{IpAddress::v4(127, 0, 0, 101), 7946};
   const auto receive = [&](SyncCookie shown) {
     std::array<std::byte, 64> buffer;
     Writer out(buffer);
     encode(SyncCookie{77}, DirectMessageFrame{.shown = shown, .content = as_bytes("hi")}, out);
     node.receive(to_vector(out.written()), peer);
-    const std::vector<KeptEvent> events = node.take_events();
+    const std::vector<CapturedEvent> events = node.take_events();
     EXPECT_EQ(events.size(), 1u);
     return *events.at(0).as<events::DirectMessage>();
   };
@@ -86,7 +86,7 @@ TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
   EXPECT_FALSE(first.proven);
 
   node.command({.what = commands::DirectMessage{.at = peer, .shown = first.cookie, .content = {}}});
-  const std::vector<SentMessage> answer = sent_notes(node);
+  const std::vector<SentMessage> answer = sent_direct_messages(node);
   ASSERT_EQ(answer.size(), 1u);
   EXPECT_EQ(answer[0].to, peer);
   EXPECT_EQ(answer[0].shown, SyncCookie{77});
@@ -95,7 +95,7 @@ TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
 
 // A request is padded to the size of its response, and the datagram is then compressed.
 TEST(DirectMessages, AreDeliveredWhenHighlyCompressed) {
-  LoneNode node = node_between();
+  LoneNode node = node_with_mixed_peers();
   const std::string content(direct_message_bytes_max, '\0');
   std::array<std::byte, 2'048> buffer;
   Writer out(buffer);
@@ -103,18 +103,18 @@ TEST(DirectMessages, AreDeliveredWhenHighlyCompressed) {
   const ByteVector packed = deflate(out.written());
   ASSERT_LT(packed.size(), content.size() / 8);
   node.receive(packed);
-  const std::vector<KeptEvent> events = node.take_events();
+  const std::vector<CapturedEvent> events = node.take_events();
   ASSERT_EQ(events.size(), 1u);
   EXPECT_NE(events[0].as<events::DirectMessage>(), nullptr);
 }
 
 TEST(DirectMessages, AreRejectedAboveSizeLimit) {
-  LoneNode node = node_between();
+  LoneNode node = node_with_mixed_peers();
   const std::string longest(direct_message_bytes_max, 'x');
   node.command({.request_id = 5,
                 .what = commands::DirectMessage{.to = "ours", .content = as_bytes(longest)}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::ok, ""}}));
-  EXPECT_EQ(sent_notes(node).at(0).content, longest);
+  EXPECT_EQ(sent_direct_messages(node).at(0).content, longest);
   node.command({.request_id = 5,
                 .what = commands::DirectMessage{.to = "ours", .content = as_bytes(longest + "x")}});
   EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::too_large, ""}}));

@@ -32,13 +32,13 @@ ByteVector extension(SyncCookie cookie, const Message& message,
   return to_vector(out.written());
 }
 // `older` is the checksum of the events before `from`.
-ByteVector list(std::uint64_t from, std::uint64_t to, const std::vector<EventRef>& marks,
+ByteVector list(std::uint64_t from, std::uint64_t to, const std::vector<EventRef>& refs,
                 std::uint32_t older = 0) {
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
   encode(SyncCookie{9},
          EventIdList{.from = LamportTime{from}, .to = LamportTime{to}, .older = older}, out);
-  for (const EventRef& mark : marks) put_mark(mark, out);
+  for (const EventRef& entry : refs) put_event_ref(entry, out);
   return to_vector(out.written());
 }
 std::uint32_t sum_of(std::uint64_t first, std::uint64_t last) {
@@ -76,14 +76,14 @@ std::vector<EventId> ids_in(const Sent& sent) {
 
 const Endpoint other_sender{IpAddress::v4(127, 0, 0, 10), 7946};
 
-// Returns a ping with a digest summary, as a starling peer at usual_sender would send it.
-ByteVector probe_in_kind() {
+// Returns a ping with a digest summary, as a starling peer at default_sender would send it.
+ByteVector starling_probe() {
   DigestSummaryBuffer digest_summary;
   std::array<std::byte, 256> buffer;
   Writer out(buffer);
   encode(Ping{.sequence = SequenceNumber{5},
               .node = {},
-              .source = {usual_sender.address.bytes(), usual_sender.port, "prober"},
+              .source = {default_sender.address.bytes(), default_sender.port, "prober"},
               .digest_summary = write_digest_summary({}, digest_summary)},
          out);
   return to_vector(out.written());
@@ -95,12 +95,12 @@ TEST(EventFetch, RequestsMissingEvent) {
   node.take_packets();
   const EventId missing = id_of(numbered(2));
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(1)), missing}));
-  const std::vector<Sent> questions = sent<EventIWant>(node);
-  ASSERT_EQ(questions.size(), 1u);
-  EXPECT_EQ(questions[0].to, usual_sender);
-  EXPECT_EQ(questions[0].message().cookie, SyncCookie{77})
+  const std::vector<Sent> requests = sent<EventIWant>(node);
+  ASSERT_EQ(requests.size(), 1u);
+  EXPECT_EQ(requests[0].to, default_sender);
+  EXPECT_EQ(requests[0].message().cookie, SyncCookie{77})
       << "the announcer's cookie must be echoed";
-  EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{missing});
+  EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{missing});
 }
 
 TEST(EventFetch, RetriesWithLatestAnnouncerUpToLimit) {
@@ -134,9 +134,9 @@ TEST(EventFetch, ServesEventToRequesterWithValidCookie) {
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   node.receive(extension(cookie, EventIWant{}, {EventId{5}, id_of(event)}));
-  const std::vector<ByteVector> answers = node.take_messages(MessageType::user);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], user_datagram(event)) << "the event must be forwarded unchanged";
+  const std::vector<ByteVector> responses = node.take_messages(MessageType::user);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], user_datagram(event)) << "the event must be forwarded unchanged";
 }
 
 // The response to a forged request must not be larger than the request.
@@ -147,14 +147,14 @@ TEST(EventFetch, DoesNotAmplifyWithoutValidCookie) {
   node.receive(user_datagram(event));
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
-  const ByteVector question = extension(SyncCookie{1}, EventIWant{}, {EventId{5}, id_of(event)});
-  node.receive(question);
-  const std::vector<Sent> answers = sent<EventIHave>(node);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_LE(answers[0].bytes.size(), question.size());
-  EXPECT_EQ(answers[0].message().cookie, cookie)
+  const ByteVector request = extension(SyncCookie{1}, EventIWant{}, {EventId{5}, id_of(event)});
+  node.receive(request);
+  const std::vector<Sent> responses = sent<EventIHave>(node);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_LE(responses[0].bytes.size(), request.size());
+  EXPECT_EQ(responses[0].message().cookie, cookie)
       << "a legitimate requester needs the cookie to retry";
-  EXPECT_EQ(ids_in<EventIHave>(answers[0]), std::vector{id_of(event)});
+  EXPECT_EQ(ids_in<EventIHave>(responses[0]), std::vector{id_of(event)});
 }
 
 TEST(EventFetch, ListRepairsBothDirections) {
@@ -166,30 +166,30 @@ TEST(EventFetch, ListRepairsBothDirections) {
       list(4, UINT64_MAX,
            {{.after = 2, .id = id_of(numbered(6))}, {.after = 0, .id = id_of(numbered(4))}}));
   const std::vector<SentPacket> packets = node.take_packets();
-  std::size_t asked = 0, told = 0, lists = 0;
+  std::size_t requested = 0, announced = 0, lists = 0;
   for (const SentPacket& packet : packets) {
     for (const ByteVector& bytes : packet.messages) {
       if (bytes[0] != std::byte{extension_message_type}) continue;
       const Sent one{packet.to, bytes};
       const ExtensionMessage message = one.message();
       if (std::holds_alternative<EventIWant>(message.body)) {
-        ++asked;
+        ++requested;
         EXPECT_EQ(ids_in<EventIWant>(one), std::vector{id_of(numbered(6))});
       }
       if (std::holds_alternative<EventIHave>(message.body)) {
-        ++told;
+        ++announced;
         EXPECT_EQ(ids_in<EventIHave>(one), std::vector{id_of(numbered(5))});
       }
       if (const auto* older = std::get_if<EventIdList>(&message.body)) {
         ++lists;
         EXPECT_EQ(older->to, LamportTime{4});
-        ASSERT_EQ(older->marks.size(), 1u);
-        EXPECT_EQ(older->marks[0].id, id_of(numbered(3)));
+        ASSERT_EQ(older->refs.size(), 1u);
+        EXPECT_EQ(older->refs[0].id, id_of(numbered(3)));
       }
     }
   }
-  EXPECT_EQ(asked, 1u);
-  EXPECT_EQ(told, 1u);
+  EXPECT_EQ(requested, 1u);
+  EXPECT_EQ(announced, 1u);
   EXPECT_EQ(lists, 0u) << "a short list must not trigger both ids and a list";
 }
 
@@ -202,9 +202,9 @@ TEST(EventFetch, DoesNotRequestListedEventThatIsTooOld) {
   node.receive(
       list(1, UINT64_MAX,
            {{.after = 59, .id = id_of(numbered(60))}, {.after = 9, .id = id_of(numbered(10))}}));
-  const std::vector<Sent> questions = sent<EventIWant>(node);
-  ASSERT_EQ(questions.size(), 1u);
-  EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{id_of(numbered(60))});
+  const std::vector<Sent> requests = sent<EventIWant>(node);
+  ASSERT_EQ(requests.size(), 1u);
+  EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{id_of(numbered(60))});
 }
 
 // A node that joins with ignore_old must not fetch old events from peers that ping it before the
@@ -224,9 +224,9 @@ TEST(EventFetch, IgnoresListsUntilFirstPushPull) {
            {{.after = 11, .id = id_of(numbered(12))}, {.after = 4, .id = id_of(numbered(5))}});
   node.receive(user_datagram(numbered(6)));
   node.receive(all);
-  node.receive(probe_in_kind());
+  node.receive(starling_probe());
   EXPECT_TRUE(sent<EventIWant>(node).empty());
-  node.receive(probe_in_kind());
+  node.receive(starling_probe());
   EXPECT_TRUE(sent<EventIdList>(node).empty())
       << "a list would make the peer announce all old events";
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(8))}));
@@ -237,9 +237,9 @@ TEST(EventFetch, IgnoresListsUntilFirstPushPull) {
   exchange(node, other);
   node.take_packets();
   node.receive(all);
-  const std::vector<Sent> questions = sent<EventIWant>(node);
-  ASSERT_EQ(questions.size(), 1u);
-  EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{id_of(numbered(12))});
+  const std::vector<Sent> requests = sent<EventIWant>(node);
+  ASSERT_EQ(requests.size(), 1u);
+  EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{id_of(numbered(12))});
 }
 
 TEST(EventFetch, SendsListWhenPingChecksumDiffers) {
@@ -247,14 +247,14 @@ TEST(EventFetch, SendsListWhenPingChecksumDiffers) {
   node.receive(user_datagram(numbered(1)));
   node.receive(user_datagram(numbered(2)));
   node.take_packets();
-  node.receive(probe_in_kind());  // from a peer without events
+  node.receive(starling_probe());  // from a peer without events
   const std::vector<Sent> lists = sent<EventIdList>(node);
   ASSERT_EQ(lists.size(), 1u);
   const ExtensionMessage message = lists[0].message();
-  const auto& marks = std::get<EventIdList>(message.body).marks;
-  ASSERT_EQ(marks.size(), 2u);
-  EXPECT_EQ(marks[0].id, id_of(numbered(2)));
-  EXPECT_EQ(marks[1].id, id_of(numbered(1)));
+  const auto& refs = std::get<EventIdList>(message.body).refs;
+  ASSERT_EQ(refs.size(), 2u);
+  EXPECT_EQ(refs[0].id, id_of(numbered(2)));
+  EXPECT_EQ(refs[1].id, id_of(numbered(1)));
 }
 
 // `starling trace` and `starling info` show this classification.
@@ -274,7 +274,7 @@ TEST(EventFetch, CountsEventsFoundByListAsRepaired) {
 
   // A peer responds to a list by announcing the events that the list lacks.
   node.take_packets();
-  node.receive(probe_in_kind());
+  node.receive(starling_probe());
   ASSERT_EQ(sent<EventIdList>(node).size(), 1u);
   const ByteVector lacking = extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(4))});
   node.receive(lacking);
@@ -291,7 +291,7 @@ TEST(EventFetch, BacksOffWhenListsAreUnanswered) {
   node.take_packets();
   std::size_t lists = 0;
   for (int ping = 0; ping < 1'000; ++ping) {
-    node.receive(probe_in_kind());
+    node.receive(starling_probe());
     lists += sent<EventIdList>(node).size();
   }
   EXPECT_GT(lists, 15u) << "lists must be retried, because datagrams can be lost";
@@ -299,7 +299,7 @@ TEST(EventFetch, BacksOffWhenListsAreUnanswered) {
   // A new event bypasses the backoff, because a peer may have missed it.
   node.receive(user_datagram(numbered(2)));
   node.take_packets();
-  node.receive(probe_in_kind());
+  node.receive(starling_probe());
   EXPECT_EQ(sent<EventIdList>(node).size(), 1u);
 }
 
@@ -307,22 +307,21 @@ TEST(EventFetch, BacksOffWhenListsAreUnanswered) {
 // not trigger a comparison of older events.
 TEST(EventFetch, ListsOlderEventsOnlyIfTheirChecksumDiffers) {
   LoneNode node = quiet_node();
-  std::vector<EventRef> marks;
+  std::vector<EventRef> refs;
   for (std::uint16_t time = 1; time <= 200; ++time) {
     node.receive(user_datagram(numbered(time)));
-    if (time > 136)
-      marks.push_back({static_cast<std::uint16_t>(time - 137), id_of(numbered(time))});
+    if (time > 136) refs.push_back({static_cast<std::uint16_t>(time - 137), id_of(numbered(time))});
   }
-  marks.pop_back();  // the peer has not received the newest event yet
+  refs.pop_back();  // the peer has not received the newest event yet
   node.take_packets();
-  node.receive(list(137, UINT64_MAX, marks, sum_of(1, 136)));
+  node.receive(list(137, UINT64_MAX, refs, sum_of(1, 136)));
   EXPECT_TRUE(sent<EventIdList>(node).empty());
-  node.receive(list(137, UINT64_MAX, marks, sum_of(1, 135)));
+  node.receive(list(137, UINT64_MAX, refs, sum_of(1, 135)));
   const std::vector<Sent> older = sent<EventIdList>(node);
   ASSERT_EQ(older.size(), 1u);
   const ExtensionMessage message = older[0].message();
   EXPECT_EQ(std::get<EventIdList>(message.body).to, LamportTime{137});
-  EXPECT_EQ(std::get<EventIdList>(message.body).marks.size(), 64u);
+  EXPECT_EQ(std::get<EventIdList>(message.body).refs.size(), 64u);
 }
 
 TEST(EventFetch, LimitsResponseToForgedList) {
@@ -347,10 +346,10 @@ TEST(EventFetch, OtherShardsForwardToShardZero) {
   node.receive(0, user_datagram(numbered(1)));
   node.take_packets();
   node.receive(2, extension(SyncCookie{7}, EventIHave{}, {id_of(numbered(1)), EventId{5}}));
-  const std::vector<Sent> questions = sent<EventIWant>(node);
-  ASSERT_EQ(questions.size(), 1u);
-  EXPECT_EQ(ids_in<EventIWant>(questions[0]), std::vector{EventId{5}});
-  node.receive(1, probe_in_kind());
+  const std::vector<Sent> requests = sent<EventIWant>(node);
+  ASSERT_EQ(requests.size(), 1u);
+  EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{EventId{5}});
+  node.receive(1, starling_probe());
   EXPECT_EQ(sent<EventIdList>(node).size(), 1u);
 }
 
@@ -359,15 +358,15 @@ TEST(EventFetch, RequestsAndServesShortIds) {
   const EventId id = id_of(numbered(1));
   node.receive(extension(SyncCookie{9}, EventIHave{}, {short_id(id)}));
   node.receive(list(1, UINT64_MAX, {{.after = 0, .id = id}}));
-  const std::vector<Sent> questions = sent<EventIWant>(node);
-  ASSERT_EQ(questions.size(), 1u) << "the full id refers to the same event";
-  EXPECT_EQ(questions[0].bytes.size(), extension_header_bytes + short_id_bytes);
+  const std::vector<Sent> requests = sent<EventIWant>(node);
+  ASSERT_EQ(requests.size(), 1u) << "the full id refers to the same event";
+  EXPECT_EQ(requests[0].bytes.size(), extension_header_bytes + short_id_bytes);
   node.receive(user_datagram(numbered(1)));
   node.advance(10s);
   EXPECT_TRUE(sent<EventIWant>(node).empty());
 
-  node.receive(questions[0].bytes);
-  EXPECT_EQ(sent<EventIHave>(node).at(0).bytes.size(), questions[0].bytes.size()) << "no cookie";
+  node.receive(requests[0].bytes);
+  EXPECT_EQ(sent<EventIHave>(node).at(0).bytes.size(), requests[0].bytes.size()) << "no cookie";
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   node.receive(extension(cookie, EventIWant{}, {short_id(id)}));

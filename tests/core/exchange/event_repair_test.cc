@@ -30,9 +30,9 @@ class EventRepairs : public testing::Test {
     node_.receive_message(Peer{.name = "a", .host = 2}.alive(1));
     node_.receive_message(Peer{.name = "b", .host = 3}.alive(1));
   }
-  void hear(std::uint64_t time) { node_.receive(user_datagram(event_at(time))); }
+  void receive_event(std::uint64_t time) { node_.receive(user_datagram(event_at(time))); }
   // Advances time and returns the number of streams dialed. The peers do not respond.
-  std::size_t asked_within(Duration duration) {
+  std::size_t dials_within(Duration duration) {
     node_.advance(duration);
     std::size_t asked = 0;
     for (const StreamOp& op : node_.take_stream_ops()) {
@@ -46,50 +46,50 @@ class EventRepairs : public testing::Test {
 };
 
 TEST_F(EventRepairs, RequestsNothingWithoutGap) {
-  for (std::uint64_t time = 1; time < 20; ++time) hear(time);
-  EXPECT_EQ(asked_within(20s), 0u);
+  for (std::uint64_t time = 1; time < 20; ++time) receive_event(time);
+  EXPECT_EQ(dials_within(20s), 0u);
 }
 
 TEST_F(EventRepairs, WaitsForReorderedEvent) {
-  hear(1);
-  hear(3);
-  EXPECT_EQ(asked_within(1s), 0u) << "gossip may still deliver the event";
-  hear(2);
-  EXPECT_EQ(asked_within(20s), 0u);
+  receive_event(1);
+  receive_event(3);
+  EXPECT_EQ(dials_within(1s), 0u) << "gossip may still deliver the event";
+  receive_event(2);
+  EXPECT_EQ(dials_within(20s), 0u);
   EXPECT_EQ(repairs(), 0u);
 }
 
 TEST_F(EventRepairs, RequestsMissedEventAfterGossipTime) {
-  hear(1);
-  hear(3);
+  receive_event(1);
+  receive_event(3);
   // 2 * 4 * 200 ms of gossip.
-  EXPECT_EQ(asked_within(1'500ms), 0u);
-  EXPECT_EQ(asked_within(200ms), 1u);
-  hear(2);
-  EXPECT_EQ(asked_within(20s), 0u);
+  EXPECT_EQ(dials_within(1'500ms), 0u);
+  EXPECT_EQ(dials_within(200ms), 1u);
+  receive_event(2);
+  EXPECT_EQ(dials_within(20s), 0u);
 }
 
 TEST_F(EventRepairs, AbandonsUnusedTimeAndDetectsNextGap) {
-  hear(1);
-  hear(3);
+  receive_event(1);
+  receive_event(3);
   node_.advance(1'700ms);
   // One attempt every push_pull_interval / 8.
-  EXPECT_EQ(asked_within(25s), 4u) << "includes the first attempt";
+  EXPECT_EQ(dials_within(25s), 4u) << "includes the first attempt";
   EXPECT_EQ(repairs(), 4u);
-  hear(4);
+  receive_event(4);
   node_.advance(4s);
   EXPECT_EQ(repairs(), 4u);
-  hear(6);
+  receive_event(6);
   node_.advance(2s);
   EXPECT_EQ(repairs(), 5u);
 }
 
 TEST_F(EventRepairs, HandlesSecondGapAfterFirst) {
-  hear(1);
-  hear(3);
+  receive_event(1);
+  receive_event(3);
   node_.advance(1s);
-  hear(5);
-  hear(2);
+  receive_event(5);
+  receive_event(2);
   node_.advance(700ms);
   EXPECT_EQ(repairs(), 0u) << "the first gap is filled and the second is not due yet";
   node_.advance(1'700ms);
@@ -110,32 +110,32 @@ TEST_F(EventRepairs, IgnoresTimesBeforeJoin) {
 }
 
 TEST_F(EventRepairs, ClockJumpCausesBoundedRepairs) {
-  hear(1);
-  hear(std::uint64_t{1} << 32);
+  receive_event(1);
+  receive_event(std::uint64_t{1} << 32);
   node_.advance(60s);
   EXPECT_LE(repairs(), 8u);
 }
 
 TEST(EventRepairOfTwo, DeliversRepairedEventOnce) {
-  LoneNode asker(calm_options("asker", 2)), holder(calm_options("holder", 3));
-  asker.receive_message(Peer{.name = "holder", .host = 3}.alive(1));
+  LoneNode requester(calm_options("asker", 2)), holder(calm_options("holder", 3));
+  requester.receive_message(Peer{.name = "holder", .host = 3}.alive(1));
   holder.receive_message(Peer{.name = "asker", .host = 2}.alive(1));
   for (const std::uint64_t time : {1u, 2u, 3u, 4u}) {
     holder.receive(user_datagram(event_at(time)));
-    if (time != 2) asker.receive(user_datagram(event_at(time)));
+    if (time != 2) requester.receive(user_datagram(event_at(time)));
   }
   holder.take_stream_ops();
-  asker.advance(1'700ms);
-  asker.take_events();
-  exchange(asker, holder);
+  requester.advance(1'700ms);
+  requester.take_events();
+  exchange(requester, holder);
   std::vector<std::uint64_t> times;
-  for (const KeptEvent& kept : asker.take_events()) {
+  for (const CapturedEvent& kept : requester.take_events()) {
     if (kept.is<events::User>()) times.push_back(to_number(kept.time()));
   }
   EXPECT_EQ(times, std::vector<std::uint64_t>{2});
-  EXPECT_EQ(asker.stats().counters.user_events_duplicate, 3u);
-  asker.advance(10s);
-  EXPECT_EQ(asker.stats().counters.repair_syncs, 1u);
+  EXPECT_EQ(requester.stats().counters.user_events_duplicate, 3u);
+  requester.advance(10s);
+  EXPECT_EQ(requester.stats().counters.repair_syncs, 1u);
 }
 
 }  // namespace

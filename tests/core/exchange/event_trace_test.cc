@@ -27,15 +27,15 @@ ByteVector report_datagram(SyncCookie cookie, const Message& message) {
   return to_vector(out.written());
 }
 
-struct Question {
+struct SentTraceRequest {
   Endpoint to;
   SyncCookie cookie;
   TraceRequest body;
   std::size_t bytes;
 };
 template <class AnyNode>
-std::vector<Question> questions(AnyNode& node) {
-  std::vector<Question> found;
+std::vector<SentTraceRequest> trace_requests(AnyNode& node) {
+  std::vector<SentTraceRequest> found;
   for (const SentPacket& packet : node.take_packets()) {
     for (const ByteVector& message : packet.messages) {
       if (message[0] != std::byte{extension_message_type}) continue;
@@ -65,16 +65,16 @@ LoneNode node_among(int members) {
   return node;
 }
 
-std::vector<events::DeliveryReport> reports(const std::vector<KeptEvent>& events) {
+std::vector<events::DeliveryReport> reports(const std::vector<CapturedEvent>& events) {
   std::vector<events::DeliveryReport> found;
-  for (const KeptEvent& event : events) {
+  for (const CapturedEvent& event : events) {
     if (event.is<events::DeliveryReport>()) found.push_back(*event.as<events::DeliveryReport>());
   }
   return found;
 }
-bool ended(const std::vector<KeptEvent>& events) {
+bool ended(const std::vector<CapturedEvent>& events) {
   return std::ranges::any_of(events,
-                             [](const KeptEvent& event) { return event.is<events::Done>(); });
+                             [](const CapturedEvent& event) { return event.is<events::Done>(); });
 }
 
 TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
@@ -82,7 +82,7 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
   node.advance(5s);
   node.take_packets();
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 10}});
-  const std::vector<Question> requests = questions(node);
+  const std::vector<SentTraceRequest> requests = trace_requests(node);
   ASSERT_EQ(requests.size(), 3u) << "the Serf peer must not be queried";
   const auto own = reports(node.take_events());
   ASSERT_EQ(own.size(), 1u);
@@ -92,28 +92,29 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
   EXPECT_EQ(node.now() - own[0].came, 5s);
 
   node.advance(20ms);
-  for (const Question& question : requests) {
-    EXPECT_EQ(question.body.id, deploy_id(1));
-    const bool last = &question == &requests.back();
-    const TraceResponse delivery_report{.id = question.body.id,
-                                        .echo = question.body.echo,
-                                        .age = 4'000'000,
-                                        .has = !last,
-                                        .account = {.source = EventSource::requested, .copies = 1}};
-    node.receive(report_datagram(SyncCookie{1}, delivery_report), question.to);
+  for (const SentTraceRequest& request : requests) {
+    EXPECT_EQ(request.body.id, deploy_id(1));
+    const bool last = &request == &requests.back();
+    const TraceResponse delivery_report{
+        .id = request.body.id,
+        .echo = request.body.echo,
+        .age = 4'000'000,
+        .has = !last,
+        .delivery_stats = {.source = EventSource::requested, .copies = 1}};
+    node.receive(report_datagram(SyncCookie{1}, delivery_report), request.to);
     EXPECT_TRUE(reports(node.take_events()).empty())
         << "a response with the wrong cookie must be ignored";
-    const ByteVector answer = report_datagram(question.cookie, delivery_report);
-    node.receive(answer, question.to);
-    const std::vector<KeptEvent> events = node.take_events();
-    const auto told = reports(events);
-    ASSERT_EQ(told.size(), 1u);
-    EXPECT_EQ(told[0].at, question.to);
-    EXPECT_EQ(told[0].has, !last);
-    EXPECT_EQ(told[0].within, 10ms);
-    EXPECT_EQ(told[0].came, node.now() - 10ms - 4s);
+    const ByteVector response = report_datagram(request.cookie, delivery_report);
+    node.receive(response, request.to);
+    const std::vector<CapturedEvent> events = node.take_events();
+    const auto reported = reports(events);
+    ASSERT_EQ(reported.size(), 1u);
+    EXPECT_EQ(reported[0].at, request.to);
+    EXPECT_EQ(reported[0].has, !last);
+    EXPECT_EQ(reported[0].within, 10ms);
+    EXPECT_EQ(reported[0].came, node.now() - 10ms - 4s);
     EXPECT_EQ(ended(events), last);
-    node.receive(answer, question.to);
+    node.receive(response, request.to);
     EXPECT_TRUE(reports(node.take_events()).empty()) << "a duplicate response must be ignored";
   }
 }
@@ -121,15 +122,15 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
 TEST(EventTrace, RetriesUnresponsivePeerThenEnds) {
   LoneNode node = node_among(2);
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
-  EXPECT_EQ(questions(node).size(), 1u);
+  EXPECT_EQ(trace_requests(node).size(), 1u);
   node.command({.request_id = 10, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
   EXPECT_EQ(finished(node),
             (std::vector<Done>{{10, CommandResult::no_capacity, "another event is being traced"}}));
   node.advance(3 * node.options().swim.probe_timeout + 10ms);
-  EXPECT_EQ(questions(node).size(), 2u);
+  EXPECT_EQ(trace_requests(node).size(), 2u);
   EXPECT_EQ(finished(node), (std::vector<Done>{{9, CommandResult::ok, ""}}));
   node.advance(10s);
-  EXPECT_TRUE(questions(node).empty());
+  EXPECT_TRUE(trace_requests(node).empty());
 }
 
 // The members that one peer hosts are spread over all shards.
@@ -149,13 +150,13 @@ TEST(EventTrace, QueriesEachAddressOnceAcrossShards) {
   node.take_events();
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 30}});
   node.advance(5ms);  // wait for the other shards to respond
-  const std::vector<Question> requests = questions(node);
+  const std::vector<SentTraceRequest> requests = trace_requests(node);
   ASSERT_EQ(requests.size(), 1u);
   const TraceResponse delivery_report{
       .id = deploy_id(1), .echo = requests[0].body.echo, .has = true};
   node.receive(0, report_datagram(requests[0].cookie, delivery_report), requests[0].to);
   node.advance(node.options().swim.probe_timeout + 10ms);
-  const std::vector<KeptEvent> events = node.take_events();
+  const std::vector<CapturedEvent> events = node.take_events();
   EXPECT_EQ(reports(events).size(), 2u) << "the local report and the peer's";
   EXPECT_TRUE(ended(events));
 }
@@ -166,15 +167,15 @@ TEST(EventTrace, ListsNewestEventsWhenNameIsEmpty) {
   node.take_events();
   node.take_packets();
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = {}, .sample = 2}});
-  const std::vector<KeptEvent> events = node.take_events();
-  const auto told = reports(events);
-  ASSERT_EQ(told.size(), 2u);
-  EXPECT_EQ(told[0].time, LamportTime{3});
-  EXPECT_EQ(told[1].time, LamportTime{2});
+  const std::vector<CapturedEvent> events = node.take_events();
+  const auto reported = reports(events);
+  ASSERT_EQ(reported.size(), 2u);
+  EXPECT_EQ(reported[0].time, LamportTime{3});
+  EXPECT_EQ(reported[1].time, LamportTime{2});
   EXPECT_TRUE(ended(events));
-  EXPECT_TRUE(questions(node).empty());
+  EXPECT_TRUE(trace_requests(node).empty());
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "other", .sample = 2}});
-  const std::vector<KeptEvent> none = node.take_events();
+  const std::vector<CapturedEvent> none = node.take_events();
   EXPECT_TRUE(reports(none).empty());
   EXPECT_TRUE(ended(none));
 }
@@ -186,22 +187,22 @@ TEST(EventTrace, ResponseIsSameSizeAsRequest) {
   node.advance(2s);
   node.take_packets();
   for (const std::uint64_t time : {1, 2}) {
-    const ByteVector question =
+    const ByteVector request =
         report_datagram(SyncCookie{77}, TraceRequest{.id = deploy_id(time), .echo = 5});
-    node.receive(question);
+    node.receive(request);
     const std::vector<SentPacket> packets = node.take_packets();
     ASSERT_EQ(packets.size(), 1u);
-    EXPECT_EQ(packets[0].to, usual_sender);
-    const ByteVector& answer = packets[0].messages.at(0);
-    EXPECT_EQ(answer.size(), question.size());
-    const auto extension = decode_extension(body_of(answer));
+    EXPECT_EQ(packets[0].to, default_sender);
+    const ByteVector& response = packets[0].messages.at(0);
+    EXPECT_EQ(response.size(), request.size());
+    const auto extension = decode_extension(body_of(response));
     ASSERT_TRUE(extension);
     EXPECT_EQ(extension->cookie, SyncCookie{77});
     const auto& delivery_report = std::get<TraceResponse>(extension->body);
     EXPECT_EQ(delivery_report.echo, 5u);
     EXPECT_EQ(delivery_report.has, time == 1) << "the second event was never received";
     EXPECT_EQ(delivery_report.age, time == 1 ? 2'000'000u : 0u);
-    EXPECT_EQ(delivery_report.account.copies, time == 1 ? 2 : 0);
+    EXPECT_EQ(delivery_report.delivery_stats.copies, time == 1 ? 2 : 0);
   }
 }
 

@@ -10,15 +10,15 @@ namespace {
 using std::chrono::seconds;
 
 // A leave intent is gossiped once. A node that missed it learns of the leave in a later comparison.
-class ShardsThatReport : public testing::TestWithParam<std::uint32_t> {};
+class LeftSync : public testing::TestWithParam<std::uint32_t> {};
 
-TEST_P(ShardsThatReport, CorrectsFailedToLeftAfterMissedIntent) {
+TEST_P(LeftSync, CorrectsFailedToLeftAfterMissedIntent) {
   NodePair pair({.shards_a = GetParam(),
                  .shards_b = GetParam(),
-                 .strangers_answer = true,
+                 .added_members_respond = true,
                  .intents_lost = true});
-  NodePair::teach(pair.a, 0, 1'200);
-  NodePair::teach(pair.b, 0, 1'200);
+  NodePair::add_members(pair.a, 0, 1'200);
+  NodePair::add_members(pair.b, 0, 1'200);
   pair.a.receive(0, user_datagram(LeaveIntent{.time = LamportTime{7}, .node = "member-5"}));
   for (ShardedNode* node : {&pair.a, &pair.b}) {
     node->receive_message(0, dead("member-5", 1, node == &pair.a ? "member-5" : "member-6"));
@@ -30,7 +30,7 @@ TEST_P(ShardsThatReport, CorrectsFailedToLeftAfterMissedIntent) {
   EXPECT_EQ(pair.b.stats().members_failed, 0u);
   EXPECT_EQ(pair.b.stats().counters.suspicions_started, 0u);
 }
-INSTANTIATE_TEST_SUITE_P(Shards, ShardsThatReport, testing::Values(1u, 2u, 4u));
+INSTANTIATE_TEST_SUITE_P(Shards, LeftSync, testing::Values(1u, 2u, 4u));
 
 }  // namespace
 }  // namespace starling::test

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-ByteVector greeting_for(std::string_view target, std::string_view from) {
+ByteVector hello_for(std::string_view target, std::string_view from) {
   std::array<std::byte, 1 + liveness_hello_bytes> buffer;
   Writer out(buffer);
   encode(LivenessHello{.target = to_number(hash_name(target)), .from = to_number(hash_name(from))},
@@ -20,17 +20,17 @@ ByteVector greeting_for(std::string_view target, std::string_view from) {
 }
 
 // Plays a connecting peer and returns the stream operations that the node responds with.
-class Visitor {
+class LivenessClient {
  public:
-  explicit Visitor(LoneNode& node) : node_(node) {}
+  explicit LivenessClient(LoneNode& node) : node_(node) {}
 
-  std::vector<StreamOp::Kind> greets(std::uint32_t number, Bytes greeting,
-                                     IpAddress from = IpAddress::v4(127, 0, 0, 9)) {
-    happens(StreamEvent::Kind::accepted, number, {}, from);
-    return happens(StreamEvent::Kind::readable, number, greeting, from);
+  std::vector<StreamOp::Kind> send_hello(std::uint32_t number, Bytes hello,
+                                         IpAddress from = IpAddress::v4(127, 0, 0, 9)) {
+    inject(StreamEvent::Kind::accepted, number, {}, from);
+    return inject(StreamEvent::Kind::readable, number, hello, from);
   }
-  std::vector<StreamOp::Kind> happens(StreamEvent::Kind kind, std::uint32_t number,
-                                      Bytes bytes = {}, IpAddress from = {}) {
+  std::vector<StreamOp::Kind> inject(StreamEvent::Kind kind, std::uint32_t number, Bytes bytes = {},
+                                     IpAddress from = {}) {
     node_.take_stream_ops();
     node_.stream_event({.kind = kind,
                         .stream = StreamId{stream_accepted_bit | number},
@@ -51,54 +51,56 @@ const Done closed{StreamOp::Kind::close};
 
 TEST(LivenessAccept, KeepsIdleConnectionAndClosesOnData) {
   LoneNode node(LoneNode::options_named("me"));
-  Visitor visitor(node);
-  EXPECT_EQ(visitor.greets(1, greeting_for("me", "a")), kept);
+  LivenessClient client(node);
+  EXPECT_EQ(client.send_hello(1, hello_for("me", "a")), kept);
   EXPECT_EQ(node.stats().streams, 0u) << "a liveness connection must not hold a session";
   node.advance(60s);
   for (const StreamOp& op : node.take_stream_ops()) EXPECT_TRUE(!is_accepted(op.stream));
-  EXPECT_EQ(visitor.happens(StreamEvent::Kind::readable, 1, as_bytes("?")), closed);
+  EXPECT_EQ(client.inject(StreamEvent::Kind::readable, 1, as_bytes("?")), closed);
 }
 
 TEST(LivenessAccept, ClosesConnectionMeantForOtherMember) {
   LoneNode node(LoneNode::options_named("me"));
-  EXPECT_EQ(Visitor(node).greets(1, greeting_for("you", "a")), closed);
+  EXPECT_EQ(LivenessClient(node).send_hello(1, hello_for("you", "a")), closed);
 }
 
 TEST(LivenessAccept, RejectsUnencryptedHelloWhenKeyIsSet) {
   EngineOptions options = LoneNode::options_named("me");
   ASSERT_TRUE(options.keyring.add(*AesKey::from(from_hex("000102030405060708090a0b0c0d0e0f"))));
   LoneNode node(options);
-  const Done done = Visitor(node).greets(1, greeting_for("me", "a"));
+  const Done done = LivenessClient(node).send_hello(1, hello_for("me", "a"));
   EXPECT_EQ(std::ranges::count(done, StreamOp::Kind::keep), 0);
 }
 
 TEST(LivenessAccept, EnforcesPerSourceAndTotalLimits) {
   LoneNode node(LoneNode::options_named("me"));
-  Visitor visitor(node);
+  LivenessClient client(node);
   std::uint32_t number = 0;
-  const auto come = [&](std::uint8_t host) {
+  const auto connect_from = [&](std::uint8_t host) {
     const std::string name = "w" + std::to_string(++number);
-    return visitor.greets(number, greeting_for("me", name), IpAddress::v4(10, 0, 0, host));
+    return client.send_hello(number, hello_for("me", name), IpAddress::v4(10, 0, 0, host));
   };
-  for (std::uint32_t i = 0; i < LivenessConnections::source_max; ++i) EXPECT_EQ(come(1), kept);
-  EXPECT_EQ(come(1), closed);
-  while (number < LivenessConnections::taken_max + 1) {
-    EXPECT_EQ(come(static_cast<std::uint8_t>(1 + number / LivenessConnections::source_max)), kept)
+  for (std::uint32_t i = 0; i < LivenessConnections::source_max; ++i)
+    EXPECT_EQ(connect_from(1), kept);
+  EXPECT_EQ(connect_from(1), closed);
+  while (number < LivenessConnections::inbound_max + 1) {
+    EXPECT_EQ(connect_from(static_cast<std::uint8_t>(1 + number / LivenessConnections::source_max)),
+              kept)
         << number;
   }
-  EXPECT_EQ(come(99), closed) << "the table is full";
-  visitor.happens(StreamEvent::Kind::failed, 1);
-  visitor.happens(StreamEvent::Kind::closed, 2);
-  EXPECT_EQ(come(99), kept);
-  EXPECT_EQ(come(1), kept);
-  EXPECT_EQ(come(98), closed);
+  EXPECT_EQ(connect_from(99), closed) << "the table is full";
+  client.inject(StreamEvent::Kind::failed, 1);
+  client.inject(StreamEvent::Kind::closed, 2);
+  EXPECT_EQ(connect_from(99), kept);
+  EXPECT_EQ(connect_from(1), kept);
+  EXPECT_EQ(connect_from(98), closed);
 }
 
 TEST(LivenessAccept, ReplacesPreviousConnectionOfSameObserver) {
   LoneNode node(LoneNode::options_named("me"));
-  Visitor visitor(node);
-  for (std::uint32_t i = 1; i <= 2 * LivenessConnections::taken_max; ++i) {
-    const Done done = visitor.greets(i, greeting_for("me", "a"));
+  LivenessClient client(node);
+  for (std::uint32_t i = 1; i <= 2 * LivenessConnections::inbound_max; ++i) {
+    const Done done = client.send_hello(i, hello_for("me", "a"));
     EXPECT_EQ(done, i == 1 ? kept : (Done{StreamOp::Kind::close, StreamOp::Kind::keep}));
   }
 }

@@ -44,7 +44,7 @@ struct Found {
 };
 
 // Plays a peer that joins over a stream, and returns the node's response.
-ByteVector answer_of(ShardedNode& node) {
+ByteVector join_response_of(ShardedNode& node) {
   node.take_stream_ops();
   std::array<std::byte, 64> buffer;
   Writer request(buffer);
@@ -54,19 +54,19 @@ ByteVector answer_of(ShardedNode& node) {
   node.stream_event({.kind = StreamEvent::Kind::accepted, .stream = id, .peer = {}, .bytes = {}});
   node.stream_event(
       {.kind = StreamEvent::Kind::readable, .stream = id, .peer = {}, .bytes = request.written()});
-  ByteVector answer;
+  ByteVector response;
   for (const StreamOp& op : node.take_stream_ops()) {
-    if (op.kind == StreamOp::Kind::write) answer = to_vector(op.bytes);
+    if (op.kind == StreamOp::Kind::write) response = to_vector(op.bytes);
   }
-  return answer;
+  return response;
 }
 
-Found read(const ByteVector& answer) {
+Found read(const ByteVector& response) {
   Found found;
-  if (answer.empty()) return found;
+  if (response.empty()) return found;
   std::vector<std::byte> carry(65'536);
   PushPullReader reader({}, carry);
-  const auto progress = reader.feed(Bytes(answer).subspan(1), found);
+  const auto progress = reader.feed(Bytes(response).subspan(1), found);
   EXPECT_TRUE(progress && *progress == PushPullReader::Progress::done);
   std::vector<std::byte> state_carry(65'536);
   SerfStateReader state(state_carry);
@@ -83,7 +83,7 @@ Found small_state(std::uint32_t shards) {
   node.receive_message(0, dead("peer3", 1, "peer3"));
   node.receive_message(0, dead("peer4", 1, "peer1"));
   node.receive(0, user_datagram(LeaveIntent{.time = LamportTime{9}, .node = "peer5"}));
-  return read(answer_of(node));
+  return read(join_response_of(node));
 }
 
 TEST(LocalStateGatherTest, ContainsMembersOfAllShards) {
@@ -102,7 +102,7 @@ TEST(LocalStateGatherTest, ContainsMembersOfAllShards) {
 
 // Peers reject an oversized state, however many shards contributed to it. A truncated state
 // contains all local members and as many others as fit.
-class ShardsThatTruncate : public testing::TestWithParam<std::uint32_t> {
+class TruncatedLocalState : public testing::TestWithParam<std::uint32_t> {
  protected:
   static constexpr std::uint32_t hosted_members = 20, others = 3'000;
   static EngineOptions options() {
@@ -122,17 +122,17 @@ class ShardsThatTruncate : public testing::TestWithParam<std::uint32_t> {
       node.receive_message(0, Peer{.name = name}.alive(1));
       if (i % 10 == 0) node.receive_message(0, dead(name, 1, i % 20 == 0 ? name : "me"));
     }
-    return answer_of(node);
+    return join_response_of(node);
   }
 };
 
-TEST_P(ShardsThatTruncate, RespectsByteLimitAndKeepsLocalMembers) {
+TEST_P(TruncatedLocalState, RespectsByteLimitAndKeepsLocalMembers) {
   EngineOptions limited = options();
   limited.state_limits.bytes_max = 200'000;
-  const ByteVector answer = state_with(limited);
-  EXPECT_LE(answer.size(), 200'000u);
-  EXPECT_GE(answer.size(), 100'000u) << "the state should use at least half of the limit";
-  const Found found = read(answer);
+  const ByteVector response = state_with(limited);
+  EXPECT_LE(response.size(), 200'000u);
+  EXPECT_GE(response.size(), 100'000u) << "the state should use at least half of the limit";
+  const Found found = read(response);
   EXPECT_EQ(static_cast<std::size_t>(found.announced), found.nodes.size());
   EXPECT_TRUE(found.nodes.contains("me"));
   for (std::uint32_t i = 0; i < hosted_members; ++i) {
@@ -140,18 +140,18 @@ TEST_P(ShardsThatTruncate, RespectsByteLimitAndKeepsLocalMembers) {
   }
 }
 
-TEST_P(ShardsThatTruncate, RespectsEncryptedByteLimit) {
+TEST_P(TruncatedLocalState, RespectsEncryptedByteLimit) {
   EngineOptions limited = options();
   std::array<std::byte, 16> key{};
   ASSERT_TRUE(limited.keyring.add(*AesKey::from(key)));
   limited.verify_incoming = false;  // the test's request is not encrypted
   limited.state_limits.sealed_bytes_max = 100'000;
-  const ByteVector answer = state_with(limited);
-  EXPECT_LE(answer.size(), 100'000u);
-  EXPECT_GE(answer.size(), 50'000u);
+  const ByteVector response = state_with(limited);
+  EXPECT_LE(response.size(), 100'000u);
+  EXPECT_GE(response.size(), 50'000u);
 }
 
-TEST_P(ShardsThatTruncate, RespectsNodeLimit) {
+TEST_P(TruncatedLocalState, RespectsNodeLimit) {
   EngineOptions limited = options();
   limited.state_limits.nodes_max = 500;
   const Found found = read(state_with(limited));
@@ -159,7 +159,7 @@ TEST_P(ShardsThatTruncate, RespectsNodeLimit) {
   EXPECT_GE(found.nodes.size(), 450u);
   EXPECT_TRUE(found.nodes.contains("hosted0"));
 }
-INSTANTIATE_TEST_SUITE_P(Shards, ShardsThatTruncate, testing::Values(1u, 2u, 8u));
+INSTANTIATE_TEST_SUITE_P(Shards, TruncatedLocalState, testing::Values(1u, 2u, 8u));
 
 }  // namespace
 }  // namespace starling::test

@@ -52,7 +52,7 @@ TEST(PushPullLocalState, ContainsAllNodesAndSerfState) {
   auto [writer, reader] = make_ring(memory.arena(), 1 << 16);
   ShardState node(memory.arena(), options, Instant{}, EventWriter(std::move(writer)));
   const Instant now{};
-  ASSERT_EQ(host(node, now, {"me", options.advertise, {}}), HostProblem::none);
+  ASSERT_EQ(host(node, now, {"me", options.advertise, {}}), HostError::none);
   apply_alive(node, now, Peer{.name = "a", .host = 2}.alive(3), {});
   apply_alive(node, now, Peer{.name = "b", .host = 3}.alive(4), {});
   apply_leave_intent(node, now, {.time = LamportTime{6}, .node = "b"});

@@ -22,7 +22,7 @@ EngineOptions two_shards() {
   return options;
 }
 
-class Shards : public testing::Test {
+class ShardRecordsTest : public testing::Test {
  protected:
   static constexpr std::size_t ring_bytes = 1 << 20;
   const EngineOptions options = two_shards();
@@ -30,7 +30,7 @@ class Shards : public testing::Test {
                     NodeView::footprint(2, options.capacity.hosted_max) +
                     shard_queues_footprint(2, ring_bytes) + 2 * ring_footprint(ring_bytes) + 4096};
   NodeView view{memory.arena(), 2, options.capacity.hosted_max};
-  std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
+  std::vector<ShardQueues> shard_queues = make_shard_queues(memory.arena(), 2, ring_bytes);
   std::array<std::pair<RingWriter, RingReader>, 2> rings{make_ring(memory.arena(), ring_bytes),
                                                          make_ring(memory.arena(), ring_bytes)};
   ShardState front = shard(0), back = shard(1);
@@ -40,7 +40,7 @@ class Shards : public testing::Test {
   ShardState shard(std::uint8_t id) {
     return ShardState(
         memory.arena(), options, Instant{}, EventWriter(std::move(rings[id].first)),
-        {.id = ShardId{id}, .shards = 2, .view = &view, .queues = std::move(boxes[id])});
+        {.id = ShardId{id}, .shards = 2, .view = &view, .queues = std::move(shard_queues[id])});
   }
   // Applies a record on the shard that owns it.
   void apply(const std::string& name) {
@@ -50,7 +50,7 @@ class Shards : public testing::Test {
                               .endpoint = peer,
                               .status_time = LamportTime{3}};
     for (ShardState* node : {&front, &back}) {
-      NodeRecords records(*node, now);
+      ShardRecords records(*node, now);
       if (records.owns(record.hash)) records.apply(record, peer);
     }
   }
@@ -58,11 +58,11 @@ class Shards : public testing::Test {
 
 // A node that shows a member as failed asks whether it has left. The response affects only the Serf
 // layer.
-TEST_F(Shards, FindsLeftMemberAfterMemberlistRemovedIt) {
+TEST_F(ShardRecordsTest, FindsLeftMemberAfterMemberlistRemovedIt) {
   const std::string name = "gone";
   apply(name);
   for (ShardState* node : {&front, &back}) {
-    NodeRecords records(*node, now);
+    ShardRecords records(*node, now);
     const NameHash hash = hash_name(name);
     EXPECT_FALSE(records.find_left(hash, name)) << "the member is alive";
     if (!records.owns(hash)) continue;
@@ -77,20 +77,20 @@ TEST_F(Shards, FindsLeftMemberAfterMemberlistRemovedIt) {
   }
 }
 
-TEST_F(Shards, ShareDigestButOwnSeparateRows) {
+TEST_F(ShardRecordsTest, ShareDigestButOwnSeparateRows) {
   for (int i = 0; i < 200; ++i) apply("member-" + std::to_string(i));
-  EXPECT_EQ(NodeRecords(front, now).digest().root(), NodeRecords(back, now).digest().root());
+  EXPECT_EQ(ShardRecords(front, now).digest().root(), ShardRecords(back, now).digest().root());
   std::size_t rows = 0;
   Root root;
   for (ShardState* node : {&front, &back}) {
-    NodeRecords records(*node, now);
+    ShardRecords records(*node, now);
     EXPECT_EQ(records.digest().count(), 200u);
     std::size_t own = 0;
     auto visit = [&](const MemberRecord& record) {
       EXPECT_TRUE(records.owns(record.hash));
       EXPECT_EQ(record.status_time, LamportTime{3});
       EXPECT_TRUE(records.find(record.hash, record.name).has_value());
-      root.sum += mark_of(records.digest().key(), record).weight;
+      root.sum += digest_term_of(records.digest().key(), record).weight;
       ++root.count;
       ++own;
       return true;
@@ -100,14 +100,15 @@ TEST_F(Shards, ShareDigestButOwnSeparateRows) {
     rows += own;
   }
   EXPECT_EQ(rows, 200u);
-  EXPECT_EQ(NodeRecords(front, now).digest().root(), root);
+  EXPECT_EQ(ShardRecords(front, now).digest().root(), root);
 }
 
-TEST_F(Shards, RequestsForeignRowsFromOwner) {
+TEST_F(ShardRecordsTest, RequestsForeignRowsFromOwner) {
   std::vector<Symbol> symbols;
   for (std::uint64_t i = 0; i < 60; ++i) symbols.push_back(Symbol{i << 58 | i});
-  NodeRecords records(front, now);
-  const std::span<const Symbol> own = records.keep_own(symbols, {.exchange = ExchangeId{4}}, peer);
+  ShardRecords records(front, now);
+  const std::span<const Symbol> own =
+      records.keep_owned(symbols, {.exchange = ExchangeId{4}}, peer);
   EXPECT_GT(own.size(), 10u);
   EXPECT_LT(own.size(), 50u);
   EXPECT_TRUE(std::ranges::is_sorted(own));
@@ -116,39 +117,39 @@ TEST_F(Shards, RequestsForeignRowsFromOwner) {
   }
   EXPECT_EQ(front.counters.shard_messages_sent, 1u);
   std::size_t asked = 0;
-  back.queues.drain(10, [&](ShardId from, const ShardMessage& mail) {
+  back.queues.drain(10, [&](ShardId from, const ShardMessage& shard_message) {
     EXPECT_EQ(from, front.id);
-    const auto& part = std::get<shard_messages::SyncPart>(mail);
+    const auto& part = std::get<shard_messages::SyncPart>(shard_message);
     EXPECT_EQ(part.from, peer);
     const auto message = decode_sync(part.message.subspan(1));
     ASSERT_TRUE(message.has_value());
     EXPECT_TRUE(message->header.from_responder)
         << "the header must look like a request from the peer";
-    const SyncSymbols wanted = std::get<SyncWant>(message->body).symbols;
-    for (std::size_t i = 0; i < wanted.size(); ++i) {
-      EXPECT_EQ(back.buckets.owner(bucket_of(Symbol{wanted[i]})), back.id);
+    const SyncSymbols requested = std::get<SyncWant>(message->body).symbols;
+    for (std::size_t i = 0; i < requested.size(); ++i) {
+      EXPECT_EQ(back.buckets.owner(bucket_of(Symbol{requested[i]})), back.id);
     }
-    asked += wanted.size();
+    asked += requested.size();
   });
   EXPECT_EQ(asked + own.size(), 60u);
 }
 
-TEST_F(Shards, ServesPagesRoundRobin) {
-  const NodeRecords first(front, now), second(back, now);
-  EXPECT_EQ(first.turn_at(Bucket{0}, bucket_count).position, 0u);
-  EXPECT_EQ(second.turn_at(Bucket{0}, bucket_count).position, 1u);
-  EXPECT_EQ(second.turn_at(Bucket{0}, bucket_count).of, 2u);
+TEST_F(ShardRecordsTest, ServesPagesRoundRobin) {
+  const ShardRecords first(front, now), second(back, now);
+  EXPECT_EQ(first.page_share_of(Bucket{0}, bucket_count).position, 0u);
+  EXPECT_EQ(second.page_share_of(Bucket{0}, bucket_count).position, 1u);
+  EXPECT_EQ(second.page_share_of(Bucket{0}, bucket_count).of, 2u);
   for (std::uint16_t i = 0; i < 20; ++i) {
     const bool fronts = front.buckets.owner(Bucket{i}) == front.id;
-    EXPECT_EQ(first.turn_at(Bucket{i}, 1).of, 1u);
-    EXPECT_EQ(first.turn_at(Bucket{i}, 1).position, fronts ? 0u : 1u);
-    EXPECT_EQ(second.turn_at(Bucket{i}, 1).position, fronts ? 1u : 0u);
+    EXPECT_EQ(first.page_share_of(Bucket{i}, 1).of, 1u);
+    EXPECT_EQ(first.page_share_of(Bucket{i}, 1).position, fronts ? 0u : 1u);
+    EXPECT_EQ(second.page_share_of(Bucket{i}, 1).position, fronts ? 1u : 0u);
   }
 }
 
 // Shard 0 sends its finished message only after the other shards have acknowledged twice. By the
 // second ack, their packets have been sent.
-TEST_F(Shards, HoldsFinishedMessageUntilOtherShardsAcknowledge) {
+TEST_F(ShardRecordsTest, HoldsFinishedMessageUntilOtherShardsAcknowledge) {
   std::vector<std::byte> buffer(2048);
   std::array<TxPacket, 8> tx_buffers;
   std::vector<std::vector<std::byte>> buffers(8, std::vector<std::byte>(2048));
@@ -156,7 +157,7 @@ TEST_F(Shards, HoldsFinishedMessageUntilOtherShardsAcknowledge) {
   front.out.lend(tx_buffers);
   Writer out(buffer);
   encode({.exchange = ExchangeId{4}}, SyncFinished{.serial = 1}, out);
-  NodeRecords(front, now).send(peer, out.written());
+  ShardRecords(front, now).send(peer, out.written());
   for (int answer = 0; answer < 2; ++answer) {
     EXPECT_EQ(front.out.filled(), 0u);
     std::array<TxPacket, 64> others;

@@ -53,11 +53,11 @@ class AdmissionFixture {
   void poll_once() {
     settle();
     for (int i = 0; i < 16 && rows_.size() < streams_max && !backlog_.empty(); ++i) {
-      const Dialled next = backlog_.front();
+      const PendingConnection next = backlog_.front();
       backlog_.pop_front();
       const StreamId id{stream_accepted_bit | ++last_};
       rows_[id] = {.from = next.from, .asks = next.asks, .dialed = next.at};
-      most_of_flooder = std::max(most_of_flooder, held(flooder));
+      flooder_streams_max = std::max(flooder_streams_max, held(flooder));
       event(id, StreamEvent::Kind::accepted, {});
       if (next.asks) event(id, StreamEvent::Kind::readable, request);
       settle();  // only a few states can be in flight at a time
@@ -72,10 +72,10 @@ class AdmissionFixture {
 
   std::size_t answered = 0, lost = 0;  // connections that sent a request
   Duration slowest{};
-  std::size_t most_of_flooder = 0;
+  std::size_t flooder_streams_max = 0;
 
  private:
-  struct Dialled {
+  struct PendingConnection {
     IpAddress from;
     bool asks;
     Instant at;
@@ -112,7 +112,7 @@ class AdmissionFixture {
   }
 
   LoneNode& node_;
-  std::deque<Dialled> backlog_;
+  std::deque<PendingConnection> backlog_;
   std::map<StreamId, Row> rows_;
   std::uint32_t last_ = 0;
 };

@@ -16,48 +16,48 @@ using namespace std::chrono_literals;
 using nlohmann::json;
 
 // The node's response on one accepted stream, and whether the node ended the stream.
-struct Answer {
+struct StreamResponse {
   ByteVector bytes;
   bool ended = false;
 };
 
 // Plays a peer that dials, sends `request` in chunks of `piece` bytes, and optionally half-closes.
-Answer ask(LoneNode& node, Bytes request, std::size_t piece, bool half_close) {
-  Answer answer;
+StreamResponse ask(LoneNode& node, Bytes request, std::size_t piece, bool half_close) {
+  StreamResponse response;
   node.take_stream_ops();
   const auto settle = [&] {
     for (const StreamOp& op : node.take_stream_ops()) {
       if (op.stream != accepted) continue;
       if (op.kind == StreamOp::Kind::write) {
-        answer.bytes = to_vector(op.bytes);
+        response.bytes = to_vector(op.bytes);
         node.stream_event(
-            {.kind = StreamEvent::Kind::written, .stream = accepted, .peer = dialler, .bytes = {}});
+            {.kind = StreamEvent::Kind::written, .stream = accepted, .peer = dialer, .bytes = {}});
         for (const StreamOp& end : node.take_stream_ops()) {
-          answer.ended |= end.kind == StreamOp::Kind::close || end.kind == StreamOp::Kind::finish;
+          response.ended |= end.kind == StreamOp::Kind::close || end.kind == StreamOp::Kind::finish;
         }
       } else {
-        answer.ended = true;
+        response.ended = true;
       }
     }
   };
   node.stream_event(
-      {.kind = StreamEvent::Kind::accepted, .stream = accepted, .peer = dialler, .bytes = {}});
-  for (std::size_t at = 0; at < request.size() && !answer.ended; at += piece) {
+      {.kind = StreamEvent::Kind::accepted, .stream = accepted, .peer = dialer, .bytes = {}});
+  for (std::size_t at = 0; at < request.size() && !response.ended; at += piece) {
     const Bytes part = request.subspan(at, std::min(piece, request.size() - at));
     node.stream_event(
-        {.kind = StreamEvent::Kind::readable, .stream = accepted, .peer = dialler, .bytes = part});
+        {.kind = StreamEvent::Kind::readable, .stream = accepted, .peer = dialer, .bytes = part});
     settle();
   }
-  if (!answer.ended && half_close) {
+  if (!response.ended && half_close) {
     node.stream_event(
-        {.kind = StreamEvent::Kind::closed, .stream = accepted, .peer = dialler, .bytes = {}});
+        {.kind = StreamEvent::Kind::closed, .stream = accepted, .peer = dialer, .bytes = {}});
     settle();
   }
-  if (!answer.ended) {
+  if (!response.ended) {
     node.advance(node.options().swim.stream_timeout + 1ms);
     settle();
   }
-  return answer;
+  return response;
 }
 
 class LiveScenarios : public testing::TestWithParam<std::string> {
@@ -89,24 +89,24 @@ TEST_P(LiveScenarios, StreamResponsesMatchRecordedGoNode) {
     for (const std::size_t piece : {std::size_t{1}, std::size_t{7}, request.size() + 1}) {
       LoneNode node = target(encrypted);
       const bool half_close = scenario["half_close"].get<bool>() || request.empty();
-      const Answer answer = ask(node, request, piece, half_close);
-      EXPECT_TRUE(answer.ended);
+      const StreamResponse response = ask(node, request, piece, half_close);
+      EXPECT_TRUE(response.ended);
       const json& recorded = scenario["response"];
       if (scenario["crashed"] != false) continue;  // this request crashed the Go node
       if (recorded.is_null()) {
-        EXPECT_TRUE(answer.bytes.empty()) << to_hex(answer.bytes);
+        EXPECT_TRUE(response.bytes.empty()) << to_hex(response.bytes);
         continue;
       }
-      ASSERT_FALSE(answer.bytes.empty());
+      ASSERT_FALSE(response.bytes.empty());
       if (encrypted) {
-        EXPECT_EQ(answer.bytes.front(), std::byte{10});
+        EXPECT_EQ(response.bytes.front(), std::byte{10});
         continue;
       }
-      const json message = describe(answer.bytes, Carrier::stream);
-      const json wanted = canonical(recorded["message"]);
-      EXPECT_EQ(message["type"], wanted["type"]) << message.dump();
-      if (wanted["type"] == "ackResp") {
-        EXPECT_EQ(message, wanted);
+      const json message = describe(response.bytes, Carrier::stream);
+      const json expected = canonical(recorded["message"]);
+      EXPECT_EQ(message["type"], expected["type"]) << message.dump();
+      if (expected["type"] == "ackResp") {
+        EXPECT_EQ(message, expected);
       }
     }
   }
@@ -155,7 +155,7 @@ EngineOptions silent(std::string name, std::uint8_t host) {
 }
 
 std::optional<CommandResult> result_of(LoneNode& node, std::uint64_t request_id) {
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is<events::Done>() && kept.request_id() == request_id) {
       return kept.result();
     }
@@ -230,16 +230,16 @@ TEST(Join, SkipsOlderEventsFromFirstStateOfAnyPeer) {
 
 TEST(Join, ReportsFailureReason) {
   LoneNode a(silent("a", 2));
-  const Endpoint nobody{IpAddress::v4(127, 0, 0, 7), 7946};
-  a.command({.request_id = 1, .what = commands::Join{.at = nobody}});
+  const Endpoint unreachable{IpAddress::v4(127, 0, 0, 7), 7946};
+  a.command({.request_id = 1, .what = commands::Join{.at = unreachable}});
   const std::vector<StreamOp> ops = a.take_stream_ops();
   a.stream_event({.kind = StreamEvent::Kind::failed,
                   .stream = ops.at(0).stream,
-                  .peer = nobody,
+                  .peer = unreachable,
                   .bytes = {},
                   .error_number = 111});
   EXPECT_EQ(result_of(a, 1), CommandResult::refused);
-  a.command({.request_id = 2, .what = commands::Join{.at = nobody}});
+  a.command({.request_id = 2, .what = commands::Join{.at = unreachable}});
   a.advance(10s + 2ms);
   EXPECT_EQ(result_of(a, 2), CommandResult::timed_out);
   EXPECT_EQ(a.stats().counters.push_pulls_ended, 2u);
@@ -314,14 +314,14 @@ TEST(Restart, IncarnationExceedsThatOfPreviousRun) {
 
 TEST(Streams, RefusesStreamsBeyondPoolSize) {
   LoneNode node(silent("a", 2));
-  const std::uint32_t most = node.options().capacity.streams_max;
-  for (std::uint32_t i = 0; i <= most; ++i) {
+  const std::uint32_t limit = node.options().capacity.streams_max;
+  for (std::uint32_t i = 0; i <= limit; ++i) {
     node.stream_event({.kind = StreamEvent::Kind::accepted,
                        .stream = StreamId{stream_accepted_bit | i},
-                       .peer = dialler,
+                       .peer = dialer,
                        .bytes = {}});
   }
-  EXPECT_EQ(node.stats().streams, most);
+  EXPECT_EQ(node.stats().streams, limit);
   EXPECT_EQ(node.stats().counters.streams_refused, 1u);
   node.advance(node.options().swim.stream_timeout + 2ms);
   EXPECT_EQ(node.stats().streams, 0u) << "idle streams must time out";

@@ -53,16 +53,16 @@ TEST(SwimAlive, TruncatesForwardedVersionsToSixBytes) {
   encode(alive, out);
   node.receive(out.written());
   node.advance(1s);
-  std::size_t passed_on = 0;
+  std::size_t forwarded = 0;
   for (const ByteVector& message : node.take_messages(MessageType::alive)) {
     Scratch scratch;
     const auto gossiped = decode_alive(body_of(message), scratch);
     ASSERT_TRUE(gossiped);
     if (gossiped->node != "peer") continue;
     EXPECT_TRUE(equal(gossiped->versions, sane_versions));
-    ++passed_on;
+    ++forwarded;
   }
-  EXPECT_GT(passed_on, 0u);
+  EXPECT_GT(forwarded, 0u);
 }
 
 TEST(SwimAlive, DoesNotForwardTrailingBytes) {
@@ -148,7 +148,7 @@ TEST(SwimAlive, DoesNotRefuteOwnVersionsTruncatedBySerf) {
 
 std::string reason_of_conflict(LoneNode& node) {
   std::string reason;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Trace>()) continue;
     if (kept.is(TraceKind::conflict)) reason = kept.text();
   }
@@ -229,9 +229,9 @@ TEST(SwimAlive, RejectsMembersBeyondCapacity) {
   EXPECT_EQ(node.stats().counters.members_refused, 1u);
 }
 
-std::size_t traces_about_room(LoneNode& node) {
+std::size_t capacity_traces(LoneNode& node) {
   std::size_t count = 0;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Trace>()) continue;
     if (!kept.is(TraceKind::alive_ignored)) continue;
     count += kept.text().contains("full") || kept.text().contains("no space") ? 1 : 0;
@@ -259,7 +259,7 @@ TEST(SwimAlive, FullTableCountsRejectionsAndReportsOnce) {
   }
   EXPECT_EQ(node.stats().nodes, 8u);
   EXPECT_EQ(node.stats().counters.members_refused, 500u - 7);
-  EXPECT_EQ(traces_about_room(node), 1u);
+  EXPECT_EQ(capacity_traces(node), 1u);
   // Existing members still get updates. A freed row is reused, and the next rejection is reported
   // again.
   node.receive_message(numbered("node-3", 3).alive(2));
@@ -276,7 +276,7 @@ TEST(SwimAlive, FullTableCountsRejectionsAndReportsOnce) {
     node.receive_message(numbered(name, i).alive(1));
   }
   EXPECT_EQ(node.stats().nodes, 8u);
-  EXPECT_EQ(traces_about_room(node), 1u);
+  EXPECT_EQ(capacity_traces(node), 1u);
 }
 
 TEST(SwimAlive, LongNamesFillTheSlabBeforeTheRows) {
@@ -293,7 +293,7 @@ TEST(SwimAlive, LongNamesFillTheSlabBeforeTheRows) {
   EXPECT_LT(stats.nodes, 1000u);
   EXPECT_GT(stats.nodes, 50u);
   EXPECT_GT(stats.counters.members_refused, 0u);
-  EXPECT_EQ(traces_about_room(node), 1u);
+  EXPECT_EQ(capacity_traces(node), 1u);
 }
 
 TEST(SwimAlive, StoresMemberWithoutMetadataWhenSlabIsFull) {
@@ -310,7 +310,7 @@ TEST(SwimAlive, StoresMemberWithoutMetadataWhenSlabIsFull) {
   EXPECT_EQ(stats.nodes, 501u);
   EXPECT_GT(stats.counters.metadata_rejected, 400u);
   EXPECT_EQ(stats.counters.members_refused, 0u);
-  EXPECT_EQ(traces_about_room(node), 1u);
+  EXPECT_EQ(capacity_traces(node), 1u);
 }
 
 TEST(SwimAlive, IdenticalMetadataIsStoredOnce) {

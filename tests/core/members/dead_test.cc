@@ -18,7 +18,7 @@ TEST(SwimDead, DistinguishesLeftFromDead) {
   node.receive_message(dead("a", 1, "a"));
   node.receive_message(dead("b", 1, "a"));
   std::vector<TraceKind> traces;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is<events::Trace>()) traces.push_back(kept.as<events::Trace>()->kind);
   }
   EXPECT_EQ(traces, (std::vector{TraceKind::member_left, TraceKind::member_dead}));

@@ -12,9 +12,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::vector<TraceKind> heard_of(LoneNode& node, std::string_view name) {
+std::vector<TraceKind> traces_about(LoneNode& node, std::string_view name) {
   std::vector<TraceKind> kinds;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is<events::Trace>() && kept.name() == name) {
       kinds.push_back(kept.as<events::Trace>()->kind);
     }
@@ -30,15 +30,15 @@ TEST(SwimSuspect, StartsSuspicionAndCountsEachConfirmerOnce) {
   }
   node.take_events();
   node.receive_message(suspect("c", 4, "d"));
-  EXPECT_TRUE(heard_of(node, "c").empty()) << "the incarnation is stale";
+  EXPECT_TRUE(traces_about(node, "c").empty()) << "the incarnation is stale";
   node.receive_message(suspect("unknown", 5, "d"));
-  EXPECT_TRUE(heard_of(node, "unknown").empty());
+  EXPECT_TRUE(traces_about(node, "unknown").empty());
   node.receive_message(suspect("c", 5, "d"));
-  EXPECT_EQ(heard_of(node, "c"), std::vector{TraceKind::suspect_started});
+  EXPECT_EQ(traces_about(node, "c"), std::vector{TraceKind::suspect_started});
   node.receive_message(suspect("c", 5, "d"));
-  EXPECT_TRUE(heard_of(node, "c").empty()) << "a duplicate from the same accuser";
+  EXPECT_TRUE(traces_about(node, "c").empty()) << "a duplicate from the same accuser";
   node.receive_message(suspect("c", 5, "e"));
-  EXPECT_EQ(heard_of(node, "c"), std::vector{TraceKind::suspect_confirmed});
+  EXPECT_EQ(traces_about(node, "c"), std::vector{TraceKind::suspect_confirmed});
 }
 
 // The accuser has missed the dead message and would otherwise wait out the whole suspicion.
@@ -54,12 +54,12 @@ TEST(SwimSuspect, RepliesWithDeadMessageWhenDeadMemberIsSuspected) {
   node.receive_message(late.alive(2));
   node.take_packets();
   for (int i = 0; i < 3; ++i) node.receive_message(suspect("victim", 1, "late"));
-  const auto told = node.take_packets();
-  ASSERT_EQ(told.size(), 1U);
-  EXPECT_EQ(told[0].to, late.endpoint());
+  const auto replies = node.take_packets();
+  ASSERT_EQ(replies.size(), 1U);
+  EXPECT_EQ(replies[0].to, late.endpoint());
   Scratch scratch;
-  const auto said = decode_dead(body_of(told[0].messages.at(0)), scratch);
-  EXPECT_EQ(said->node, "victim");
+  const auto reply = decode_dead(body_of(replies[0].messages.at(0)), scratch);
+  EXPECT_EQ(reply->node, "victim");
   node.receive_message(suspect("victim", 2, "late"));
   EXPECT_TRUE(node.take_packets().empty()) << "no reply for an unknown incarnation";
 }

@@ -23,7 +23,7 @@ TEST(SerfEvents, AreDeliveredAndRebroadcastOnce) {
   node.receive(datagram);
   node.receive(datagram);
   std::size_t delivered = 0;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::User>()) continue;
     ++delivered;
     EXPECT_EQ(kept.name(), "deploy");

@@ -57,7 +57,7 @@ class Coordinates : public testing::TestWithParam<std::uint32_t> {
     ADD_FAILURE() << "the target is not probed";
     return {};
   }
-  void answer_probe(Duration after, const ByteVector& payload) {
+  void ack_probe(Duration after, const ByteVector& payload) {
     const SequenceNumber sequence = wait_for_ping();
     node_->advance(after);
     node_->receive_message(0, Ack{.sequence = sequence, .payload = payload});
@@ -72,10 +72,10 @@ class Coordinates : public testing::TestWithParam<std::uint32_t> {
     return acks.empty() ? ByteVector{}
                         : to_vector(decode_ack(body_of(acks.front()), scratch)->payload);
   }
-  ByteVector asked_for(std::string_view name) {
+  ByteVector coordinate_of(std::string_view name) {
     node_->take_events();
     node_->command({.request_id = 77, .what = commands::Coordinate{.name = name}});
-    for (const KeptEvent& kept : node_->take_events()) {
+    for (const CapturedEvent& kept : node_->take_events()) {
       if (kept.is<events::Done>() && kept.request_id() == 77) return kept.payload();
     }
     ADD_FAILURE() << "no response";
@@ -90,19 +90,19 @@ TEST_P(Coordinates, EveryAckCarriesLocalCoordinate) {
   for (std::uint32_t shard = 0; shard < GetParam(); ++shard) {
     EXPECT_EQ(ack_payload(shard), payload_of(Coordinate{}));
   }
-  EXPECT_EQ(asked_for("me"), payload_of(Coordinate{}));
-  EXPECT_TRUE(asked_for("target").empty()) << "never probed";
-  EXPECT_TRUE(asked_for("unknown").empty());
+  EXPECT_EQ(coordinate_of("me"), payload_of(Coordinate{}));
+  EXPECT_TRUE(coordinate_of("target").empty()) << "never probed";
+  EXPECT_TRUE(coordinate_of("unknown").empty());
 }
 
 TEST_P(Coordinates, ProbeUpdatesLocalAndCachesPeerCoordinate) {
   start();
-  answer_probe(20ms, payload_of(some_coordinate()));
+  ack_probe(20ms, payload_of(some_coordinate()));
   CoordinateClient expected(1);
   LatencyFilter filter;
   expected.update(filter, some_coordinate(), 20ms);
-  EXPECT_EQ(asked_for("target"), payload_of(some_coordinate()));
-  EXPECT_EQ(asked_for("me"), payload_of(expected.coordinate()));
+  EXPECT_EQ(coordinate_of("target"), payload_of(some_coordinate()));
+  EXPECT_EQ(coordinate_of("me"), payload_of(expected.coordinate()));
   for (std::uint32_t shard = 0; shard < GetParam(); ++shard) {
     EXPECT_EQ(ack_payload(shard), payload_of(expected.coordinate())) << "shard " << shard;
   }
@@ -116,16 +116,16 @@ TEST_P(Coordinates, ProbeUpdatesLocalAndCachesPeerCoordinate) {
 
 TEST_P(Coordinates, ZeroRoundTripIsAcceptedAndCounted) {
   start();
-  answer_probe(0ms, payload_of(some_coordinate()));
+  ack_probe(0ms, payload_of(some_coordinate()));
   EXPECT_EQ(node_->stats().counters.coordinates_updated, 1u);
   EXPECT_EQ(node_->stats().counters.coordinate_zero_round_trips, 1u);
 }
 
 TEST_P(Coordinates, AckAfterTimeoutIsNotMeasured) {
   start();
-  answer_probe(600ms, payload_of(some_coordinate()));
+  ack_probe(600ms, payload_of(some_coordinate()));
   EXPECT_EQ(node_->stats().counters.acks_received, 1u);
-  EXPECT_TRUE(asked_for("target").empty());
+  EXPECT_TRUE(coordinate_of("target").empty());
   EXPECT_EQ(ack_payload(0), payload_of(Coordinate{}));
 }
 
@@ -133,15 +133,15 @@ TEST_P(Coordinates, InvalidCoordinateIsCountedAndIgnored) {
   start();
   Coordinate infinite;
   infinite.vector[2] = std::numeric_limits<double>::infinity();
-  answer_probe(5ms, payload_of(infinite));
+  ack_probe(5ms, payload_of(infinite));
   ByteVector other_version = payload_of(some_coordinate());
   other_version[0] = std::byte{2};
-  answer_probe(5ms, other_version);
-  answer_probe(5ms, to_vector(from_hex("0184a3566563920102")));
-  answer_probe(5ms, {});  // a peer without coordinates
+  ack_probe(5ms, other_version);
+  ack_probe(5ms, to_vector(from_hex("0184a3566563920102")));
+  ack_probe(5ms, {});  // a peer without coordinates
   EXPECT_EQ(node_->stats().counters.coordinates_rejected, 3u);
   EXPECT_EQ(node_->stats().counters.coordinates_updated, 0u);
-  EXPECT_TRUE(asked_for("target").empty());
+  EXPECT_TRUE(coordinate_of("target").empty());
   EXPECT_EQ(ack_payload(0), payload_of(Coordinate{}));
 }
 
@@ -149,10 +149,10 @@ TEST_P(Coordinates, NothingIsSentOrCachedWhenDisabled) {
   EngineOptions options = quiet_options();
   options.serf.coordinates = false;
   start(options);
-  answer_probe(5ms, payload_of(some_coordinate()));
+  ack_probe(5ms, payload_of(some_coordinate()));
   EXPECT_TRUE(ack_payload(0).empty());
-  EXPECT_TRUE(asked_for("me").empty());
-  EXPECT_TRUE(asked_for("target").empty());
+  EXPECT_TRUE(coordinate_of("me").empty());
+  EXPECT_TRUE(coordinate_of("target").empty());
 }
 
 TEST_P(Coordinates, ReapedMemberIsRemovedFromCache) {
@@ -160,23 +160,23 @@ TEST_P(Coordinates, ReapedMemberIsRemovedFromCache) {
   options.serf.reconnect_timeout = 1s;
   options.serf.reap_interval = 1s;
   start(options);
-  answer_probe(20ms, payload_of(some_coordinate()));
-  ASSERT_FALSE(asked_for("target").empty());
+  ack_probe(20ms, payload_of(some_coordinate()));
+  ASSERT_FALSE(coordinate_of("target").empty());
   node_->receive_message(0, dead("target", 1, "accuser"));
   node_->advance(5s);
   EXPECT_EQ(node_->stats().members, 1u);
-  EXPECT_TRUE(asked_for("target").empty());
+  EXPECT_TRUE(coordinate_of("target").empty());
 }
 
 TEST_P(Coordinates, CacheIsLimitedToCoordinatesMax) {
   EngineOptions options = quiet_options();
   options.capacity.coordinates_max = 1;
   start(options);
-  answer_probe(20ms, payload_of(some_coordinate()));
+  ack_probe(20ms, payload_of(some_coordinate()));
   node_->receive_message(0, Peer{.name = "second", .host = 3}.alive(1));
   // The two members are probed alternately. Only the last one to respond stays cached.
-  for (int probes = 0; probes < 6; ++probes) answer_probe(1ms, payload_of(some_coordinate()));
-  EXPECT_NE(asked_for("target").empty(), asked_for("second").empty());
+  for (int probes = 0; probes < 6; ++probes) ack_probe(1ms, payload_of(some_coordinate()));
+  EXPECT_NE(coordinate_of("target").empty(), coordinate_of("second").empty());
 }
 
 INSTANTIATE_TEST_SUITE_P(Shards, Coordinates, testing::Values(1u, 3u));

@@ -12,14 +12,15 @@
 namespace starling::test {
 namespace {
 
-constexpr std::uint32_t places = 64;
+constexpr std::uint32_t hosted_capacity = 64;
 constexpr std::uint32_t rows = 256;
 const Endpoint somewhere{IpAddress::v4(10, 0, 0, 1), 7946};
 
 class HostedTest : public testing::Test {
  protected:
   HostedTest()
-      : memory_(HostedMembers::footprint(places, rows)), hosted_(memory_.arena(), places, rows) {}
+      : memory_(HostedMembers::footprint(hosted_capacity, rows)),
+        hosted_(memory_.arena(), hosted_capacity, rows) {}
   Hosted* add(std::string_view name) { return hosted_.add(name, somewhere, 8); }
 
   ArenaBlock memory_;
@@ -43,7 +44,7 @@ TEST_F(HostedTest, FindsByNameAndByRowUntilRemoved) {
 }
 
 TEST_F(HostedTest, RejectsWhenFullAndReusesLowestIndexFirst) {
-  for (std::uint32_t i = 0; i < places; ++i) {
+  for (std::uint32_t i = 0; i < hosted_capacity; ++i) {
     ASSERT_NE(add("m" + std::to_string(i)), nullptr);
   }
   EXPECT_EQ(add("one more"), nullptr);
@@ -55,16 +56,16 @@ TEST_F(HostedTest, RejectsWhenFullAndReusesLowestIndexFirst) {
 }
 
 TEST_F(HostedTest, RepresentativeIsFirstMemberNotLeaving) {
-  EXPECT_EQ(hosted_.speaker(), nullptr);
+  EXPECT_EQ(hosted_.representative(), nullptr);
   Hosted* a = add("a");
   Hosted* b = add("b");
-  EXPECT_EQ(hosted_.speaker(), a);
+  EXPECT_EQ(hosted_.representative(), a);
   hosted_.set_leave(*a, LeaveStage::intent);
-  EXPECT_EQ(hosted_.speaker(), b);
+  EXPECT_EQ(hosted_.representative(), b);
   hosted_.set_leave(*b, LeaveStage::left);
-  EXPECT_EQ(hosted_.speaker(), a) << "if all members are leaving, the first is used";
+  EXPECT_EQ(hosted_.representative(), a) << "if all members are leaving, the first is used";
   hosted_.remove(*a);
-  EXPECT_EQ(hosted_.speaker(), b);
+  EXPECT_EQ(hosted_.representative(), b);
 }
 
 TEST_F(HostedTest, MatchesMapUnderRandomAddsAndRemoves) {
@@ -87,7 +88,7 @@ TEST_F(HostedTest, MatchesMapUnderRandomAddsAndRemoves) {
       hosted_.settle(*fresh, Slot{row});
       expected.emplace(name, row);
     } else {
-      ASSERT_EQ(expected.size(), places);
+      ASSERT_EQ(expected.size(), hosted_capacity);
     }
     ASSERT_EQ(hosted_.size(), expected.size());
   }

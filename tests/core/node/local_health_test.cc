@@ -16,17 +16,17 @@ TEST(LocalHealth, ScoreRisesWithEachRefutationUpToLimit) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.awareness_max_multiplier = 4;
   LoneNode node(options);
-  std::vector<std::uint64_t> told;
+  std::vector<std::uint64_t> reported;
   for (std::uint32_t accused = 1; accused <= 6; ++accused) {
     node.receive_message(suspect("me", 10 * accused, "accuser"));
     EXPECT_EQ(node.stats().health_score, std::min(accused, 3u));
   }
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is(TraceKind::health_changed)) {
-      told.push_back(kept.number());
+      reported.push_back(kept.number());
     }
   }
-  EXPECT_EQ(told, (std::vector<std::uint64_t>{1, 2, 3})) << "only changes are reported";
+  EXPECT_EQ(reported, (std::vector<std::uint64_t>{1, 2, 3})) << "only changes are reported";
 }
 
 }  // namespace

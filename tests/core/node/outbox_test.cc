@@ -18,7 +18,7 @@ TEST(Outbox, ReservesTxBuffersForTimers) {
     for (; out.packet({}) != nullptr; ++count) out.commit(1);
     return count;
   };
-  for (int turn = 0; turn < 2; ++turn) {
+  for (int poll = 0; poll < 2; ++poll) {
     out.lend(tx_buffers);
     EXPECT_EQ(fill(), 24u);
     EXPECT_TRUE(out.full());

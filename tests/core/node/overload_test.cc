@@ -28,7 +28,7 @@ TEST(Overload, HealthyNodeSuspectsAfterFailedProbe) {
 TEST(Overload, LatePollsSuppressSuspicions) {
   LoneNode node = node_with_a_peer();
   // Polls are 300 ms apart, regardless of the requested deadline.
-  for (int turn = 0; turn < 100; ++turn) node.receive_burst(noise, 1, 300ms);
+  for (int poll = 0; poll < 100; ++poll) node.receive_burst(noise, 1, 300ms);
   const Stats stats = node.stats();
   EXPECT_EQ(stats.suspicions, 0U);
   EXPECT_GT(stats.counters.probe_failures_ignored, 0U);
@@ -50,7 +50,7 @@ TEST(Overload, SuspicionDoesNotExpireDuringPause) {
 
 TEST(Overload, FullBurstsSuppressSuspicions) {
   LoneNode node = node_with_a_peer();
-  for (int turn = 0; turn < 3000; ++turn) node.receive_burst(noise, burst_usual, 1ms);
+  for (int poll = 0; poll < 3000; ++poll) node.receive_burst(noise, rx_burst_size, 1ms);
   EXPECT_EQ(node.stats().suspicions, 0U);
 }
 

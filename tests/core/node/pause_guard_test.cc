@@ -49,7 +49,7 @@ TEST(PauseGuard, PendingRefutationIsProcessedBeforeSuspicionExpires) {
   const ByteVector ping =
       datagram_of(Ping{.sequence = SequenceNumber{1}, .node = {}, .source = {}});
   // The process pauses for a minute. Many other datagrams are queued before the refutation.
-  node.receive_burst(ping, burst_usual, 60s);
+  node.receive_burst(ping, rx_burst_size, 60s);
   node.receive_burst(ping, 3, 1ms);
   node.receive_message(Peer{.name = "peer"}.alive(2));
   node.poll();
@@ -62,7 +62,7 @@ TEST(PauseGuard, DeclaresDeathAfterPauseIfNotRefuted) {
   node.receive_message(Peer{.name = "peer"}.alive(1));
   node.receive_message(suspect("peer", 1, "other"));
   node.receive_burst(datagram_of(Ping{.sequence = SequenceNumber{1}, .node = {}, .source = {}}),
-                     burst_usual, 60s);
+                     rx_burst_size, 60s);
   EXPECT_EQ(node.stats().members_failed, 0u) << "not before the socket is empty";
   node.advance(5s);  // time for the quorum probe
   EXPECT_EQ(node.stats().members_failed, 1u);
@@ -74,7 +74,7 @@ TEST(PauseGuard, DoesNotSpinWhileWaitingForOtherShards) {
   EngineOptions options = LoneNode::options_named("me");
   options.shards = 2;
   HandNode node(options);
-  node.turn_all(3);
+  node.poll_all(3);
   node.pass(1s);
   EXPECT_GT(node.poll(0).next_due, node.now());
   node.poll(1);
@@ -92,13 +92,13 @@ TEST(PauseGuard, DrainsAllShardsBeforeDeclaringDeath) {
     node.receive(0, datagram_of(Peer{.name = "peer"}.alive(1)));
     node.receive(0, datagram_of(Peer{.name = "other", .host = 3}.alive(1)));
     node.receive(0, datagram_of(suspect("peer", 1, "other")));
-    node.turn_all(3);
+    node.poll_all(3);
     node.pass(60s);
     node.poll(1 - socket);
     node.receive(socket, datagram_of(Peer{.name = "peer"}.alive(2)));
-    node.turn_all(500);
+    node.poll_all(500);
     node.drain();
-    for (const KeptEvent& kept : node.events()) {
+    for (const CapturedEvent& kept : node.events()) {
       EXPECT_FALSE(kept.name() == "peer" && kept.is(MemberEventKind::failed))
           << "socket " << socket;
     }

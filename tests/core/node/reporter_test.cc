@@ -37,7 +37,7 @@ class SlowApplication : public testing::Test {
         seen.emplace_back(member.name, member.change);
       });
       flush();
-      if (seen.size() == before && reporter_.calm()) break;
+      if (seen.size() == before && reporter_.has_spare_capacity()) break;
     }
     return seen;
   }
@@ -59,7 +59,7 @@ class SlowApplication : public testing::Test {
 TEST_F(SlowApplication, ReceivesEveryMemberOnce) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
   EXPECT_GT(counters_.member_events_deferred, 0u) << "the ring must have been too small";
-  EXPECT_FALSE(reporter_.calm());
+  EXPECT_FALSE(reporter_.has_spare_capacity());
   const auto seen = drain_all();
   ASSERT_EQ(seen.size(), slots_.size());
   for (std::size_t i = 0; i < seen.size(); ++i) {
@@ -94,8 +94,8 @@ TEST_F(SlowApplication, UpdateDoesNotReplaceDeferredJoin) {
 
 TEST_F(SlowApplication, ReceivesAllResponsesInOrderBeforeDeferredMembers) {
   for (std::size_t i = 0; i < slots_.size(); ++i) report(i, MemberEventKind::join);
-  constexpr std::uint64_t answers = 100;
-  for (std::uint64_t request_id = 1; request_id <= answers; ++request_id) {
+  constexpr std::uint64_t response_count = 100;
+  for (std::uint64_t request_id = 1; request_id <= response_count; ++request_id) {
     reporter_.done(Instant{}, request_id, CommandResult::ok, 0, std::string(200, 'x'));
   }
   EXPECT_TRUE(reporter_.behind()) << "no further command may be accepted";
@@ -112,7 +112,7 @@ TEST_F(SlowApplication, ReceivesAllResponsesInOrderBeforeDeferredMembers) {
     });
     flush();
   }
-  ASSERT_EQ(request_ids.size(), answers);
+  ASSERT_EQ(request_ids.size(), response_count);
   EXPECT_TRUE(std::ranges::is_sorted(request_ids));
   EXPECT_LT(members_before_the_last, slots_.size());
   EXPECT_FALSE(reporter_.behind());
@@ -122,7 +122,7 @@ TEST_F(SlowApplication, ReceivesAllResponsesInOrderBeforeDeferredMembers) {
 TEST_F(SlowApplication, ResponseLargerThanRingIsDroppedNotDeferred) {
   const std::string payload(1500, 'x');
   const events::QueryResponse response{.request_id = 7, .from = {}, .payload = as_bytes(payload)};
-  ASSERT_FALSE(reporter_.ever_takes(response));
+  ASSERT_FALSE(reporter_.can_ever_fit(response));
   EXPECT_FALSE(reporter_.offer(Instant{}, response));
   EXPECT_FALSE(reporter_.behind());
 }
@@ -155,7 +155,7 @@ TEST_F(SlowApplication, LosesTracesBeforeMembers) {
 }
 
 TEST_F(SlowApplication, ReceivesOnlyEnabledTraces) {
-  reporter_.want_traces(trace_bit(TraceKind::refuted));
+  reporter_.set_trace_mask(trace_bit(TraceKind::refuted));
   reporter_.trace(Instant{}, TraceKind::probe, {.name = "x"}, counters_);
   reporter_.trace(Instant{}, TraceKind::refuted, {.name = "y"}, counters_);
   std::vector<TraceKind> seen;

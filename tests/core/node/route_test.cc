@@ -20,13 +20,13 @@ class Routing : public testing::Test {
       : options_(LoneNode::options_named("me")),
         memory_(4 * (ShardState::footprint(sharded()) + (1 << 20))),
         view_(memory_.arena(), shards, options_.capacity.hosted_max),
-        boxes_(make_shard_queues(memory_.arena(), shards, 1 << 16)),
+        queues_(make_shard_queues(memory_.arena(), shards, 1 << 16)),
         ring_(make_ring(memory_.arena(), 1 << 16)),
         node_(memory_.arena(), sharded(), Instant{}, EventWriter(std::move(ring_.first)),
               ShardPlacement{.id = ShardId{2},
                              .shards = shards,
                              .view = &view_,
-                             .queues = std::move(boxes_[2])}) {}
+                             .queues = std::move(queues_[2])}) {}
   EngineOptions sharded() const {
     EngineOptions options = options_;
     options.shards = shards;
@@ -51,7 +51,7 @@ class Routing : public testing::Test {
   EngineOptions options_;
   ArenaBlock memory_;
   NodeView view_;
-  std::vector<ShardQueues> boxes_;
+  std::vector<ShardQueues> queues_;
   std::pair<RingWriter, RingReader> ring_;
   ShardState node_;
 };

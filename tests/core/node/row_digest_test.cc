@@ -18,22 +18,22 @@
 namespace starling::test {
 namespace {
 
-class Digested : public testing::Test {
+class RowDigestTest : public testing::Test {
  protected:
-  Digested()
+  RowDigestTest()
       : options_(LoneNode::options_named("me")),
         memory_(ShardState::footprint(options_) + (8 << 20)),
         ring_(make_ring(memory_.arena(), 4 << 20)),
         node_(memory_.arena(), options_, Instant{}, EventWriter(std::move(ring_.first))) {
-    EXPECT_EQ(host(node_, Instant{}, {"me", options_.advertise, {}}), HostProblem::none);
+    EXPECT_EQ(host(node_, Instant{}, {"me", options_.advertise, {}}), HostError::none);
   }
-  void expect_right(const std::string& after) {
+  void expect_digest_correct(const std::string& after) {
     Root root;
     for (std::uint32_t i = 0; i < to_number(node_.members.slots_end()); ++i) {
       const Slot slot{i};
       if (!node_.members.occupied(slot) || !node_.members.listed(slot)) continue;
       if (!is_digested(node_.members.state(slot))) continue;
-      root.sum += mark_of(node_.sync->digest.key(), record_of(node_, slot)).weight;
+      root.sum += digest_term_of(node_.sync->digest.key(), record_of(node_, slot)).weight;
       ++root.count;
     }
     ASSERT_EQ(node_.sync->digest.root(), root) << after;
@@ -45,7 +45,7 @@ class Digested : public testing::Test {
   ShardState node_;
 };
 
-TEST_F(Digested, MatchesRecomputedDigestAfterRandomUpdates) {
+TEST_F(RowDigestTest, MatchesRecomputedDigestAfterRandomUpdates) {
   Rng rng(11);
   Instant now{};
   for (int step = 0; step < 4'000; ++step) {
@@ -82,13 +82,13 @@ TEST_F(Digested, MatchesRecomputedDigestAfterRandomUpdates) {
         }
         break;
     }
-    expect_right("step " + std::to_string(step) + ", kind " + std::to_string(what));
+    expect_digest_correct("step " + std::to_string(step) + ", kind " + std::to_string(what));
     if (HasFatalFailure()) return;
   }
   EXPECT_GT(node_.sync->digest.count(), 1u);
 }
 
-TEST_F(Digested, SuspicionKeepsDigestAndDeathRemovesRow) {
+TEST_F(RowDigestTest, SuspicionKeepsDigestAndDeathRemovesRow) {
   apply_alive(node_, Instant{}, Peer{.name = "a"}.alive(1), {});
   const Root alive = node_.sync->digest.root();
   apply_suspect(node_, Instant{}, suspect("a", 1, "x"));

@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Returns a node with far more queued gossip than fits in one packet.
-LoneNode talkative(EngineOptions options) {
+LoneNode node_with_gossip_backlog(EngineOptions options) {
   options.swim.gossip_bytes_per_second_max = 0;  // no surplus rounds
   options.swim.probe_interval = Duration::zero();
   options.swim.push_pull_interval = Duration::zero();
@@ -38,7 +38,7 @@ TEST(GossipPackets, FillButDoNotExceedSizeLimit) {
         EngineOptions quiet = options;
         quiet.skip_inbound_label_check = true;  // the test's own packets carry no label
         quiet.verify_incoming = false;
-        return talkative(quiet);
+        return node_with_gossip_backlog(quiet);
       }();
       node.advance(200ms);
       const std::vector<SentPacket> sent = node.take_packets();
@@ -98,27 +98,27 @@ TEST(Compression, IsUsedOnlyWhenItMakesThePacketSmaller) {
   const std::vector<SentPacket> small = node.take_packets();
   ASSERT_EQ(small.size(), 1u);
   EXPECT_NE(small[0].bytes.front(), std::byte{9});
-  LoneNode loud = talkative(options);
-  loud.advance(200ms);
-  const std::vector<SentPacket> large = loud.take_packets();
+  LoneNode backlogged = node_with_gossip_backlog(options);
+  backlogged.advance(200ms);
+  const std::vector<SentPacket> large = backlogged.take_packets();
   ASSERT_FALSE(large.empty());
   EXPECT_EQ(large[0].bytes.at(5), std::byte{9}) << "compressed, inside the checksum";
 }
 
 TEST(Piggyback, IsLimitedForBurstOfPingsFromOneAddress) {
-  LoneNode node = talkative(LoneNode::options_named("me"));
-  const auto acks_with_news = [&] {
+  LoneNode node = node_with_gossip_backlog(LoneNode::options_named("me"));
+  const auto acks_with_gossip = [&] {
     for (std::uint32_t i = 0; i < 20; ++i) {
       node.receive_message(Ping{.sequence = SequenceNumber{i}, .node = "me", .source = {}});
     }
     return std::ranges::count_if(
         node.take_packets(), [](const SentPacket& packet) { return packet.messages.size() > 1; });
   };
-  EXPECT_EQ(acks_with_news(), 2);
+  EXPECT_EQ(acks_with_gossip(), 2);
   node.receive_message(suspect("me", 1, "accuser"));
-  EXPECT_EQ(acks_with_news(), 1) << "for the refutation";
+  EXPECT_EQ(acks_with_gossip(), 1) << "for the refutation";
   node.advance(10ms);
-  EXPECT_EQ(acks_with_news(), 2);
+  EXPECT_EQ(acks_with_gossip(), 2);
 }
 
 }  // namespace

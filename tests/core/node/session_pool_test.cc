@@ -17,20 +17,21 @@ TEST(Sessions, AcquireAndReleaseReuseSessionsAndBuffers) {
   Sessions sessions(memory.arena(), options, policy, cipher);
   EXPECT_LE(memory.arena().used(), Sessions::footprint(options) + 64);
 
-  EXPECT_TRUE(sessions.made().empty()) << "sessions are constructed on first use";
+  EXPECT_TRUE(sessions.constructed().empty()) << "sessions are constructed on first use";
   std::vector<Session*> taken;
   while (Session* session = sessions.acquire(Session::Kind::inbound)) {
     session->id = StreamId{static_cast<std::uint32_t>(taken.size()) | stream_accepted_bit};
     taken.push_back(session);
   }
   EXPECT_EQ(taken.size(), options.capacity.streams_max);
-  EXPECT_EQ(sessions.made().size(), taken.size());
+  EXPECT_EQ(sessions.constructed().size(), taken.size());
   EXPECT_EQ(sessions.find(taken[3]->id), taken[3]);
   EXPECT_EQ(sessions.find(StreamId{99}), nullptr);
 
-  std::size_t images = 0;
-  for (Session* session : taken) images += sessions.lend_local_state(*session).empty() ? 0 : 1;
-  EXPECT_EQ(images, Sessions::local_states_max);
+  std::size_t buffers_lent = 0;
+  for (Session* session : taken)
+    buffers_lent += sessions.lend_local_state(*session).empty() ? 0 : 1;
+  EXPECT_EQ(buffers_lent, Sessions::local_states_max);
   sessions.release(*taken[0]);
   EXPECT_EQ(sessions.find(taken[0]->id), nullptr) << "the stream has ended";
   Session* again = sessions.acquire(Session::Kind::push_pull);

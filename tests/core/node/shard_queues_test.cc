@@ -12,7 +12,7 @@ constexpr std::size_t ring_bytes = 1u << 16;
 
 TEST(ShardMessage, ArrivesUnchanged) {
   ArenaBlock memory(shard_queues_footprint(3, ring_bytes));
-  std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 3, ring_bytes);
+  std::vector<ShardQueues> queues = make_shard_queues(memory.arena(), 3, ring_bytes);
   const shard_messages::Host sent{.id = HostedId{77},
                                   .generation = 5,
                                   .home = true,
@@ -20,16 +20,16 @@ TEST(ShardMessage, ArrivesUnchanged) {
                                   .advertise = {IpAddress::v4(10, 1, 2, 3), 7946},
                                   .name = "member",
                                   .meta = as_bytes("metadata")};
-  ASSERT_TRUE(boxes[2].send(ShardId{0}, sent));
-  EXPECT_EQ(boxes[2].take_written(), 1u);
-  EXPECT_EQ(boxes[2].take_written(), 0u);
-  EXPECT_TRUE(boxes[0].waiting());
-  EXPECT_FALSE(boxes[1].waiting());
+  ASSERT_TRUE(queues[2].send(ShardId{0}, sent));
+  EXPECT_EQ(queues[2].take_written(), 1u);
+  EXPECT_EQ(queues[2].take_written(), 0u);
+  EXPECT_TRUE(queues[0].waiting());
+  EXPECT_FALSE(queues[1].waiting());
   std::size_t seen = 0;
-  EXPECT_FALSE(boxes[0].drain(10, [&](ShardId from, const ShardMessage& mail) {
+  EXPECT_FALSE(queues[0].drain(10, [&](ShardId from, const ShardMessage& message) {
     ++seen;
     EXPECT_EQ(from, ShardId{2});
-    const auto& host = std::get<shard_messages::Host>(mail);
+    const auto& host = std::get<shard_messages::Host>(message);
     EXPECT_EQ(host.id, sent.id);
     EXPECT_EQ(host.generation, sent.generation);
     EXPECT_EQ(host.home, sent.home);
@@ -39,12 +39,12 @@ TEST(ShardMessage, ArrivesUnchanged) {
     EXPECT_EQ(as_text(host.meta), "metadata");
   }));
   EXPECT_EQ(seen, 1u);
-  EXPECT_FALSE(boxes[0].waiting());
+  EXPECT_FALSE(queues[0].waiting());
 }
 
 TEST(ShardMessage, BatchPreservesMessagesAndSubjects) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
-  std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
+  std::vector<ShardQueues> queues = make_shard_queues(memory.arena(), 2, ring_bytes);
   const Endpoint from{IpAddress::v4(10, 1, 2, 3), 7946};
   std::array<RoutedMessage, batch_messages_max> sent;
   std::array<std::string, batch_messages_max> texts;
@@ -52,15 +52,15 @@ TEST(ShardMessage, BatchPreservesMessagesAndSubjects) {
     texts[i] = std::string(i * 7, static_cast<char>('a' + i));  // the first is empty
     sent[i] = {i % 3 == 0 ? NameHash{} : hash_name(texts[i]), as_bytes(texts[i])};
   }
-  ASSERT_TRUE(boxes[0].send_batch(ShardId{1}, from, sent));
-  EXPECT_EQ(boxes[0].take_written(), 2u);
+  ASSERT_TRUE(queues[0].send_batch(ShardId{1}, from, sent));
+  EXPECT_EQ(queues[0].take_written(), 2u);
   std::size_t shard_messages = 0;
-  boxes[1].drain(10, [&](ShardId, const ShardMessage& mail) {
+  queues[1].drain(10, [&](ShardId, const ShardMessage& message) {
     ++shard_messages;
-    const auto& bundle = std::get<shard_messages::MessageBatch>(mail);
-    EXPECT_EQ(bundle.from, from);
+    const auto& batch = std::get<shard_messages::MessageBatch>(message);
+    EXPECT_EQ(batch.from, from);
     std::array<RoutedMessage, batch_messages_max> routed_messages;
-    ASSERT_EQ(read_batch(bundle.routed_messages, routed_messages), sent.size());
+    ASSERT_EQ(read_batch(batch.routed_messages, routed_messages), sent.size());
     for (std::size_t i = 0; i < routed_messages.size(); ++i) {
       EXPECT_EQ(routed_messages[i].subject, sent[i].subject);
       EXPECT_EQ(as_text(routed_messages[i].message), texts[i]);
@@ -71,17 +71,18 @@ TEST(ShardMessage, BatchPreservesMessagesAndSubjects) {
 
 TEST(ShardMessage, FullRingDropsWholeBatch) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
-  std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
+  std::vector<ShardQueues> queues = make_shard_queues(memory.arena(), 2, ring_bytes);
   const std::string body(5'000, 'x');
   const std::array<RoutedMessage, 2> routed_messages{RoutedMessage{NameHash{1}, as_bytes(body)},
                                                      RoutedMessage{NameHash{2}, as_bytes(body)}};
   std::size_t sent = 0;
-  while (boxes[0].send_batch(ShardId{1}, {}, routed_messages)) ++sent;
+  while (queues[0].send_batch(ShardId{1}, {}, routed_messages)) ++sent;
   EXPECT_GE(sent, 3u);
   std::size_t arrived = 0;
-  boxes[1].drain(100, [&](ShardId, const ShardMessage& mail) {
+  queues[1].drain(100, [&](ShardId, const ShardMessage& message) {
     std::array<RoutedMessage, batch_messages_max> taken;
-    EXPECT_EQ(read_batch(std::get<shard_messages::MessageBatch>(mail).routed_messages, taken), 2u);
+    EXPECT_EQ(read_batch(std::get<shard_messages::MessageBatch>(message).routed_messages, taken),
+              2u);
     ++arrived;
   });
   EXPECT_EQ(arrived, sent);
@@ -89,28 +90,28 @@ TEST(ShardMessage, FullRingDropsWholeBatch) {
 
 TEST(ShardMessage, FullRingDropsLowPriorityMessagesButAcceptsCommands) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
-  std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
+  std::vector<ShardQueues> queues = make_shard_queues(memory.arena(), 2, ring_bytes);
   const std::string body(500, 'x');
   std::size_t sent = 0;
-  while (boxes[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)})) ++sent;
+  while (queues[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)})) ++sent;
   EXPECT_GT(sent, 50u);
   EXPECT_LT(sent, ring_bytes / body.size());
-  EXPECT_FALSE(boxes[0].roomy());
-  EXPECT_FALSE(boxes[0].send(ShardId{1}, shard_messages::Gossip{.body = as_bytes(body)}));
-  EXPECT_TRUE(boxes[0].send(ShardId{1}, shard_messages::Command{.record = as_bytes(body)}));
-  EXPECT_TRUE(boxes[1].drain(10, [](ShardId, const ShardMessage&) {})) << "more records remain";
-  while (boxes[1].drain(10, [](ShardId, const ShardMessage&) {})) {
+  EXPECT_FALSE(queues[0].roomy());
+  EXPECT_FALSE(queues[0].send(ShardId{1}, shard_messages::Gossip{.body = as_bytes(body)}));
+  EXPECT_TRUE(queues[0].send(ShardId{1}, shard_messages::Command{.record = as_bytes(body)}));
+  EXPECT_TRUE(queues[1].drain(10, [](ShardId, const ShardMessage&) {})) << "more records remain";
+  while (queues[1].drain(10, [](ShardId, const ShardMessage&) {})) {
   }
-  EXPECT_TRUE(boxes[0].roomy());
-  EXPECT_TRUE(boxes[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)}));
+  EXPECT_TRUE(queues[0].roomy());
+  EXPECT_TRUE(queues[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)}));
 }
 
 TEST(ShardMessage, RejectsRecordLargerThanRing) {
   ArenaBlock memory(shard_queues_footprint(2, ring_bytes));
-  std::vector<ShardQueues> boxes = make_shard_queues(memory.arena(), 2, ring_bytes);
+  std::vector<ShardQueues> queues = make_shard_queues(memory.arena(), 2, ring_bytes);
   const std::string body(ring_bytes, 'x');
-  EXPECT_FALSE(boxes[0].send(ShardId{1}, shard_messages::Command{.record = as_bytes(body)}));
-  EXPECT_FALSE(boxes[1].waiting());
+  EXPECT_FALSE(queues[0].send(ShardId{1}, shard_messages::Command{.record = as_bytes(body)}));
+  EXPECT_FALSE(queues[1].waiting());
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ TEST(ShardRequests, ForEachShardVisitsEachOnceInOrder) {
 }
 
 // Simulates an inbound push/pull request.
-void want_state(HandNode& node, std::uint32_t number) {
+void request_state(HandNode& node, std::uint32_t number) {
   const StreamId id{stream_accepted_bit | number};
   std::array<std::byte, 64> buffer;
   Writer request(buffer);
@@ -35,10 +35,10 @@ void want_state(HandNode& node, std::uint32_t number) {
 }
 
 // Returns true if the node responds to a push/pull request.
-bool answers_push_pull(HandNode& node, std::uint32_t number) {
+bool responds_to_push_pull(HandNode& node, std::uint32_t number) {
   const std::size_t before = node.stream_ops(StreamOp::Kind::write);
-  want_state(node, number);
-  node.turn_all(500);
+  request_state(node, number);
+  node.poll_all(500);
   node.drain();
   return node.stream_ops(StreamOp::Kind::write) > before;
 }
@@ -60,9 +60,9 @@ TEST(ShardRequests, LocalStateIsGatheredAfterLostResponse) {
     const std::string name = "peer" + std::to_string(i);
     node.receive(1, datagram_of(Peer{.name = name}.alive(1)));
   }
-  node.turn_all(10);
+  node.poll_all(10);
   node.drain();
-  ASSERT_TRUE(answers_push_pull(node, 1)) << "before the ring is full";
+  ASSERT_TRUE(responds_to_push_pull(node, 1)) << "before the ring is full";
   ASSERT_EQ(node.stats().counters.shard_messages_dropped, 0u);
   // All probes fail, and each one requests a TCP fallback ping from shard 0.
   for (int i = 0; i < 40'000; ++i) {
@@ -70,16 +70,16 @@ TEST(ShardRequests, LocalStateIsGatheredAfterLostResponse) {
     node.poll(1);
     node.drain();
   }
-  want_state(node, 2);
+  request_state(node, 2);
   node.poll(1);
-  node.turn_all(500);
+  node.poll_all(500);
   node.drain();
   EXPECT_GT(node.stats().counters.shard_messages_dropped, 0u) << "the test must cause drops";
   node.pass(60s);
-  node.turn_all(500);
+  node.poll_all(500);
   node.drain();
-  EXPECT_TRUE(answers_push_pull(node, 3));
-  EXPECT_TRUE(answers_push_pull(node, 4));
+  EXPECT_TRUE(responds_to_push_pull(node, 3));
+  EXPECT_TRUE(responds_to_push_pull(node, 4));
 }
 
 }  // namespace

@@ -25,8 +25,8 @@ TEST(SyncState, FootprintMatchesArenaUsage) {
     options.capacity.members_max = members;
     ArenaBlock memory(SyncState::footprint(options));
     const SyncState state(memory.arena(), options, Instant{});
-    EXPECT_GE(state.digest.cells().size(), 1024u);
-    EXPECT_LE(state.digest.cells().size(), 32'768u);
+    EXPECT_GE(state.digest.coded_symbols().size(), 1024u);
+    EXPECT_LE(state.digest.coded_symbols().size(), 32'768u);
     EXPECT_LE(memory.arena().left(), 4096u);
   }
 }

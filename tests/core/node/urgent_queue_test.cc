@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 // Whether the node sends a packet in the same poll in which it receives `message`.
 template <class Message>
-bool at_once(const Message& message) {
+bool sends_immediately(const Message& message) {
   LoneNode node = quiet_node();
   for (const std::string_view name : {"a", "b", "c"}) {
     node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(name[0])}.alive(1));
@@ -25,11 +25,11 @@ bool at_once(const Message& message) {
 }
 
 TEST(UrgentQueue, OnlyDeathsAndTheirRefutationsAreUrgent) {
-  EXPECT_TRUE(at_once(dead("a", 1, "b")));
-  EXPECT_TRUE(at_once(dead("me", 1, "b")));
-  EXPECT_FALSE(at_once(dead("a", 1, "a"))) << "a graceful leave";
-  EXPECT_FALSE(at_once(suspect("a", 1, "b")));
-  EXPECT_FALSE(at_once(suspect("me", 1, "b")));
+  EXPECT_TRUE(sends_immediately(dead("a", 1, "b")));
+  EXPECT_TRUE(sends_immediately(dead("me", 1, "b")));
+  EXPECT_FALSE(sends_immediately(dead("a", 1, "a"))) << "a graceful leave";
+  EXPECT_FALSE(sends_immediately(suspect("a", 1, "b")));
+  EXPECT_FALSE(sends_immediately(suspect("me", 1, "b")));
 }
 
 }  // namespace

@@ -61,7 +61,7 @@ struct World {
         node.receive_message(Ack{.sequence = number, .payload = {}});
         for (const SentPacket& packet : node.take_packets()) take(packet);
       }
-      for (const KeptEvent& kept : node.take_events()) {
+      for (const CapturedEvent& kept : node.take_events()) {
         if (kept.is(MemberEventKind::failed)) failed.emplace(kept.name(), node.now());
       }
     }
@@ -74,7 +74,7 @@ struct World {
       const auto type = static_cast<MessageType>(message.front());
       if (type == MessageType::ping) {
         const auto ping = decode_ping(body_of(message), scratch);
-        if (ping->digest_summary.size() == 1) ++watched[to];
+        if (ping->digest_summary.size() == 1) ++heartbeats[to];
         if (const auto after = direct(to)) due.emplace(node.now() + *after, ping->sequence);
       } else if (type == MessageType::indirect_ping) {
         const auto ping = decode_indirect_ping(body_of(message), scratch);
@@ -85,19 +85,23 @@ struct World {
         const auto alive = decode_alive(body_of(message), scratch);
         if (alive->node == "me") own_alive = std::max(own_alive, to_number(alive->incarnation));
       } else if (type == MessageType::dead) {
-        const auto said = decode_dead(body_of(message), scratch);
-        if (said->node == "me" && said->from == "me") left_with = to_number(said->incarnation);
-        if (said->node != "p" + std::to_string(to)) ++deaths_told;
+        const auto message_body = decode_dead(body_of(message), scratch);
+        if (message_body->node == "me" && message_body->from == "me")
+          left_with = to_number(message_body->incarnation);
+        if (message_body->node != "p" + std::to_string(to)) ++deaths_sent;
       } else if (type == MessageType::suspect) {
         suspected_with = to_number(decode_suspect(body_of(message), scratch)->incarnation);
       }
     }
   }
   // Makes exactly these peers unresponsive.
-  void silent(std::set<int> who) {
-    direct = [who](int peer) { return who.contains(peer) ? std::nullopt : std::optional(0ms); };
-    relay = [who](int voter, int accused) {
-      return who.contains(voter) || who.contains(accused) ? std::nullopt : std::optional(0ms);
+  void silent(std::set<int> unresponsive) {
+    direct = [unresponsive](int peer) {
+      return unresponsive.contains(peer) ? std::nullopt : std::optional(0ms);
+    };
+    relay = [unresponsive](int voter, int accused) {
+      return unresponsive.contains(voter) || unresponsive.contains(accused) ? std::nullopt
+                                                                            : std::optional(0ms);
     };
   }
 
@@ -106,8 +110,8 @@ struct World {
   Relay relay = [](int, int) { return std::optional(0ms); };
   std::multimap<Instant, SequenceNumber> due;
   std::map<std::string, Instant> failed;
-  std::map<int, int> packets, watched, relayed;
-  std::uint32_t own_alive = 0, left_with = 0, suspected_with = 0, deaths_told = 0;
+  std::map<int, int> packets, heartbeats, relayed;
+  std::uint32_t own_alive = 0, left_with = 0, suspected_with = 0, deaths_sent = 0;
 };
 
 // The usual case: another observer declares the death while the local quorum probe is running.
@@ -124,9 +128,9 @@ TEST(Detection, HeartbeatsResumeAfterDeathDeclaredByAnotherObserver) {
   node.receive_message(World::peer(0).alive(2, meta_of("1s")));
   world.run(60s);
   world.failed.clear();
-  world.watched.clear();
+  world.heartbeats.clear();
   world.run(10s);
-  EXPECT_GT(world.watched[0], 0) << "p1: " << world.watched[1];
+  EXPECT_GT(world.heartbeats[0], 0) << "p1: " << world.heartbeats[1];
   world.silent({0});
   world.run(1s);
   EXPECT_TRUE(world.failed.contains("p0"));
@@ -203,8 +207,8 @@ TEST(Detection, ForgedMemberCausesBoundedTrafficToVictim) {
   node.receive_message(victim.alive(1, meta));
   world.run(1500ms);
   int sent = 1;
-  for (std::uint32_t place = 0; place < 32; ++place, ++sent) {
-    node.receive_message(Ack{.sequence = SequenceNumber{1u << 22 | place << 2}, .payload = {}});
+  for (std::uint32_t index = 0; index < 32; ++index, ++sent) {
+    node.receive_message(Ack{.sequence = SequenceNumber{1u << 22 | index << 2}, .payload = {}});
   }
   world.packets.clear();
   world.relayed.clear();
@@ -259,8 +263,8 @@ TEST(Detection, ShortDetectionTimeDoesNotApplyToOthersAtSameAddress) {
   LoneNode node(quiet_options());
   World world(node, 20, "", "50ms");
   node.receive_message(Peer{.name = "neighbour", .host = 10}.alive(1));
-  const ByteVector patient = meta_of("1m");
-  node.receive_message(Peer{.name = "patient", .host = 10}.alive(1, patient));
+  const ByteVector slow = meta_of("1m");
+  node.receive_message(Peer{.name = "patient", .host = 10}.alive(1, slow));
   const ByteVector dry_run = meta_of("1s,dry-run");
   node.receive_message(Peer{.name = "trial", .host = 10}.alive(1, dry_run));
   world.run(5s);
@@ -340,16 +344,16 @@ TEST(Detection, AckCarriesRefutationToAccuser) {
       builder.add(accusation.written());
       builder.add(ping.written());
       node.receive(shard, builder.finish(), accuser);
-      std::uint32_t told = 0;
+      std::uint32_t refuted_with = 0;
       for (const SentPacket& packet : node.take_packets()) {
         for (const ByteVector& message : packet.messages) {
           if (packet.to != accuser || message.front() != std::byte{4}) continue;
           Scratch scratch;
           const auto alive = decode_alive(body_of(message), scratch);
-          told = std::max(told, to_number(alive->incarnation));
+          refuted_with = std::max(refuted_with, to_number(alive->incarnation));
         }
       }
-      EXPECT_EQ(told, 2U) << shard << " of " << shards;
+      EXPECT_EQ(refuted_with, 2U) << shard << " of " << shards;
     }
   }
 }
@@ -362,9 +366,9 @@ TEST(Detection, FailedMemberReceivesNoBriefPings) {
   world.silent({0});
   world.run(2s);
   ASSERT_TRUE(world.failed.contains("p0"));
-  world.watched.clear();
+  world.heartbeats.clear();
   world.run(3s);
-  EXPECT_EQ(world.watched[0], 0) << "no brief pings";
+  EXPECT_EQ(world.heartbeats[0], 0) << "no brief pings";
 }
 
 TEST(Detection, GatewayCountsAsOneVoter) {
@@ -402,7 +406,7 @@ TEST(Detection, IsolatedNodeDoesNotBroadcastDeaths) {
   ASSERT_EQ(world.failed.size(), 5u);
   node.receive_message(suspect(world.failed.begin()->first, 1, "p5"));
   world.run(1s);
-  EXPECT_EQ(world.deaths_told, 0u);
+  EXPECT_EQ(world.deaths_sent, 0u);
 }
 
 TEST(Detection, BrokenPathIsStillPingedAfter256QuorumProbes) {
@@ -412,9 +416,9 @@ TEST(Detection, BrokenPathIsStillPingedAfter256QuorumProbes) {
   world.direct = [](int peer) { return peer == 0 ? std::nullopt : std::optional(0ms); };
   world.run(45s);
   ASSERT_GT(node.stats().counters.quorum_probes, 256u);
-  world.watched.clear();
+  world.heartbeats.clear();
   world.run(1s);
-  EXPECT_GT(world.watched[0], 0);
+  EXPECT_GT(world.heartbeats[0], 0);
 }
 
 TEST(Detection, ShortOutageBehindBrokenPathIsNotAFailure) {
@@ -447,7 +451,7 @@ TEST(Detection, MemberThatNeverAckedGetsHalfItsDetectionTime) {
   LoneNode node(quiet_options());
   World world(node, 20, "", "10s");
   world.silent({0});
-  while (world.watched[0] == 0) world.run(1ms);
+  while (world.heartbeats[0] == 0) world.run(1ms);
   world.run(4900ms);
   EXPECT_EQ(node.stats().counters.heartbeat_failures, 0u);
 }

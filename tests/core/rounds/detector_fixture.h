@@ -17,8 +17,8 @@ inline EngineOptions without_probes() {
 }
 
 // Predicates that select the reachable peers.
-inline constexpr auto everybody = [](std::size_t) { return true; };
-inline constexpr auto nobody = [](std::size_t) { return false; };
+inline constexpr auto all_reachable = [](std::size_t) { return true; };
+inline constexpr auto none_reachable = [](std::size_t) { return false; };
 inline constexpr auto all_but_the_first = [](std::size_t peer) { return peer != 0; };
 
 }  // namespace starling::test

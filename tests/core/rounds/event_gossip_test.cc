@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 const VersionNumbers starling_versions = write_versions({.abilities = ability_extensions});
 
-Alive starling_peers(const std::string& name, const IpAddress& address, std::uint16_t port = 7946) {
+Alive starling_alive(const std::string& name, const IpAddress& address, std::uint16_t port = 7946) {
   return {.incarnation = Incarnation{1},
           .node = name,
           .address = address.bytes(),
@@ -26,52 +26,52 @@ Alive starling_peers(const std::string& name, const IpAddress& address, std::uin
 }
 
 // The events, ids and cookies that the node sent, by destination.
-struct Said {
+struct SentGossip {
   std::map<Endpoint, int> events, ids;
   std::set<Endpoint> with_cookie;
 };
 template <class SomeNode>
-Said said(SomeNode& node) {
-  Said said;
+SentGossip sent_gossip(SomeNode& node) {
+  SentGossip sent_gossip;
   for (const SentPacket& packet : node.take_packets()) {
     for (const ByteVector& message : packet.messages) {
       const auto type = std::to_integer<std::uint8_t>(message[0]);
       if (type == static_cast<std::uint8_t>(MessageType::user) &&
           message[1] == std::byte{static_cast<std::uint8_t>(SerfType::user_event)}) {
-        ++said.events[packet.to];
+        ++sent_gossip.events[packet.to];
       }
       if (type != extension_message_type) continue;
       const auto extension = decode_extension(Bytes(message).subspan(1));
       const auto* known = std::get_if<EventIHave>(&extension->body);
-      if (known != nullptr) said.ids[packet.to] += static_cast<int>(known->ids.size());
-      if (extension->cookie != SyncCookie{}) said.with_cookie.insert(packet.to);
+      if (known != nullptr) sent_gossip.ids[packet.to] += static_cast<int>(known->ids.size());
+      if (extension->cookie != SyncCookie{}) sent_gossip.with_cookie.insert(packet.to);
     }
   }
-  return said;
+  return sent_gossip;
 }
 
 template <class SomeNode>
-void meet(SomeNode& node, int count, auto&& receive) {
+void add_starling_peers(SomeNode& node, int count, auto&& receive) {
   for (int i = 0; i < count; ++i) {
     const IpAddress address = IpAddress::v4(10, 0, 1, static_cast<std::uint8_t>(i + 1));
-    receive(starling_peers("peer-" + std::to_string(i), address));
+    receive(starling_alive("peer-" + std::to_string(i), address));
   }
   node.advance(20s);
   node.take_packets();
 }
 LoneNode node_among(int count) {
   LoneNode node = quiet_node();
-  meet(node, count, [&](const Alive& alive) { node.receive_message(alive); });
+  add_starling_peers(node, count, [&](const Alive& alive) { node.receive_message(alive); });
   return node;
 }
 
 TEST(EventGossipTest, OriginPushesEventOnceToFullFanout) {
   LoneNode node = node_among(99);
   node.command({.request_id = 1, .what = commands::UserEvent{.name = "deploy", .payload = {}}});
-  const Said at_once = said(node);
+  const SentGossip at_once = sent_gossip(node);
   EXPECT_EQ(at_once.events.size(), event_fanout(100));
   node.advance(10s);
-  const Said later = said(node);
+  const SentGossip later = sent_gossip(node);
   EXPECT_TRUE(later.events.empty() && later.ids.empty()) << "there is only one round";
 }
 
@@ -80,13 +80,13 @@ TEST(EventGossipTest, ReceiverAnnouncesIdOnce) {
   const ByteVector event =
       user_datagram(UserEvent{.time = LamportTime{1}, .name = "deploy", .payload = as_bytes("v1")});
   node.receive(event);
-  const Said at_once = said(node);
+  const SentGossip at_once = sent_gossip(node);
   EXPECT_TRUE(at_once.events.empty());
   EXPECT_EQ(at_once.ids.size(), event_fanout(100));
   EXPECT_EQ(at_once.with_cookie.size(), at_once.ids.size());
   node.receive(event);
   node.advance(10s);
-  EXPECT_TRUE(said(node).ids.empty());
+  EXPECT_TRUE(sent_gossip(node).ids.empty());
 }
 
 TEST(EventGossipTest, FrequentEventsSharePackets) {
@@ -106,16 +106,16 @@ TEST(EventGossipTest, SerfPeerReceivesUsualNumberOfCopies) {
   node.receive_message(Peer{.name = "serf", .host = 2}.alive(1));
   node.advance(20s);
   node.take_packets();
-  const Endpoint stranger = Peer{.name = "serf", .host = 2}.endpoint();
+  const Endpoint serf_peer = Peer{.name = "serf", .host = 2}.endpoint();
   int copies = 0;
   constexpr int events = 400;
   for (std::uint64_t time = 1; time <= events; ++time) {
     node.receive(user_datagram(UserEvent{.time = LamportTime{time}, .name = "e", .payload = {}}));
     node.advance(2s);
-    const Said told = said(node);
-    copies += told.events.contains(stranger) ? told.events.at(stranger) : 0;
-    EXPECT_LE(told.events.size(), 1u) << "starling peers get no copy from the broadcast queue";
-    EXPECT_FALSE(told.ids.contains(stranger)) << "a Serf peer cannot decode IHAVE";
+    const SentGossip gossip = sent_gossip(node);
+    copies += gossip.events.contains(serf_peer) ? gossip.events.at(serf_peer) : 0;
+    EXPECT_LE(gossip.events.size(), 1u) << "starling peers get no copy from the broadcast queue";
+    EXPECT_FALSE(gossip.ids.contains(serf_peer)) << "a Serf peer cannot decode IHAVE";
   }
   // 4 * ceil(log10(22 + 1)) packets, spread over 21 peers.
   EXPECT_NEAR(copies, events * 8.0 / 21, 45);
@@ -127,11 +127,11 @@ TEST(EventGossipTest, SerfPeerInSmallMixedClusterReceivesEveryEvent) {
   node.receive_message(Peer{.name = "serf", .host = 2}.alive(1));
   node.advance(20s);
   node.take_packets();
-  const Endpoint stranger = Peer{.name = "serf", .host = 2}.endpoint();
+  const Endpoint serf_peer = Peer{.name = "serf", .host = 2}.endpoint();
   for (std::uint64_t time = 1; time <= 300; ++time) {
     node.receive(user_datagram(UserEvent{.time = LamportTime{time}, .name = "e", .payload = {}}));
     node.advance(1s);
-    EXPECT_TRUE(said(node).events.contains(stranger)) << time;
+    EXPECT_TRUE(sent_gossip(node).events.contains(serf_peer)) << time;
   }
 }
 
@@ -144,10 +144,10 @@ TEST(EventGossipTest, BurstOfEventsIsMostlyAnnouncedById) {
         {.request_id = 1, .what = commands::UserEvent{.name = name, .payload = as_bytes(payload)}});
   }
   node.advance(500ms);
-  const Said told = said(node);
+  const SentGossip gossip = sent_gossip(node);
   int events = 0, ids = 0;
-  for (const auto& [to, count] : told.events) events += count;
-  for (const auto& [to, count] : told.ids) ids += count;
+  for (const auto& [to, count] : gossip.events) events += count;
+  for (const auto& [to, count] : gossip.ids) ids += count;
   EXPECT_EQ(events + ids, 60 * static_cast<int>(event_fanout(100)));
   EXPECT_GT(ids, events);
 }
@@ -157,12 +157,12 @@ TEST(EventGossipTest, UsesMemberlistGossipWhenDigestsAreDisabled) {
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.swim.digests = false;
   LoneNode node(options);
-  meet(node, 20, [&](const Alive& alive) { node.receive_message(alive); });
+  add_starling_peers(node, 20, [&](const Alive& alive) { node.receive_message(alive); });
   node.receive(user_datagram(UserEvent{.time = LamportTime{1}, .name = "e", .payload = {}}));
   node.advance(5s);
-  const Said told = said(node);
-  EXPECT_EQ(told.events.size(), 8u);
-  EXPECT_TRUE(told.ids.empty());
+  const SentGossip gossip = sent_gossip(node);
+  EXPECT_EQ(gossip.events.size(), 8u);
+  EXPECT_TRUE(gossip.ids.empty());
 }
 
 TEST(EventGossipTest, ForwardedEventCarriesRuleAndHopCount) {
@@ -198,7 +198,7 @@ TEST(EventGossipTest, ForwardedEventCarriesRuleAndHopCount) {
 }
 
 // Returns a datagram that carries an event with this stop rule.
-ByteVector event_by(StopRule rule) {
+ByteVector event_with_rule(StopRule rule) {
   GossipPartBuffer buffer;
   return user_datagram(UserEvent{
       .time = LamportTime{1}, .name = "e", .payload = {}, .parts = gossip_part(rule, buffer)});
@@ -206,24 +206,25 @@ ByteVector event_by(StopRule rule) {
 
 TEST(EventGossipTest, FirstCopyDoesNotCountAsDuplicate) {
   LoneNode node = node_among(99);
-  const ByteVector event = event_by({.kind = StopKind::saturate});
+  const ByteVector event = event_with_rule({.kind = StopKind::saturate});
   node.receive(event);
   for (int again = 1; again <= 3; ++again) {
-    said(node);
+    sent_gossip(node);
     node.advance(300ms);
-    EXPECT_FALSE(said(node).events.empty()) << "stopped after " << again - 1 << " duplicates";
+    EXPECT_FALSE(sent_gossip(node).events.empty())
+        << "stopped after " << again - 1 << " duplicates";
     node.receive(event);
   }
-  said(node);
+  sent_gossip(node);
   node.advance(1s);
-  EXPECT_TRUE(said(node).events.empty());
+  EXPECT_TRUE(sent_gossip(node).events.empty());
 }
 
 // Returns the number of rounds in which a node sends its event checksum. In each round, `answers`
 // of the three targets reply that their checksum is equal, and the other replies are lost.
 std::uint32_t rounds_of_checksums(std::size_t answers) {
   LoneNode node = node_among(99);
-  node.receive(event_by({.kind = StopKind::digest}));
+  node.receive(event_with_rule({.kind = StopKind::digest}));
   std::uint32_t sums = 0;
   for (int step = 0; step < 400; ++step) {
     std::size_t answered = 0;
@@ -271,26 +272,26 @@ TEST(EventGossipTest, GatewayReceivesOneAnnouncement) {
   LoneNode node = quiet_node();
   const IpAddress gateway = IpAddress::v4(10, 0, 2, 1);
   for (int i = 0; i < 40; ++i)
-    node.receive_message(starling_peers("hosted-" + std::to_string(i), gateway));
-  meet(node, 9, [&](const Alive& alive) { node.receive_message(alive); });
+    node.receive_message(starling_alive("hosted-" + std::to_string(i), gateway));
+  add_starling_peers(node, 9, [&](const Alive& alive) { node.receive_message(alive); });
   node.receive(user_datagram(UserEvent{.time = LamportTime{1}, .name = "e", .payload = {}}));
-  const Said told = said(node);
-  EXPECT_GE(told.ids.size(), 7u);
-  for (const auto& [to, ids] : told.ids) EXPECT_EQ(ids, 1) << to.address.bytes().size();
+  const SentGossip gossip = sent_gossip(node);
+  EXPECT_GE(gossip.ids.size(), 7u);
+  for (const auto& [to, ids] : gossip.ids) EXPECT_EQ(ids, 1) << to.address.bytes().size();
 }
 
 TEST(EventGossipTest, RoundReachesMembersOfAllShards) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   ShardedNode node(options, 3);
-  meet(node, 5, [&](const Alive& alive) { node.receive_message(0, alive); });
+  add_starling_peers(node, 5, [&](const Alive& alive) { node.receive_message(0, alive); });
   node.command({.request_id = 1, .what = commands::UserEvent{.name = "deploy", .payload = {}}});
-  EXPECT_EQ(said(node).events.size(), 5u) << "the fan-out covers this small cluster";
+  EXPECT_EQ(sent_gossip(node).events.size(), 5u) << "the fan-out covers this small cluster";
   node.receive(1, user_datagram(UserEvent{.time = LamportTime{9}, .name = "other", .payload = {}}));
   node.advance(1s);
-  const Said told = said(node);
-  EXPECT_EQ(told.ids.size(), 5u);
-  EXPECT_EQ(told.with_cookie.size(), 5u);
+  const SentGossip gossip = sent_gossip(node);
+  EXPECT_EQ(gossip.ids.size(), 5u);
+  EXPECT_EQ(gossip.with_cookie.size(), 5u);
 }
 
 }  // namespace

@@ -12,9 +12,9 @@ namespace {
 using namespace std::chrono_literals;
 
 // A node with a detection time among twenty peers. Only some of their indirect pings reach it.
-class Returner {
+class FlappingNode {
  public:
-  explicit Returner(std::string_view time = "1s") : node_(options(time)) {
+  explicit FlappingNode(std::string_view time = "1s") : node_(options(time)) {
     for (int i = 0; i < 20; ++i) {
       const std::string name = "p" + std::to_string(i);
       node_.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
@@ -25,12 +25,12 @@ class Returner {
 
   // Declares the node dead and runs for up to `time`. Returns the incarnation of the refutation, or
   // 0 if there is none. One in `reached` indirect pings succeeds; 0 means that all fail.
-  std::uint32_t called_dead(Duration time, unsigned reached) {
+  std::uint32_t declare_dead(Duration time, unsigned reached) {
     node_.receive_message(dead("me", incarnation_, "p0"));
-    return look(time, reached);
+    return await_refutation(time, reached);
   }
-  // Like called_dead, but sends no dead message.
-  std::uint32_t look(Duration time, unsigned reached) {
+  // Like declare_dead, but sends no dead message.
+  std::uint32_t await_refutation(Duration time, unsigned reached) {
     std::uint32_t refuted = 0;
     for (const Instant end = node_.now() + time; node_.now() < end && refuted == 0;) {
       for (const SentPacket& packet : node_.take_packets()) {
@@ -45,7 +45,7 @@ class Returner {
             answer(decode_ping(body_of(message), scratch)->sequence);
           } else if (type == MessageType::indirect_ping) {
             ++asked;
-            if (reached == 0 || ++questions_ % reached != 0) continue;
+            if (reached == 0 || ++indirect_pings_ % reached != 0) continue;
             answer(decode_indirect_ping(body_of(message), scratch)->sequence);
           }
         }
@@ -57,7 +57,7 @@ class Returner {
   }
 
   void wait(Duration time) { node_.advance(time); }
-  void stand_still(Duration time) {
+  void stall(Duration time) {
     node_.take_packets();
     node_.receive_burst({}, 0, time);
   }
@@ -83,75 +83,75 @@ class Returner {
 
   LoneNode node_;
   std::uint32_t incarnation_ = 1;
-  unsigned questions_ = 0;
+  unsigned indirect_pings_ = 0;
 };
 
 TEST(FlapDamping, RefutesFirstDeathImmediately) {
-  Returner member;
-  EXPECT_NE(member.called_dead(2ms, 0), 0U);
+  FlappingNode member;
+  EXPECT_NE(member.declare_dead(2ms, 0), 0U);
   EXPECT_EQ(member.asked, 0U);
 }
 
 TEST(FlapDamping, RefutesSecondDeathImmediatelyAndChecksReachability) {
-  Returner member;
-  ASSERT_NE(member.called_dead(2ms, 0), 0U);
-  ASSERT_NE(member.called_dead(2ms, 0), 0U);
-  member.look(1s, 1);
+  FlappingNode member;
+  ASSERT_NE(member.declare_dead(2ms, 0), 0U);
+  ASSERT_NE(member.declare_dead(2ms, 0), 0U);
+  member.await_refutation(1s, 1);
   EXPECT_GE(member.asked, 16U);
-  EXPECT_NE(member.called_dead(2ms, 0), 0U) << "the node is reachable";
+  EXPECT_NE(member.declare_dead(2ms, 0), 0U) << "the node is reachable";
 }
 
 TEST(FlapDamping, ThirdRefutationWaitsForRunningCheck) {
-  Returner member;
-  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 1), 0U);
-  EXPECT_EQ(member.called_dead(50ms, 1), 0U);
-  EXPECT_NE(member.look(1s, 1), 0U);
+  FlappingNode member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.declare_dead(2ms, 1), 0U);
+  EXPECT_EQ(member.declare_dead(50ms, 1), 0U);
+  EXPECT_NE(member.await_refutation(1s, 1), 0U);
 }
 
 TEST(FlapDamping, DoesNotRefuteWhileMostlyUnreachable) {
-  Returner member;
-  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
-  member.look(1s, 5);
-  EXPECT_EQ(member.called_dead(10s, 5), 0U) << "1 in 5 pings succeeds";
-  EXPECT_NE(member.called_dead(10s, 3), 0U) << "1 in 3 pings succeeds";
+  FlappingNode member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.declare_dead(2ms, 0), 0U);
+  member.await_refutation(1s, 5);
+  EXPECT_EQ(member.declare_dead(10s, 5), 0U) << "1 in 5 pings succeeds";
+  EXPECT_NE(member.declare_dead(10s, 3), 0U) << "1 in 3 pings succeeds";
 }
 
 TEST(FlapDamping, RefutesAfterOneMinuteEvenIfUnreachable) {
-  Returner member;
-  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
-  member.look(1s, 0);
-  EXPECT_EQ(member.called_dead(50s, 0), 0U);
-  EXPECT_NE(member.called_dead(20s, 0), 0U);
+  FlappingNode member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.declare_dead(2ms, 0), 0U);
+  member.await_refutation(1s, 0);
+  EXPECT_EQ(member.declare_dead(50s, 0), 0U);
+  EXPECT_NE(member.declare_dead(20s, 0), 0U);
 }
 
 TEST(FlapDamping, ResetsAfterOneMinuteWithoutDeath) {
-  Returner member;
-  ASSERT_NE(member.called_dead(2ms, 0), 0U);
+  FlappingNode member;
+  ASSERT_NE(member.declare_dead(2ms, 0), 0U);
   member.wait(61s);
-  EXPECT_NE(member.called_dead(2ms, 0), 0U);
+  EXPECT_NE(member.declare_dead(2ms, 0), 0U);
 }
 
 TEST(FlapDamping, RefutesWithinSecondsOfBecomingReachable) {
-  Returner member;
-  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 0), 0U);
-  member.look(1s, 0);
-  EXPECT_EQ(member.called_dead(36s, 0), 0U);
-  EXPECT_NE(member.look(6s, 1), 0U);
+  FlappingNode member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.declare_dead(2ms, 0), 0U);
+  member.await_refutation(1s, 0);
+  EXPECT_EQ(member.declare_dead(36s, 0), 0U);
+  EXPECT_NE(member.await_refutation(6s, 1), 0U);
 }
 
 TEST(FlapDamping, RestartsCheckImmediatelyAfterStall) {
-  Returner member;
-  for (int i = 0; i < 2; ++i) ASSERT_NE(member.called_dead(2ms, 1), 0U);
-  EXPECT_EQ(member.called_dead(20ms, 1), 0U);
-  member.stand_still(2s);
-  EXPECT_NE(member.look(800ms, 1), 0U);
+  FlappingNode member;
+  for (int i = 0; i < 2; ++i) ASSERT_NE(member.declare_dead(2ms, 1), 0U);
+  EXPECT_EQ(member.declare_dead(20ms, 1), 0U);
+  member.stall(2s);
+  EXPECT_NE(member.await_refutation(800ms, 1), 0U);
 }
 
 TEST(FlapDamping, AlwaysRefutesWithoutDetectionTimeOrInDryRun) {
   for (const std::string_view time : {"", "1s,dry-run"}) {
-    Returner member(time);
+    FlappingNode member(time);
     for (int i = 0; i < 5; ++i) {
-      EXPECT_NE(member.called_dead(2ms, 0), 0U) << time;
+      EXPECT_NE(member.declare_dead(2ms, 0), 0U) << time;
       member.wait(1s);  // more frequent refutations wait for the next gossip round
     }
   }

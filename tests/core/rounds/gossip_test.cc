@@ -39,7 +39,7 @@ TEST(SwimGossip, FourTransmissionsReachFourDistinctMembers) {
   }
   node.advance(10s);
   node.take_packets();
-  std::map<Endpoint, int> told;
+  std::map<Endpoint, int> received;
   constexpr int updates = 300;
   for (int update = 0; update < updates; ++update) {
     node.receive(
@@ -50,9 +50,9 @@ TEST(SwimGossip, FourTransmissionsReachFourDistinctMembers) {
     std::set<Endpoint> reached;
     for (const SentPacket& packet : node.take_packets()) reached.insert(packet.to);
     EXPECT_EQ(reached.size(), 4u);
-    for (const Endpoint& each : reached) ++told[each];
+    for (const Endpoint& each : reached) ++received[each];
   }
-  for (const auto& [endpoint, times] : told) EXPECT_NEAR(times, updates * 4 / 5, 50);
+  for (const auto& [endpoint, times] : received) EXPECT_NEAR(times, updates * 4 / 5, 50);
 }
 
 // Any sender can supply a message that is too long to forward. It must not stay in the queue.
@@ -96,8 +96,8 @@ TEST(SwimGossip, EventsAndIntentsHaveSameMaximumSize) {
     for (const SentPacket& packet : node.take_packets()) {
       for (const ByteVector& message : packet.messages) {
         if (message.front() != std::byte{static_cast<std::uint8_t>(MessageType::user)}) continue;
-        std::size_t& most = longest[message.at(1)];
-        most = std::max(most, message.size());
+        std::size_t& max_size = longest[message.at(1)];
+        max_size = std::max(max_size, message.size());
       }
     }
   }
@@ -218,26 +218,26 @@ TEST(SwimGossip, OverloadedShardSendsNoSurplusRounds) {
   Writer out(buffer);
   encode(Nack{.sequence = SequenceNumber{77}}, out);
   const std::uint32_t before = churn.queued();
-  const auto answer_to_ping = [&](std::size_t others) {
+  const auto ack_size = [&](std::size_t others) {
     std::array<std::byte, 256> ping_buffer;
     Writer ping(ping_buffer);
-    const Peer asker{.name = "member-that-asks"};
+    const Peer requester{.name = "member-that-asks"};
     encode(Ping{.sequence = SequenceNumber{5},
                 .node = "me",
-                .source = {asker.address.bytes(), 7946, asker.name}},
+                .source = {requester.address.bytes(), 7946, requester.name}},
            ping);
-    for (int turn = 0; turn < 10; ++turn) churn.node().receive_burst(out.written(), others, 0ms);
+    for (int poll = 0; poll < 10; ++poll) churn.node().receive_burst(out.written(), others, 0ms);
     churn.node().take_packets();
     churn.node().receive_burst(ping.written(), 1 + others, 0ms);
     return churn.node().take_packets().front().bytes.size();
   };
-  EXPECT_GT(answer_to_ping(0), 1000u) << "the ack carries as much gossip as fits";
-  for (int turn = 0; turn < 200; ++turn) {
-    churn.node().receive_burst(out.written(), burst_usual, 5ms);
+  EXPECT_GT(ack_size(0), 1000u) << "the ack carries as much gossip as fits";
+  for (int poll = 0; poll < 200; ++poll) {
+    churn.node().receive_burst(out.written(), rx_burst_size, 5ms);
   }
   EXPECT_GE(churn.node().take_packets().size(), 15u) << "regular gossip continues";
   EXPECT_GT(churn.queued(), before - 200);
-  EXPECT_LT(answer_to_ping(burst_usual), 300u) << "an overloaded shard sends short acks";
+  EXPECT_LT(ack_size(rx_burst_size), 300u) << "an overloaded shard sends short acks";
   churn.node().advance(1s);
   EXPECT_GT(churn.node().take_packets().size(), 200u) << "the shard catches up after the overload";
 }

@@ -27,29 +27,30 @@ ByteVector meta_with(std::string_view detect) {
 // A node among peers p0, p1, ... Peers that satisfy `reachable` ack pings and relay indirect pings.
 // Pings to the other peers are buffered, as in the socket of a paused process.
 template <class Tested>
-class Ward {
+class HeartbeatCluster {
  public:
-  using Hears = std::function<bool(std::size_t peer)>;
+  using Reachable = std::function<bool(std::size_t peer)>;
 
-  Ward(Tested& node, std::size_t peers, std::string_view detect) : node_(node) {
+  HeartbeatCluster(Tested& node, std::size_t peers, std::string_view detect) : node_(node) {
     const ByteVector meta = detect.empty() ? ByteVector{} : meta_with(detect);
     for (std::size_t i = 0; i < peers; ++i) {
       const std::string name = "p" + std::to_string(i);
-      tell(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1, meta));
+      deliver(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1, meta));
     }
     run(3s, [](std::size_t) { return true; });
   }
 
-  void run(Duration duration, const Hears& hears) {
-    for (const auto& [peer, sequence] : std::exchange(waiting_, {})) ping(peer, sequence, hears);
+  void run(Duration duration, const Reachable& reachable) {
+    for (const auto& [peer, sequence] : std::exchange(waiting_, {}))
+      ping(peer, sequence, reachable);
     for (const Instant end = node_.now() + duration; node_.now() < end;) {
       node_.advance(1ms);
-      for (const SentPacket& packet : node_.take_packets()) answer(packet, hears);
-      for (const KeptEvent& kept : node_.take_events()) note(kept);
+      for (const SentPacket& packet : node_.take_packets()) answer(packet, reachable);
+      for (const CapturedEvent& kept : node_.take_events()) record(kept);
     }
   }
   template <class Message>
-  void tell(const Message& message) {
+  void deliver(const Message& message) {
     if constexpr (std::is_same_v<Tested, ShardedNode>) {
       node_.receive_message(0, message);
     } else {
@@ -58,37 +59,37 @@ class Ward {
   }
 
   std::map<std::string, Instant> failed;      // time of failure, by member
-  std::map<std::string, int> deads_said;      // dead messages sent, by member
-  std::map<std::string, int> watched;         // heartbeats sent, by member
+  std::map<std::string, int> deads_sent;      // dead messages sent, by member
+  std::map<std::string, int> heartbeats;      // heartbeats sent, by member
   std::vector<std::string> dry_run_failures;  // dry-run failures
   std::size_t voters_asked = 0;
 
  private:
-  void ping(std::size_t peer, SequenceNumber sequence, const Hears& hears) {
-    if (!hears(peer)) return waiting_.push_back({peer, sequence});
-    tell(Ack{.sequence = sequence, .payload = {}});
+  void ping(std::size_t peer, SequenceNumber sequence, const Reachable& reachable) {
+    if (!reachable(peer)) return waiting_.push_back({peer, sequence});
+    deliver(Ack{.sequence = sequence, .payload = {}});
   }
-  void note(const KeptEvent& kept) {
+  void record(const CapturedEvent& kept) {
     if (kept.is(MemberEventKind::failed)) failed.emplace(kept.name(), node_.now());
     if (kept.is(TraceKind::dry_run_failure)) dry_run_failures.push_back(kept.name());
   }
-  void answer(const SentPacket& packet, const Hears& hears) {
+  void answer(const SentPacket& packet, const Reachable& reachable) {
     const std::size_t peer = std::to_integer<std::size_t>(packet.to.address.bytes()[3]) - 10;
     Scratch scratch;
     for (const ByteVector& message : packet.messages) {
       const auto type = static_cast<MessageType>(message.front());
       if (type == MessageType::dead) {
-        ++deads_said[std::string(decode_dead(body_of(message), scratch)->node)];
+        ++deads_sent[std::string(decode_dead(body_of(message), scratch)->node)];
       } else if (type == MessageType::ping) {
         const auto ping = decode_ping(body_of(message), scratch);
-        if (ping->digest_summary.size() == 1) ++watched[std::string(ping->node)];
-        this->ping(peer, ping->sequence, hears);
+        if (ping->digest_summary.size() == 1) ++heartbeats[std::string(ping->node)];
+        this->ping(peer, ping->sequence, reachable);
       } else if (type == MessageType::indirect_ping) {
         ++voters_asked;
         const auto ping = decode_indirect_ping(body_of(message), scratch);
         const bool reached =
-            hears(peer) && hears(std::to_integer<std::size_t>(ping->target[3]) - 10);
-        if (reached) tell(Ack{.sequence = ping->sequence, .payload = {}});
+            reachable(peer) && reachable(std::to_integer<std::size_t>(ping->target[3]) - 10);
+        if (reached) deliver(Ack{.sequence = ping->sequence, .payload = {}});
       }
     }
   }
@@ -100,102 +101,102 @@ class Ward {
 TEST(Heartbeat, UnresponsiveMemberFailsWithinDetectionTime) {
   for (const auto& [text, time] : {std::pair("1s", 1000ms), {"200ms", 200ms}, {"50ms", 50ms}}) {
     LoneNode node(without_probes());
-    Ward ward(node, 20, text);
+    HeartbeatCluster cluster(node, 20, text);
     const Instant silent = node.now();
-    ward.run(time, all_but_the_first);
-    ASSERT_TRUE(ward.failed.contains("p0")) << text;
-    EXPECT_LE(ward.failed["p0"] - silent, time * 4 / 5) << text;
-    EXPECT_GE(ward.failed["p0"] - silent, time / 2 - 2ms) << text;
-    EXPECT_EQ(ward.failed.size(), 1U);
-    EXPECT_GT(ward.deads_said["p0"], 0) << "the death is broadcast";
+    cluster.run(time, all_but_the_first);
+    ASSERT_TRUE(cluster.failed.contains("p0")) << text;
+    EXPECT_LE(cluster.failed["p0"] - silent, time * 4 / 5) << text;
+    EXPECT_GE(cluster.failed["p0"] - silent, time / 2 - 2ms) << text;
+    EXPECT_EQ(cluster.failed.size(), 1U);
+    EXPECT_GT(cluster.deads_sent["p0"], 0) << "the death is broadcast";
   }
 }
 
 TEST(Heartbeat, NoHeartbeatsWithoutDetectionTime) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "");
-  ward.run(3s, all_but_the_first);
-  EXPECT_TRUE(ward.watched.empty());
-  EXPECT_TRUE(ward.failed.empty());
+  HeartbeatCluster cluster(node, 20, "");
+  cluster.run(3s, all_but_the_first);
+  EXPECT_TRUE(cluster.heartbeats.empty());
+  EXPECT_TRUE(cluster.failed.empty());
 }
 
 TEST(Heartbeat, DetectOthersAppliesToUntaggedMembers) {
   EngineOptions options = without_probes();
   options.swim.detect_others = {.within = 1s};
   LoneNode node(options);
-  Ward ward(node, 20, "");
-  ward.run(1s, all_but_the_first);
-  EXPECT_TRUE(ward.failed.contains("p0"));
+  HeartbeatCluster cluster(node, 20, "");
+  cluster.run(1s, all_but_the_first);
+  EXPECT_TRUE(cluster.failed.contains("p0"));
 }
 
 TEST(Heartbeat, PauseBelowHalfDetectionTimeIsTolerated) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "1s");
+  HeartbeatCluster cluster(node, 20, "1s");
   for (int pause = 0; pause < 10; ++pause) {
-    ward.run(480ms, all_but_the_first);
-    ward.run(700ms, everybody);
+    cluster.run(480ms, all_but_the_first);
+    cluster.run(700ms, all_reachable);
   }
-  EXPECT_TRUE(ward.failed.empty());
-  EXPECT_TRUE(ward.deads_said.empty());
+  EXPECT_TRUE(cluster.failed.empty());
+  EXPECT_TRUE(cluster.deads_sent.empty());
 }
 
 TEST(Heartbeat, IsolatedNodeDeclaresNoFailures) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "1s");
-  ward.run(3s, nobody);
-  EXPECT_TRUE(ward.failed.empty());
+  HeartbeatCluster cluster(node, 20, "1s");
+  cluster.run(3s, none_reachable);
+  EXPECT_TRUE(cluster.failed.empty());
   EXPECT_GT(node.stats().counters.quorum_probes, 0U);
 }
 
 TEST(Heartbeat, TwoMemberClusterDecidesWithoutVoters) {
   LoneNode node(without_probes());
-  Ward ward(node, 1, "1s");
-  ward.run(1s, nobody);
-  EXPECT_TRUE(ward.failed.contains("p0"));
+  HeartbeatCluster cluster(node, 1, "1s");
+  cluster.run(1s, none_reachable);
+  EXPECT_TRUE(cluster.failed.contains("p0"));
 }
 
 TEST(Heartbeat, DetectionRestartsAfterLocalStall) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "1s");
-  ward.run(400ms, all_but_the_first);  // retries or a quorum probe are in progress
+  HeartbeatCluster cluster(node, 20, "1s");
+  cluster.run(400ms, all_but_the_first);  // retries or a quorum probe are in progress
   // Stall this node for longer than the remaining detection time.
   const ByteVector ack = datagram_of(Ack{.sequence = SequenceNumber{1}, .payload = {}});
   node.receive_burst(ack, 1, 2s);
-  ward.run(300ms, all_but_the_first);
-  EXPECT_TRUE(ward.failed.empty());
-  ward.run(700ms, all_but_the_first);
-  EXPECT_TRUE(ward.failed.contains("p0"));
+  cluster.run(300ms, all_but_the_first);
+  EXPECT_TRUE(cluster.failed.empty());
+  cluster.run(700ms, all_but_the_first);
+  EXPECT_TRUE(cluster.failed.contains("p0"));
 }
 
 TEST(Heartbeat, DryRunOnlyCountsAndTraces) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "1s,dry-run");
-  ward.run(2s, all_but_the_first);
+  HeartbeatCluster cluster(node, 20, "1s,dry-run");
+  cluster.run(2s, all_but_the_first);
   EXPECT_EQ(node.stats().counters.heartbeat_failures_dry_run, 1U);
-  EXPECT_TRUE(ward.failed.empty());
-  EXPECT_TRUE(ward.deads_said.empty());
-  ward.run(1s, everybody);
-  EXPECT_EQ(ward.dry_run_failures, std::vector<std::string>{"p0"});
+  EXPECT_TRUE(cluster.failed.empty());
+  EXPECT_TRUE(cluster.deads_sent.empty());
+  cluster.run(1s, all_reachable);
+  EXPECT_EQ(cluster.dry_run_failures, std::vector<std::string>{"p0"});
 }
 
 TEST(Heartbeat, DeadMemberIsNotifiedUntilItRefutes) {
   LoneNode node(without_probes());
-  Ward ward(node, 20, "1s");
-  ward.run(1s, all_but_the_first);
-  ASSERT_TRUE(ward.failed.contains("p0"));
-  ward.run(31s, all_but_the_first);  // gossip has ended
-  ward.deads_said.clear();
-  ward.run(10s, all_but_the_first);
-  EXPECT_GE(ward.deads_said["p0"], 7);
-  EXPECT_LE(ward.deads_said["p0"], 11);
-  ward.tell(Peer{.name = "p0", .host = 10}.alive(2, meta_with("1s")));
-  ward.run(2s, everybody);
-  ward.deads_said.clear();
-  ward.failed.clear();
-  ward.run(2s, everybody);
-  EXPECT_TRUE(ward.deads_said.empty());
-  ward.run(1s, all_but_the_first);
-  EXPECT_TRUE(ward.failed.contains("p0")) << "heartbeats have resumed";
+  HeartbeatCluster cluster(node, 20, "1s");
+  cluster.run(1s, all_but_the_first);
+  ASSERT_TRUE(cluster.failed.contains("p0"));
+  cluster.run(31s, all_but_the_first);  // gossip has ended
+  cluster.deads_sent.clear();
+  cluster.run(10s, all_but_the_first);
+  EXPECT_GE(cluster.deads_sent["p0"], 7);
+  EXPECT_LE(cluster.deads_sent["p0"], 11);
+  cluster.deliver(Peer{.name = "p0", .host = 10}.alive(2, meta_with("1s")));
+  cluster.run(2s, all_reachable);
+  cluster.deads_sent.clear();
+  cluster.failed.clear();
+  cluster.run(2s, all_reachable);
+  EXPECT_TRUE(cluster.deads_sent.empty());
+  cluster.run(1s, all_but_the_first);
+  EXPECT_TRUE(cluster.failed.contains("p0")) << "heartbeats have resumed";
 }
 
 TEST(Heartbeat, DistantMemberIsReportedOnceAndDoesNotFail) {
@@ -203,7 +204,7 @@ TEST(Heartbeat, DistantMemberIsReportedOnceAndDoesNotFail) {
   node.receive_message(Peer{.name = "far", .host = 10}.alive(1, meta_with("200ms")));
   // The round trip takes longer than half the detection time.
   std::vector<std::pair<Instant, SequenceNumber>> on_the_way;
-  std::size_t far_told = 0;
+  std::size_t too_far_traces = 0;
   for (const Instant end = node.now() + 10s; node.now() < end;) {
     node.advance(1ms);
     for (const ByteVector& message : node.take_messages(MessageType::ping)) {
@@ -214,12 +215,12 @@ TEST(Heartbeat, DistantMemberIsReportedOnceAndDoesNotFail) {
       node.receive_message(Ack{.sequence = on_the_way.front().second, .payload = {}});
       on_the_way.erase(on_the_way.begin());
     }
-    for (const KeptEvent& kept : node.take_events()) {
+    for (const CapturedEvent& kept : node.take_events()) {
       EXPECT_FALSE(kept.is(MemberEventKind::failed));
-      far_told += kept.is(TraceKind::too_far);
+      too_far_traces += kept.is(TraceKind::rtt_too_long);
     }
   }
-  EXPECT_EQ(far_told, 1U);
+  EXPECT_EQ(too_far_traces, 1U);
 }
 
 TEST(Heartbeat, SlowFirstAckIsNotReportedAsDistant) {
@@ -234,7 +235,8 @@ TEST(Heartbeat, SlowFirstAckIsNotReportedAsDistant) {
       if (std::exchange(first, false)) node.advance(200ms);
       node.receive_message(ack);
     }
-    for (const KeptEvent& kept : node.take_events()) EXPECT_FALSE(kept.is(TraceKind::too_far));
+    for (const CapturedEvent& kept : node.take_events())
+      EXPECT_FALSE(kept.is(TraceKind::rtt_too_long));
   }
   EXPECT_FALSE(first);
 }
@@ -274,12 +276,12 @@ TEST(Heartbeat, MemberThatNeverAcksIsPingedOncePerSecond) {
 TEST(Heartbeat, EachShardObservesItsOwnMembers) {
   EngineOptions options = without_probes();
   ShardedNode node(options, 2);
-  Ward ward(node, 20, "1s");
-  EXPECT_EQ(ward.watched.size(), 20U);
-  ward.run(1s, [](std::size_t peer) { return peer != 3 && peer != 4; });
-  EXPECT_TRUE(ward.failed.contains("p3"));
-  EXPECT_TRUE(ward.failed.contains("p4"));
-  EXPECT_EQ(ward.failed.size(), 2U);
+  HeartbeatCluster cluster(node, 20, "1s");
+  EXPECT_EQ(cluster.heartbeats.size(), 20U);
+  cluster.run(1s, [](std::size_t peer) { return peer != 3 && peer != 4; });
+  EXPECT_TRUE(cluster.failed.contains("p3"));
+  EXPECT_TRUE(cluster.failed.contains("p4"));
+  EXPECT_EQ(cluster.failed.size(), 2U);
 }
 
 }  // namespace

@@ -24,13 +24,13 @@ class Gateway {
     Writer out(buffer);
     const Tag tag{detect_tag, "1s"};
     encode_meta({&tag, 1}, out);
-    tell(Peer{.name = "gateway", .host = 9}.alive(1, out.written()));
+    deliver(Peer{.name = "gateway", .host = 9}.alive(1, out.written()));
     for (int i = 0; i < hosted_members; ++i) {
-      tell(Peer{.name = "guest-" + std::to_string(i), .host = 9}.alive(1));
+      deliver(Peer{.name = "guest-" + std::to_string(i), .host = 9}.alive(1));
     }
     for (int i = 0; i < 20; ++i) {
       const std::string name = "p" + std::to_string(i);
-      tell(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
+      deliver(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
     }
     run(3s, {"gateway", "guest-0", ""});
   }
@@ -42,14 +42,14 @@ class Gateway {
       for (const SentPacket& packet : node_.take_packets()) {
         for (const ByteVector& message : packet.messages) answer(packet.to, message, answers);
       }
-      for (const KeptEvent& kept : node_.take_events()) {
+      for (const CapturedEvent& kept : node_.take_events()) {
         if (kept.is(MemberEventKind::failed)) failed.insert(kept.name());
       }
     }
   }
 
   std::set<std::string> failed;
-  std::set<std::string> told_to_p0, told_to_gateway;  // subjects of the messages sent to each
+  std::set<std::string> sent_to_p0, sent_to_gateway;  // subjects of the messages sent to each
   bool others_answer = true;
 
  private:
@@ -57,22 +57,22 @@ class Gateway {
     Scratch scratch;
     const auto type = static_cast<MessageType>(message.front());
     const Endpoint gateway = Peer{.name = "", .host = 9}.endpoint();
-    if (to == Peer{.name = "", .host = 10}.endpoint()) told_to_p0.emplace(peek_node(message));
-    if (to == gateway) told_to_gateway.emplace(peek_node(message));
+    if (to == Peer{.name = "", .host = 10}.endpoint()) sent_to_p0.emplace(peek_node(message));
+    if (to == gateway) sent_to_gateway.emplace(peek_node(message));
     if (!others_answer) return;
     if (type == MessageType::ping) {
       const auto ping = decode_ping(body_of(message), scratch);
       if (to == gateway && !answers.contains(std::string(ping->node))) return;
-      tell(Ack{.sequence = ping->sequence, .payload = {}});
+      deliver(Ack{.sequence = ping->sequence, .payload = {}});
     } else if (type == MessageType::indirect_ping) {
       const auto ping = decode_indirect_ping(body_of(message), scratch);
-      const bool there = IpAddress(ping->target) != gateway.address;
-      if (!there && !answers.contains(std::string(ping->node))) return;
-      tell(Ack{.sequence = ping->sequence, .payload = {}});
+      const bool not_gateway = IpAddress(ping->target) != gateway.address;
+      if (!not_gateway && !answers.contains(std::string(ping->node))) return;
+      deliver(Ack{.sequence = ping->sequence, .payload = {}});
     }
   }
   template <class Message>
-  void tell(const Message& message) {
+  void deliver(const Message& message) {
     if constexpr (std::is_same_v<Tested, ShardedNode>) {
       node_.receive_message(0, message);
     } else {
@@ -83,7 +83,7 @@ class Gateway {
   Tested& node_;
 };
 
-EngineOptions roomy_without_streams() {
+EngineOptions large_table_without_streams() {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = Duration::zero();
   options.swim.stream_pings = false;
@@ -92,7 +92,7 @@ EngineOptions roomy_without_streams() {
 }
 
 TEST(HostFailures, HostedMembersFailWithGateway) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 30);
   gateway.run(1500ms, {});
   EXPECT_EQ(gateway.failed.size(), 31U);
@@ -101,7 +101,7 @@ TEST(HostFailures, HostedMembersFailWithGateway) {
 
 // The target of the quorum probe is declared dead by its own heartbeats in the meantime.
 TEST(HostFailures, FailedWitnessIsReplaced) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 30);
   std::array<std::byte, 64> buffer;
   Writer out(buffer);
@@ -114,31 +114,31 @@ TEST(HostFailures, FailedWitnessIsReplaced) {
 }
 
 TEST(HostFailures, HostedMembersSurviveWhileAddressResponds) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 30);
   gateway.run(1500ms, {""});
   EXPECT_EQ(gateway.failed, std::set<std::string>{"gateway"});
 }
 
 TEST(HostFailures, CoversMembersOfAllShards) {
-  ShardedNode node(roomy_without_streams(), 2);
+  ShardedNode node(large_table_without_streams(), 2);
   Gateway gateway(node, 30);
   gateway.run(1600ms, {});
   EXPECT_EQ(gateway.failed.size(), 31U);
 }
 
 TEST(HostFailures, SuccessorsAreNotifiedOfThousandDeaths) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
-  gateway.told_to_p0.clear();
+  gateway.sent_to_p0.clear();
   gateway.run(4s, {});
   EXPECT_EQ(gateway.failed.size(), 1'001U);
-  EXPECT_GE(gateway.told_to_p0.size(), 990U) << "SWIM detects a few members first";
+  EXPECT_GE(gateway.sent_to_p0.size(), 990U) << "SWIM detects a few members first";
 }
 
 TEST(HostFailures, InconclusiveQuorumProbeIsRetried) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 30);
   while (gateway.failed.empty()) gateway.run(1ms, {});
   gateway.others_answer = false;
@@ -149,20 +149,20 @@ TEST(HostFailures, InconclusiveQuorumProbeIsRetried) {
 }
 
 TEST(Urgent, LoneSuccessorReceivesEveryUpdateAmongGateways) {
-  ShardedNode node(roomy_without_streams(), 2);
+  ShardedNode node(large_table_without_streams(), 2);
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
   for (const std::string name : {"p1", "p2", "p3", "p4"}) {
-    gateway.told_to_p0.clear();
+    gateway.sent_to_p0.clear();
     const auto host = static_cast<std::uint8_t>(10 + name[1] - '0');
     node.receive_message(0, Peer{.name = name, .host = host}.alive(2, as_bytes("new")));
     gateway.run(5ms, {"gateway", ""});
-    EXPECT_TRUE(gateway.told_to_p0.contains(name));
+    EXPECT_TRUE(gateway.sent_to_p0.contains(name));
   }
 }
 
 TEST(HostFailures, StopsDeclaringDeathsWhenGatewayReturns) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 1'000);
   while (gateway.failed.size() < 100) gateway.run(1ms, {});
   node.receive_message(Peer{.name = "gateway", .host = 9}.alive(2));
@@ -171,17 +171,17 @@ TEST(HostFailures, StopsDeclaringDeathsWhenGatewayReturns) {
 }
 
 TEST(Urgent, UpdatesSentToLoneSuccessorsAlsoReachGateway) {
-  LoneNode node(roomy_without_streams());
+  LoneNode node(large_table_without_streams());
   Gateway gateway(node, 1'000);
   gateway.run(10s, {"gateway", ""});
-  gateway.told_to_gateway.clear();
+  gateway.sent_to_gateway.clear();
   for (std::uint8_t i = 0; i < 20; ++i) {
     const std::string name = "p" + std::to_string(i);
     node.receive_message(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(2));
   }
   gateway.run(1s, {"gateway", ""});
   for (int i = 0; i < 20; ++i)
-    EXPECT_TRUE(gateway.told_to_gateway.contains("p" + std::to_string(i))) << i;
+    EXPECT_TRUE(gateway.sent_to_gateway.contains("p" + std::to_string(i))) << i;
 }
 
 }  // namespace

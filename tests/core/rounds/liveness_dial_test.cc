@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 
 // Simulates the members that a node observes, and their TCP stacks.
 template <class Tested>
-class Neighbours {
+class ObservedMembers {
  public:
   struct Member {
     std::string name;
@@ -28,11 +28,11 @@ class Neighbours {
     bool starling = true;
   };
 
-  Neighbours(Tested& node, std::vector<Member> members)
+  ObservedMembers(Tested& node, std::vector<Member> members)
       : node_(node), members_(std::move(members)) {
-    for (const Member& member : members_) come(member, 1);
+    for (const Member& member : members_) announce(member, 1);
   }
-  void come(const Member& member, std::uint32_t incarnation) {
+  void announce(const Member& member, std::uint32_t incarnation) {
     std::array<std::byte, 64> buffer;
     Writer meta(buffer);
     const std::array<Tag, 1> tags{Tag{"detect", member.detect}};
@@ -42,7 +42,7 @@ class Neighbours {
     const VersionNumbers versions = write_versions(
         {.abilities = static_cast<std::uint8_t>(member.starling ? ability_extensions : 0)});
     alive.versions = versions;
-    tell(alive);
+    deliver(alive);
   }
 
   // Advances time. Hosts ack pings immediately unless `silent`, and accept streams unless
@@ -61,11 +61,11 @@ class Neighbours {
         Scratch scratch;
         ++pings[host];
         if (silent.contains(host)) continue;
-        tell(Ack{.sequence = decode_ping(body_of(message), scratch)->sequence, .payload = {}});
+        deliver(Ack{.sequence = decode_ping(body_of(message), scratch)->sequence, .payload = {}});
       }
     }
     for (const StreamOp& op : node_.take_stream_ops()) take(op);
-    for (const KeptEvent& kept : node_.take_events()) {
+    for (const CapturedEvent& kept : node_.take_events()) {
       if (kept.is(MemberEventKind::failed)) failed[kept.name()] = node_.now();
       if (kept.is(TraceKind::process_ended)) ended.insert(kept.name());
     }
@@ -93,11 +93,11 @@ class Neighbours {
   std::map<std::uint8_t, int> pings;
   std::map<std::string, Instant> failed;
   std::set<std::string> ended;
-  std::vector<ByteVector> greetings;
+  std::vector<ByteVector> hellos;
 
  private:
   template <class Message>
-  void tell(const Message& message) {
+  void deliver(const Message& message) {
     if constexpr (std::is_same_v<Tested, ShardedNode>) {
       node_.receive_message(0, message);
     } else {
@@ -111,7 +111,7 @@ class Neighbours {
   void take(const StreamOp& op) {
     if (op.kind == StreamOp::Kind::close) held.erase(op.stream);
     if (op.kind == StreamOp::Kind::write) {
-      greetings.push_back(to_vector(op.bytes));
+      hellos.push_back(to_vector(op.bytes));
       event(StreamEvent::Kind::written, op.stream);
     }
     if (op.kind != StreamOp::Kind::connect) return;
@@ -128,9 +128,9 @@ class Neighbours {
   Tested& node_;
   std::vector<Member> members_;
 };
-using Vicinity = Neighbours<LoneNode>;
+using ObservedCluster = ObservedMembers<LoneNode>;
 
-EngineOptions watching_options() {
+EngineOptions observer_options() {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.push_pull_interval = Duration::zero();
   options.swim.stream_pings = false;
@@ -139,18 +139,18 @@ EngineOptions watching_options() {
 }
 
 TEST(LivenessConnections, OpenedOnlyToStarlingPeersWithDetectionTime) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2},
-                          {.name = "b", .host = 3, .detect = "1s,dry-run"},
-                          {.name = "c", .host = 4, .detect = ""},
-                          {.name = "d", .host = 5, .starling = false}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2},
+                                 {.name = "b", .host = 3, .detect = "1s,dry-run"},
+                                 {.name = "c", .host = 4, .detect = ""},
+                                 {.name = "d", .host = 5, .starling = false}});
   cluster.run(4s);
   ASSERT_EQ(cluster.held.size(), 1u);
   EXPECT_EQ(cluster.held.begin()->second, 2);
-  ASSERT_EQ(cluster.greetings.size(), 1u);
-  const auto said = decode_liveness_hello(Bytes(cluster.greetings[0]).subspan(1));
-  EXPECT_EQ(said, (LivenessHello{.target = to_number(hash_name("a")),
-                                 .from = to_number(hash_name("me"))}));
+  ASSERT_EQ(cluster.hellos.size(), 1u);
+  const auto hello = decode_liveness_hello(Bytes(cluster.hellos[0]).subspan(1));
+  EXPECT_EQ(hello, (LivenessHello{.target = to_number(hash_name("a")),
+                                  .from = to_number(hash_name("me"))}));
   cluster.run(20s);
   EXPECT_EQ(cluster.dials[2].size(), 1u) << "the connection stays open";
 }
@@ -158,20 +158,20 @@ TEST(LivenessConnections, OpenedOnlyToStarlingPeersWithDetectionTime) {
 // A successor list of this size is rebuilt only every four seconds.
 TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLongSuccessorList) {
   constexpr std::uint32_t crowd = 50'000;
-  EngineOptions options = watching_options();
+  EngineOptions options = observer_options();
   options.capacity.members_max = options.capacity.heartbeat_targets_max = crowd + 64;
   LoneNode node(options);
-  Vicinity cluster(node, {});
+  ObservedCluster cluster(node, {});
   for (std::uint32_t i = 0; i < crowd; ++i) {
-    cluster.come({.name = "guest-" + std::to_string(i), .host = 2, .detect = ""}, 1);
+    cluster.announce({.name = "guest-" + std::to_string(i), .host = 2, .detect = ""}, 1);
     if (i % 64 == 0) cluster.answer();
   }
-  cluster.come({.name = "old", .host = 3, .detect = ""}, 1);
+  cluster.announce({.name = "old", .host = 3, .detect = ""}, 1);
   cluster.run(3s);
   // One of these members joins just after a rebuild.
   for (std::uint8_t host = 3; host < 8; ++host) {
     const std::string name = host == 3 ? "old" : "new-" + std::to_string(host);
-    cluster.come({.name = name, .host = host}, 2);
+    cluster.announce({.name = name, .host = host}, 2);
     cluster.run(2500ms);
     cluster.kill(host);
     cluster.run(500ms);
@@ -179,13 +179,13 @@ TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLongSuccessorList) {
   }
   EXPECT_EQ(cluster.failed.size(), 5u);
   // A member that leaves and rejoins is also observed promptly.
-  cluster.come({.name = "restless", .host = 9}, 1);
+  cluster.announce({.name = "restless", .host = 9}, 1);
   cluster.run(5s);
   for (std::uint32_t incarnation = 1; incarnation < 5; ++incarnation) {
     node.receive_message(
         Dead{.incarnation = Incarnation{incarnation}, .node = "restless", .from = "restless"});
     cluster.run(1s);
-    cluster.come({.name = "restless", .host = 9}, incarnation + 1);
+    cluster.announce({.name = "restless", .host = 9}, incarnation + 1);
     const int pings = cluster.pings[9];
     cluster.run(2s);
     EXPECT_GE(cluster.pings[9], pings + 3) << incarnation;
@@ -193,8 +193,8 @@ TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLongSuccessorList) {
 }
 
 TEST(LivenessConnections, ProcessExitIsDetectedWithinMilliseconds) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}, {.name = "b", .host = 3}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}, {.name = "b", .host = 3}});
   cluster.run(4s);
   const Instant death = node.now();
   cluster.kill(2);
@@ -209,14 +209,14 @@ TEST(LivenessConnections, ProcessExitIsDetectedWithinMilliseconds) {
   // The member restarts and gets a new connection.
   cluster.silent.clear();
   cluster.refusing.clear();
-  cluster.come({.name = "a", .host = 2}, 2);
+  cluster.announce({.name = "a", .host = 2}, 2);
   cluster.run(3s);
   EXPECT_EQ(cluster.held.size(), 3u) << "two liveness connections and one push/pull";
 }
 
 TEST(LivenessConnections, RefusingMemberThatAcksIsRedialedAfterTenMinutes) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
   cluster.refusing.insert(2);
   cluster.end_streams(2);
@@ -232,8 +232,8 @@ TEST(LivenessConnections, RefusingMemberThatAcksIsRedialedAfterTenMinutes) {
 }
 
 TEST(LivenessConnections, RefusalIsIgnoredIfNeverAccepted) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}});
   cluster.refusing.insert(2);
   cluster.run(1500ms);
   while (cluster.dials[2].empty()) cluster.run(1ms);
@@ -246,8 +246,8 @@ TEST(LivenessConnections, RefusalIsIgnoredIfNeverAccepted) {
 }
 
 TEST(LivenessConnections, ReconnectsAfterQuickRestart) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
   cluster.end_streams(2);
   cluster.run(10s);
@@ -264,8 +264,8 @@ TEST(LivenessConnections, ReconnectsAfterQuickRestart) {
 }
 
 TEST(LivenessConnections, ImmediateClosesCauseLimitedRetries) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}});
   cluster.closing.insert(2);
   cluster.run(4s);
   cluster.run(9min);
@@ -277,11 +277,11 @@ TEST(LivenessConnections, ImmediateClosesCauseLimitedRetries) {
 }
 
 TEST(LivenessConnections, ProcessExitFailsAllMembersAtAddress) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2},
-                          {.name = "b", .host = 2},
-                          {.name = "c", .host = 2, .detect = ""},
-                          {.name = "d", .host = 3}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2},
+                                 {.name = "b", .host = 2},
+                                 {.name = "c", .host = 2, .detect = ""},
+                                 {.name = "d", .host = 3}});
   cluster.run(4s);
   EXPECT_EQ(cluster.held.size(), 2u) << "one connection per address";
   cluster.kill(2);
@@ -293,8 +293,8 @@ TEST(LivenessConnections, ProcessExitFailsAllMembersAtAddress) {
 }
 
 TEST(LivenessConnections, ExitAfterLeaveIsNotAFailure) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
   node.receive_message(dead("a", 1, "a"));
   cluster.kill(2);
@@ -305,8 +305,8 @@ TEST(LivenessConnections, ExitAfterLeaveIsNotAFailure) {
 }
 
 TEST(LivenessConnections, StalledObserverRestartsPings) {
-  LoneNode node(watching_options());
-  Vicinity cluster(node, {{.name = "a", .host = 2}});
+  LoneNode node(observer_options());
+  ObservedCluster cluster(node, {{.name = "a", .host = 2}});
   cluster.run(4s);
   cluster.refusing.insert(2);
   cluster.silent.insert(2);
@@ -319,12 +319,12 @@ TEST(LivenessConnections, StalledObserverRestartsPings) {
 }
 
 TEST(LivenessConnections, ProcessExitIsDetectedWithSeveralShards) {
-  ShardedNode node(watching_options(), 2);
-  std::vector<Neighbours<ShardedNode>::Member> members;
+  ShardedNode node(observer_options(), 2);
+  std::vector<ObservedMembers<ShardedNode>::Member> members;
   for (std::uint8_t i = 0; i < 8; ++i) {
     members.push_back({.name = "m" + std::to_string(i), .host = static_cast<std::uint8_t>(i + 2)});
   }
-  Neighbours<ShardedNode> cluster(node, members);
+  ObservedMembers<ShardedNode> cluster(node, members);
   cluster.run(5s);
   const std::map<StreamId, std::uint8_t> held = cluster.held;
   ASSERT_GE(held.size(), 2u);

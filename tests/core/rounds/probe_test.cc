@@ -43,7 +43,7 @@ SequenceNumber wait_for_ping_of_target(LoneNode& node) {
 
 bool traced(LoneNode& node, TraceKind kind, std::string_view name) {
   bool found = false;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     found |= kept.is(kind) && kept.name() == name;
   }
   return found;

@@ -105,12 +105,12 @@ TEST(SerfReap, RowsAreFreedDespiteSlowApplication) {
     node.receive(0, datagram_of(dead(name, 1, "x")));
     node.drain();
   }
-  const auto pass = [&](Duration duration, int turns_between_drains) {
-    int turns = 0;
+  const auto pass = [&](Duration duration, int polls_between_drains) {
+    int polls = 0;
     for (Duration passed{}; passed < duration; passed += 100ms) {
       node.pass(100ms);
       node.poll();
-      if (++turns % turns_between_drains == 0) node.drain();
+      if (++polls % polls_between_drains == 0) node.drain();
     }
   };
   pass(30s, 1);
@@ -146,11 +146,11 @@ struct Cluster {
   }
   ShardedNode node;
 };
-class ShardsThatForget : public testing::TestWithParam<std::uint32_t> {};
+class ShardedReap : public testing::TestWithParam<std::uint32_t> {};
 
 // Four members die one after another and return at new addresses. At times, some shards own no live
 // member.
-TEST_P(ShardsThatForget, ReapedMemberRejoinsAtNewAddress) {
+TEST_P(ShardedReap, ReapedMemberRejoinsAtNewAddress) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
   for (std::uint8_t i = 0; i < 4; ++i) {
@@ -166,7 +166,7 @@ TEST_P(ShardsThatForget, ReapedMemberRejoinsAtNewAddress) {
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
 }
 
-TEST_P(ShardsThatForget, VersionsOfReapedMemberDoNotBlockPushPull) {
+TEST_P(ShardedReap, VersionsOfReapedMemberDoNotBlockPushPull) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
   node.receive_message(0, numbered("old", 1).alive(1));
@@ -197,7 +197,7 @@ TEST_P(ShardsThatForget, VersionsOfReapedMemberDoNotBlockPushPull) {
   EXPECT_EQ(node.stats().counters.push_pulls_refused, 0u);
   EXPECT_EQ(node.stats().nodes, 3u);
 }
-INSTANTIATE_TEST_SUITE_P(Shards, ShardsThatForget, testing::Values(1u, 2u, 8u));
+INSTANTIATE_TEST_SUITE_P(Shards, ShardedReap, testing::Values(1u, 2u, 8u));
 
 }  // namespace
 }  // namespace starling::test

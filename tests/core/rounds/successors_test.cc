@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const VersionNumbers of_starlings =
+const VersionNumbers observer_versions =
     write_versions({.abilities = ability_extensions | ability_heartbeats});
 
 std::string name_of(std::size_t member) {
@@ -26,7 +26,7 @@ Alive alive_of(std::size_t member, bool starling, std::string& name, Peer& peer)
   name = name_of(member);
   peer = {.name = name, .host = static_cast<std::uint8_t>(2 + member)};
   Alive alive = peer.alive(1);
-  if (starling) alive.versions = of_starlings;
+  if (starling) alive.versions = observer_versions;
   return alive;
 }
 
@@ -59,8 +59,8 @@ std::map<std::string, std::set<std::string>> observers(std::size_t members, std:
       for (const ByteVector& message : node.take_messages(MessageType::ping)) {
         Scratch scratch;
         const auto ping = decode_ping(body_of(message), scratch);
-        const bool watched = ping->digest_summary.size() == 1 && node.now() > settled;
-        if (watched) found[std::string(ping->node)].insert(name_of(i));
+        const bool is_heartbeat = ping->digest_summary.size() == 1 && node.now() > settled;
+        if (is_heartbeat) found[std::string(ping->node)].insert(name_of(i));
         const Ack answer{.sequence = ping->sequence, .payload = {}};
         if constexpr (sizeof...(shards) > 0) {
           node.receive_message(0, answer);

@@ -40,7 +40,7 @@ TEST(SwimSuspicion, TimeoutShortensWithEachIndependentAccuser) {
         if (ping->node == "c" && QuorumProbes::is_answer(ping->sequence)) continue;
         node.receive_message(Ack{.sequence = ping->sequence, .payload = {}});
       }
-      for (const KeptEvent& kept : node.take_events()) {
+      for (const CapturedEvent& kept : node.take_events()) {
         declared |= kept.is(TraceKind::suspect_timed_out) && kept.name() == "c";
       }
     }

@@ -14,27 +14,28 @@ namespace {
 using namespace std::chrono_literals;
 
 // Adds `peers` members to the node and lets the resulting gossip finish.
-template <class Tested, class Tell>
-void settle(Tested& node, std::size_t peers, Tell&& tell) {
+template <class Tested, class Deliver>
+void settle(Tested& node, std::size_t peers, Deliver&& deliver) {
   for (std::size_t i = 0; i < peers; ++i) {
     const std::string name = "p" + std::to_string(i);
-    tell(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
+    deliver(Peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)}.alive(1));
   }
   node.advance(5s);
   node.take_packets();
 }
 
 // Returns the destination of each dead message about `name`.
-std::vector<Endpoint> told_of(const std::vector<SentPacket>& packets, std::string_view name) {
-  std::vector<Endpoint> told;
+std::vector<Endpoint> recipients_of_death(const std::vector<SentPacket>& packets,
+                                          std::string_view name) {
+  std::vector<Endpoint> recipients;
   for (const SentPacket& packet : packets) {
     for (const ByteVector& message : packet.messages) {
       if (message.front() != std::byte{static_cast<std::uint8_t>(MessageType::dead)}) continue;
       Scratch scratch;
-      if (decode_dead(body_of(message), scratch)->node == name) told.push_back(packet.to);
+      if (decode_dead(body_of(message), scratch)->node == name) recipients.push_back(packet.to);
     }
   }
-  return told;
+  return recipients;
 }
 
 EngineOptions without_push_pulls() {
@@ -48,24 +49,24 @@ TEST(Urgent, DeathIsForwardedInSamePollWithinRetransmitLimit) {
   EngineOptions options = without_push_pulls();
   options.swim.stream_pings = false;
   LoneNode node(options);
-  const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
-  settle(node, 40, tell);
+  const auto deliver = [&](const Alive& alive) { node.receive_message(alive); };
+  settle(node, 40, deliver);
   node.receive_message(dead("p0", 1, "p1"));
-  const std::size_t at_once = told_of(node.take_packets(), "p0").size();
+  const std::size_t at_once = recipients_of_death(node.take_packets(), "p0").size();
   EXPECT_GE(at_once, 3U + 39U)
       << "3 random targets, plus 39 successors because no peer is a starling node";
   node.advance(200ms);
-  const std::size_t by_chance = told_of(node.take_packets(), "p0").size();
-  EXPECT_GE(by_chance + 3, 8U) << "the retransmit limit is reached within 200 ms";
+  const std::size_t gossiped = recipients_of_death(node.take_packets(), "p0").size();
+  EXPECT_GE(gossiped + 3, 8U) << "the retransmit limit is reached within 200 ms";
   node.advance(10s);
   // A ping may carry the last copies.
-  EXPECT_LE(by_chance + 3 + told_of(node.take_packets(), "p0").size(), 10U);
+  EXPECT_LE(gossiped + 3 + recipients_of_death(node.take_packets(), "p0").size(), 10U);
 }
 
 TEST(Urgent, RecoveryIsUrgentButSuspicionIsNot) {
   LoneNode node(without_push_pulls());
-  const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
-  settle(node, 10, tell);
+  const auto deliver = [&](const Alive& alive) { node.receive_message(alive); };
+  settle(node, 10, deliver);
   node.receive_message(dead("p0", 1, "p1"));
   node.advance(1s);
   node.take_packets();
@@ -80,13 +81,13 @@ TEST(Urgent, RecoveryIsUrgentButSuspicionIsNot) {
 
 TEST(Urgent, SuccessorReceivesEveryDeathInBoundedPackets) {
   LoneNode node(without_push_pulls());
-  const auto tell = [&](const Alive& alive) { node.receive_message(alive); };
-  settle(node, 40, tell);
+  const auto deliver = [&](const Alive& alive) { node.receive_message(alive); };
+  settle(node, 40, deliver);
   for (int i = 0; i < 30; ++i) {
     node.receive_message(dead("p" + std::to_string(i), 1, "p39"));
   }
   node.advance(100ms);
-  std::set<std::string> heard;
+  std::set<std::string> deaths_received;
   std::size_t packets = 0;
   for (const SentPacket& packet : node.take_packets()) {
     if (packet.to != Peer{.name = "", .host = 49}.endpoint()) continue;
@@ -94,10 +95,10 @@ TEST(Urgent, SuccessorReceivesEveryDeathInBoundedPackets) {
     for (const ByteVector& message : packet.messages) {
       if (message.front() != std::byte{static_cast<std::uint8_t>(MessageType::dead)}) continue;
       Scratch scratch;
-      heard.emplace(decode_dead(body_of(message), scratch)->node);
+      deaths_received.emplace(decode_dead(body_of(message), scratch)->node);
     }
   }
-  EXPECT_EQ(heard.size(), 30U) << "a successor receives every death";
+  EXPECT_EQ(deaths_received.size(), 30U) << "a successor receives every death";
   EXPECT_LE(packets, 40U);
 }
 
@@ -122,27 +123,28 @@ TEST(Urgent, OverloadResetsPartialSuccessorNotification) {
     encode(dead("p" + std::to_string(i) + tail, 1, "p99"), out);
     ASSERT_TRUE(many.add(out.written()));
   }
-  const ByteVector nonsense{std::byte{0x55}};
-  for (int turn = 0; turn < 6; ++turn) node.receive_burst(nonsense, 64, 0s);
+  const ByteVector garbage{std::byte{0x55}};
+  for (int poll = 0; poll < 6; ++poll) node.receive_burst(garbage, 64, 0s);
   node.receive_burst(many.finish(), 64, 0s);
   node.take_packets();
-  for (int turn = 0; turn < 3; ++turn) node.receive_burst(nonsense, 64, 0s);
+  for (int poll = 0; poll < 3; ++poll) node.receive_burst(garbage, 64, 0s);
   node.advance(10s);
   node.take_packets();
   const std::string last = "p200" + tail;
   node.receive_message(dead(last, 1, "p99"));
-  EXPECT_GE(told_of(node.take_packets(), last).size(), 3U + 239U - 30U);
+  EXPECT_GE(recipients_of_death(node.take_packets(), last).size(), 3U + 239U - 30U);
 }
 
 TEST(Urgent, SuccessorsOfAllShardsAreNotified) {
   ShardedNode node(without_push_pulls(), 2);
-  const auto tell = [&](const Alive& alive) { node.receive_message(0, alive); };
-  settle(node, 20, tell);
+  const auto deliver = [&](const Alive& alive) { node.receive_message(0, alive); };
+  settle(node, 20, deliver);
   node.receive_message(0, dead("p0", 1, "p1"));
   node.advance(10ms);
-  std::set<IpAddress> told;
-  for (const Endpoint& at : told_of(node.take_packets(), "p0")) told.insert(at.address);
-  EXPECT_GE(told.size(), 19U);
+  std::set<IpAddress> recipients;
+  for (const Endpoint& at : recipients_of_death(node.take_packets(), "p0"))
+    recipients.insert(at.address);
+  EXPECT_GE(recipients.size(), 19U);
 }
 
 }  // namespace

@@ -45,11 +45,11 @@ void expect_bits(const Coordinate& coordinate, const nlohmann::json& expected,
 
 // Builds a peer that JSON cannot represent from its description. Returns nullopt for a peer that
 // does not have eight dimensions.
-std::optional<Coordinate> special_peer(const std::string& note) {
+std::optional<Coordinate> special_peer(const std::string& description) {
   Coordinate peer;
-  if (note.find("NaN") != std::string::npos) {
+  if (description.find("NaN") != std::string::npos) {
     peer.vector[3] = std::numeric_limits<double>::quiet_NaN();
-  } else if (note.find("Inf") != std::string::npos) {
+  } else if (description.find("Inf") != std::string::npos) {
     peer.error = std::numeric_limits<double>::infinity();
   } else {
     return std::nullopt;
@@ -88,8 +88,8 @@ TEST(CoordinateClient, MatchesSerfRecordingBitForBit) {
                                               : special_peer(step["peer_note"]);
       if (!peer) continue;  // the decoder rejects other dimensions
       const Duration round_trip{step["rtt_ns"].get<std::int64_t>()};
-      const CoordinateProblem error = client.update(filters[step["node"]], *peer, round_trip);
-      EXPECT_EQ(error != CoordinateProblem::none, step.contains("error")) << where;
+      const CoordinateError error = client.update(filters[step["node"]], *peer, round_trip);
+      EXPECT_EQ(error != CoordinateError::none, step.contains("error")) << where;
       expect_bits(client.coordinate(), step["result"]["bits_vec_error_adj_height"], where);
       EXPECT_EQ(client.resets(), step["resets"].get<std::uint64_t>()) << where;
       ++compared;
@@ -100,20 +100,20 @@ TEST(CoordinateClient, MatchesSerfRecordingBitForBit) {
 
 TEST(CoordinateClient, RejectsInvalidPeerOrRoundTrip) {
   Coordinate peer;
-  EXPECT_EQ(CoordinateClient::validate(peer, 0ns), CoordinateProblem::none);
-  EXPECT_EQ(CoordinateClient::validate(peer, 10s), CoordinateProblem::none);
-  EXPECT_EQ(CoordinateClient::validate(peer, -1ns), CoordinateProblem::round_trip);
-  EXPECT_EQ(CoordinateClient::validate(peer, 10s + 1ns), CoordinateProblem::round_trip);
+  EXPECT_EQ(CoordinateClient::validate(peer, 0ns), CoordinateError::none);
+  EXPECT_EQ(CoordinateClient::validate(peer, 10s), CoordinateError::none);
+  EXPECT_EQ(CoordinateClient::validate(peer, -1ns), CoordinateError::round_trip);
+  EXPECT_EQ(CoordinateClient::validate(peer, 10s + 1ns), CoordinateError::round_trip);
   peer.height = -std::numeric_limits<double>::infinity();
-  EXPECT_EQ(CoordinateClient::validate(peer, 1ms), CoordinateProblem::invalid);
+  EXPECT_EQ(CoordinateClient::validate(peer, 1ms), CoordinateError::invalid);
 }
 
 // Two members at the same point have no direction between them, so each picks a random one.
 TEST(CoordinateClient, MovesInRandomDirectionFromCoincidentPeer) {
   CoordinateClient one(1), other(2);
   LatencyFilter filter, another;
-  ASSERT_EQ(one.update(filter, Coordinate{}, 10ms), CoordinateProblem::none);
-  ASSERT_EQ(other.update(another, Coordinate{}, 10ms), CoordinateProblem::none);
+  ASSERT_EQ(one.update(filter, Coordinate{}, 10ms), CoordinateError::none);
+  ASSERT_EQ(other.update(another, Coordinate{}, 10ms), CoordinateError::none);
   EXPECT_GT(raw_distance(one.coordinate(), Coordinate{}), 1e-4);
   EXPECT_NE(one.coordinate().vector, other.coordinate().vector);
 }

@@ -61,11 +61,12 @@ TEST(QueryFilters, WritesOneElementForNamesAndOnePerTag) {
 }
 
 TEST(QueryFilters, EvaluatesNamesAndDefersTagsToApplication) {
-  EXPECT_EQ(judge_filters(Filters({}, {}).list, "self"), FilterMatch::yes);
-  EXPECT_EQ(judge_filters(Filters({"self"}, {}).list, "self"), FilterMatch::yes);
-  EXPECT_EQ(judge_filters(Filters({"other"}, {}).list, "self"), FilterMatch::no);
-  EXPECT_EQ(judge_filters(Filters({"self"}, {{"role", "web"}}).list, "self"), FilterMatch::by_tags);
-  EXPECT_EQ(judge_filters(Filters({"other"}, {{"role", "web"}}).list, "self"), FilterMatch::no);
+  EXPECT_EQ(evaluate_filters(Filters({}, {}).list, "self"), FilterMatch::yes);
+  EXPECT_EQ(evaluate_filters(Filters({"self"}, {}).list, "self"), FilterMatch::yes);
+  EXPECT_EQ(evaluate_filters(Filters({"other"}, {}).list, "self"), FilterMatch::no);
+  EXPECT_EQ(evaluate_filters(Filters({"self"}, {{"role", "web"}}).list, "self"),
+            FilterMatch::by_tags);
+  EXPECT_EQ(evaluate_filters(Filters({"other"}, {{"role", "web"}}).list, "self"), FilterMatch::no);
 }
 
 TEST(QueryFilters, MalformedFilterNeverMatches) {
@@ -73,7 +74,7 @@ TEST(QueryFilters, MalformedFilterNeverMatches) {
   const auto evaluate = [&](std::string_view element) {
     Writer out{MutableBytes(buffer)};
     msgpack::write_text(out, element);
-    return judge_filters(BytesList(out.written(), 1), "self");
+    return evaluate_filters(BytesList(out.written(), 1), "self");
   };
   EXPECT_EQ(evaluate(""), FilterMatch::no);
   EXPECT_EQ(evaluate(std::string_view("\x02\x90", 2)), FilterMatch::no);  // an unknown kind

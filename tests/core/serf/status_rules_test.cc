@@ -27,7 +27,7 @@ TEST(StatusRules, JoinMakesAliveUnlessLeaveIntentIsPending) {
       const bool leaves = status == none && recent == IntentKind::leave;
       EXPECT_EQ(transition.status, leaves ? leaving : alive);
       EXPECT_EQ(transition.event, MemberEventKind::join);
-      EXPECT_EQ(transition.gone, LeftTerm::clear);
+      EXPECT_EQ(transition.gone, GoneSinceUpdate::clear);
       EXPECT_EQ(transition.move, move_between(status, transition.status));
       EXPECT_TRUE(transition.applies);
     }
@@ -38,11 +38,11 @@ TEST(StatusRules, GoneMeansLeftOnlyAfterLeaveIntent) {
   EXPECT_EQ(on_gone(leaving), (Transition{.status = left,
                                           .event = MemberEventKind::leave,
                                           .move = ListMove::to_left,
-                                          .gone = LeftTerm::set}));
+                                          .gone = GoneSinceUpdate::set}));
   EXPECT_EQ(on_gone(alive), (Transition{.status = failed,
                                         .event = MemberEventKind::failed,
                                         .move = ListMove::to_failed,
-                                        .gone = LeftTerm::set}));
+                                        .gone = GoneSinceUpdate::set}));
   for (const MemberStatus status : {none, left, failed}) {
     EXPECT_EQ(on_gone(status),
               (Transition{.status = status, .event = std::nullopt, .applies = false}));

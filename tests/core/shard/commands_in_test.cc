@@ -38,15 +38,15 @@ struct DeliveredEvent {
   LamportTime time;
   std::string payload, stamp;
 };
-std::vector<DeliveredEvent> told_events(LoneNode& node) {
-  std::vector<DeliveredEvent> told;
-  for (const KeptEvent& kept : node.take_events()) {
+std::vector<DeliveredEvent> delivered_user_events(LoneNode& node) {
+  std::vector<DeliveredEvent> delivered;
+  for (const CapturedEvent& kept : node.take_events()) {
     const auto* const event = kept.as<events::User>();
     if (event == nullptr) continue;
-    told.push_back(
+    delivered.push_back(
         {event->time, std::string(as_text(event->payload)), std::string(as_text(event->stamp))});
   }
-  return told;
+  return delivered;
 }
 void send_ordered(LoneNode& node, std::string_view payload, std::string_view stamp) {
   node.command({.request_id = 4,
@@ -60,16 +60,16 @@ TEST(OrderedEvents, KeepStampsAndShareLamportTime) {
   send_ordered(node, "1", "a");
   send_ordered(node, "2", "b");
   send_ordered(node, "1", "c");  // identical events with the same time would be deduplicated
-  std::vector<DeliveredEvent> told = told_events(node);
-  ASSERT_EQ(told.size(), 3u);
-  EXPECT_EQ(told[0].stamp + told[1].stamp + told[2].stamp, "abc");
-  EXPECT_EQ(told[0].time, told[1].time);
-  EXPECT_LT(told[1].time, told[2].time);
+  std::vector<DeliveredEvent> delivered = delivered_user_events(node);
+  ASSERT_EQ(delivered.size(), 3u);
+  EXPECT_EQ(delivered[0].stamp + delivered[1].stamp + delivered[2].stamp, "abc");
+  EXPECT_EQ(delivered[0].time, delivered[1].time);
+  EXPECT_LT(delivered[1].time, delivered[2].time);
   node.advance(1s);
   send_ordered(node, "3", "d");
-  told = told_events(node);
-  ASSERT_EQ(told.size(), 1u);
-  EXPECT_EQ(to_number(told[0].time), 3u);
+  delivered = delivered_user_events(node);
+  ASSERT_EQ(delivered.size(), 1u);
+  EXPECT_EQ(to_number(delivered[0].time), 3u);
 }
 
 TEST(OrderedEvents, MustFitIntoAPacket) {
@@ -105,15 +105,15 @@ TEST(Completions, AreNotLostWhileEventRingIsFull) {
       ends += std::holds_alternative<commands::Query>(what);
       ASSERT_TRUE(node.command({.request_id = ++request_id, .what = what}));
     }
-    node.turn_all();
+    node.poll_all();
   }
   for (int i = 0; i < 100; ++i) {
     node.drain();
     node.pass(100ms);
-    node.turn_all();
+    node.poll_all();
   }
   std::set<std::uint64_t> answered;
-  for (const KeptEvent& kept : node.events()) {
+  for (const CapturedEvent& kept : node.events()) {
     if (!kept.is<events::Done>() && !kept.is<events::Stats>()) continue;
     EXPECT_TRUE(answered.insert(kept.request_id()).second) << "request id " << kept.request_id();
   }

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 Explanation explained(LoneNode& node, std::string_view name) {
   node.take_events();
   node.command({.request_id = 9, .what = commands::Explain{.name = name}});
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Done>() || kept.request_id() != 9) continue;
     if (const auto explanation = decode_explanation(kept.payload())) return *explanation;
   }
@@ -36,13 +36,13 @@ TEST(Explain, ReportsRowOfHealthyMember) {
   EXPECT_EQ(a.now, node.now());
   EXPECT_NEAR(std::chrono::duration<double>(a.now - a.state_changed).count(), 3.0, 0.05);
 
-  EXPECT_FALSE(a.event_ids) << "the member is a Serf peer";
+  EXPECT_FALSE(a.supports_extensions) << "the member is a Serf peer";
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   const Peer peer{.name = "starling", .host = 3};
-  Alive starling_peers = peer.alive(1);
-  starling_peers.versions = versions;
-  node.receive_message(starling_peers);
-  EXPECT_TRUE(explained(node, "starling").event_ids);
+  Alive alive_message = peer.alive(1);
+  alive_message.versions = versions;
+  node.receive_message(alive_message);
+  EXPECT_TRUE(explained(node, "starling").supports_extensions);
 
   const Explanation me = explained(node, "me");
   EXPECT_TRUE(me.known && me.hosted);

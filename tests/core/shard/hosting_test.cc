@@ -18,7 +18,7 @@ using std::chrono::seconds;
 
 constexpr std::size_t hosted_members = 9;
 
-EngineOptions crowded(std::size_t count = hosted_members) {
+EngineOptions options_with_hosted(std::size_t count = hosted_members) {
   EngineOptions options = LoneNode::options_named("me0");
   options.swim.push_pull_interval = Duration::zero();
   for (std::size_t i = 1; i <= count; ++i) {
@@ -37,7 +37,7 @@ void add_peers(LoneNode& node, std::size_t count) {
 }
 
 TEST(Hosting, GossipsAliveMessageForEachMember) {
-  LoneNode node(crowded());
+  LoneNode node(options_with_hosted());
   add_peers(node, 1);
   node.advance(seconds(2));
   std::map<std::string, std::string> metas;
@@ -57,7 +57,7 @@ TEST(Hosting, GossipsAliveMessageForEachMember) {
 }
 
 TEST(Hosting, AcksPingsOnlyForHostedNames) {
-  LoneNode node(crowded());
+  LoneNode node(options_with_hosted());
   std::uint32_t sequence = 100;
   for (const char* name : {"me0", "me5", "me9", ""}) {
     node.receive_message(Ping{.sequence = SequenceNumber{++sequence}, .node = name, .source = {}});
@@ -72,7 +72,7 @@ TEST(Hosting, AcksPingsOnlyForHostedNames) {
 // Each hosted member sends one ping per interval under its own name, and the pings are spread over
 // the interval. Hosted members do not probe each other.
 TEST(Hosting, EachProbesOncePerPeriodEvenlySpread) {
-  LoneNode node(crowded());
+  LoneNode node(options_with_hosted());
   add_peers(node, 5);
   node.advance(milliseconds(999));
   for (int period = 0; period < 3; ++period) {
@@ -127,7 +127,7 @@ TEST(Hosting, ThousandsOfMembersKeepProbeRate) {
 }
 
 TEST(Hosting, EachMemberRefutesWithItsOwnIncarnation) {
-  EngineOptions options = crowded();
+  EngineOptions options = options_with_hosted();
   options.swim.probe_interval = Duration::zero();
   LoneNode node(options);
   add_peers(node, 1);
@@ -150,7 +150,7 @@ TEST(Hosting, EachMemberRefutesWithItsOwnIncarnation) {
 }
 
 TEST(Hosting, AddsMembersAtRunTime) {
-  LoneNode node(crowded(0));
+  LoneNode node(options_with_hosted(0));
   add_peers(node, 1);
   const Endpoint at{IpAddress::v4(127, 0, 0, 1), 7946};
   node.command({.request_id = 1, .what = commands::Host{.advertise = at, .name = "late"}});
@@ -170,7 +170,7 @@ TEST(Hosting, AddsMembersAtRunTime) {
 // One gateway has failed, and another takes over its devices.
 TEST(Hosting, TakesOverMemberThatFailedBehindAnotherGateway) {
   for (const std::uint32_t shards : {1u, 2u, 8u}) {
-    EngineOptions options = crowded(0);
+    EngineOptions options = options_with_hosted(0);
     options.swim.probe_interval = Duration::zero();
     ShardedNode node(options, shards);
     for (int i = 0; i < 8; ++i) {
@@ -187,7 +187,7 @@ TEST(Hosting, TakesOverMemberThatFailedBehindAnotherGateway) {
                                            .name = "lamp" + std::to_string(i)}});
     }
     std::map<std::uint64_t, CommandResult> answers;
-    for (const KeptEvent& kept : node.take_events()) {
+    for (const CapturedEvent& kept : node.take_events()) {
       if (kept.is<events::Done>()) answers[kept.request_id()] = kept.result();
     }
     for (std::uint64_t i = 0; i < 8; ++i) {
@@ -195,16 +195,16 @@ TEST(Hosting, TakesOverMemberThatFailedBehindAnotherGateway) {
     }
     node.take_packets();
     node.advance(seconds(3));
-    std::map<std::string, std::uint32_t> said;
+    std::map<std::string, std::uint32_t> gossiped_alive;
     for (const ByteVector& message : node.take_messages(MessageType::alive)) {
       Scratch scratch;
       const auto alive = decode_alive(body_of(message), scratch);
       if (IpAddress(alive->address) == options.advertise.address) {
-        said[std::string(alive->node)] = to_number(alive->incarnation);
+        gossiped_alive[std::string(alive->node)] = to_number(alive->incarnation);
       }
     }
-    EXPECT_EQ(said["lamp0"], 5u);
-    EXPECT_FALSE(said.contains("lamp1"));
+    EXPECT_EQ(gossiped_alive["lamp0"], 5u);
+    EXPECT_FALSE(gossiped_alive.contains("lamp1"));
     const Stats stats = node.stats();
     EXPECT_EQ(stats.members_failed, 0u) << shards;
     EXPECT_EQ(stats.members_alive, 10u);
@@ -215,7 +215,7 @@ TEST(Hosting, TakesOverMemberThatFailedBehindAnotherGateway) {
 // The member left through another gateway, and this engine has received only its leave intent.
 TEST(Hosting, MemberWithEarlierLeaveIntentBecomesAlive) {
   for (const std::uint32_t shards : {1u, 2u, 8u}) {
-    EngineOptions options = crowded(0);
+    EngineOptions options = options_with_hosted(0);
     options.swim.probe_interval = Duration::zero();
     ShardedNode node(options, shards);
     node.receive_message(0, Peer{.name = "peer", .host = 3}.alive(1));
@@ -223,25 +223,25 @@ TEST(Hosting, MemberWithEarlierLeaveIntentBecomesAlive) {
     node.command(
         {.request_id = 1, .what = commands::Host{.advertise = options.advertise, .name = "lamp"}});
     MemberStatus shown = MemberStatus::none;
-    for (const KeptEvent& kept : node.take_events()) {
+    for (const CapturedEvent& kept : node.take_events()) {
       const auto* const member = kept.as<events::Member>();
       if (member != nullptr && member->name == "lamp") shown = member->status;
     }
     EXPECT_EQ(shown, MemberStatus::alive) << shards;
     node.take_packets();
     node.advance(seconds(1));
-    LamportTime told{};
+    LamportTime intent_time{};
     for (const ByteVector& message : node.take_messages(MessageType::user)) {
       if (message[1] != static_cast<std::byte>(SerfType::join)) continue;
       const auto intent = decode_join_intent(std::span(message).subspan(2));
-      if (intent && intent->node == "lamp") told = intent->time;
+      if (intent && intent->node == "lamp") intent_time = intent->time;
     }
-    EXPECT_GT(told, LamportTime{9}) << shards;
+    EXPECT_GT(intent_time, LamportTime{9}) << shards;
   }
 }
 
 TEST(Hosting, RejectsMembersBeyondHostedMax) {
-  EngineOptions options = crowded(0);
+  EngineOptions options = options_with_hosted(0);
   options.capacity.hosted_max = 2;
   LoneNode node(options);
   const Endpoint at = options.advertise;
@@ -254,20 +254,20 @@ TEST(Hosting, RejectsMembersBeyondHostedMax) {
 }
 
 TEST(Hosting, UnhostLeavesOneMemberAndFreesItsSlot) {
-  LoneNode node(crowded());
+  LoneNode node(options_with_hosted());
   add_peers(node, 1);
   node.advance(seconds(3));
   node.take_packets();
   node.take_events();
   node.command({.request_id = 9, .what = commands::Unhost{.name = "me4"}});
   node.advance(seconds(15));
-  bool said_so = false;
+  bool leave_sent = false;
   for (const ByteVector& message : node.take_messages(MessageType::dead)) {
     Scratch scratch;
     const auto dead = decode_dead(body_of(message), scratch);
-    said_so |= dead->node == "me4" && dead->from == "me4";
+    leave_sent |= dead->node == "me4" && dead->from == "me4";
   }
-  EXPECT_TRUE(said_so);
+  EXPECT_TRUE(leave_sent);
   bool answered = false;
   for (const Done& done : finished(node)) answered |= done == Done{9, CommandResult::ok, ""};
   EXPECT_TRUE(answered);
@@ -285,7 +285,7 @@ TEST(Hosting, UnhostLeavesOneMemberAndFreesItsSlot) {
 // members_alive - hosted_alive must equal the number of live peers at all times, even during a
 // leave.
 TEST(Hosting, LivePeerCountIsStableDuringLeave) {
-  LoneNode node(crowded());
+  LoneNode node(options_with_hosted());
   add_peers(node, 3);
   node.advance(seconds(3));
   EXPECT_EQ(node.stats().hosted_alive, hosted_members + 1);
@@ -299,7 +299,7 @@ TEST(Hosting, LivePeerCountIsStableDuringLeave) {
 }
 
 TEST(Hosting, LeaveCompletesWhenAllMembersHaveLeft) {
-  LoneNode node(crowded(2));
+  LoneNode node(options_with_hosted(2));
   node.command({.request_id = 5, .what = commands::Leave{}});
   node.advance(seconds(20));
   EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::ok, ""}}));
@@ -311,7 +311,7 @@ TEST(Hosting, LeaveCompletesWhenAllMembersHaveLeft) {
 // More members leave than there are broadcast tickets.
 TEST(Hosting, MassLeaveBroadcastsIntentForEachMember) {
   constexpr std::size_t many = 150;
-  EngineOptions options = crowded(many - 1);
+  EngineOptions options = options_with_hosted(many - 1);
   options.capacity.members_max = 256;
   options.capacity.hosted_max = 256;
   options.swim.probe_interval = Duration::zero();  // the peer does not ack
@@ -332,7 +332,7 @@ TEST(Hosting, MassLeaveBroadcastsIntentForEachMember) {
 }
 
 TEST(Hosting, AbandonedMemberIsDetectedByItsOwnEngine) {
-  EngineOptions options = crowded(3);
+  EngineOptions options = options_with_hosted(3);
   LoneNode node(options);
   add_peers(node, 1);
   node.advance(seconds(1));
@@ -363,7 +363,7 @@ TEST(Hosting, AbandonedMemberIsDetectedByItsOwnEngine) {
 // The process behind a hosted member has crashed, and the gateway reports the failure.
 TEST(Hosting, FailBroadcastsDeadFromAnotherHostedMember) {
   for (const std::uint32_t shards : {1u, 2u, 8u}) {
-    EngineOptions options = crowded(8);
+    EngineOptions options = options_with_hosted(8);
     options.swim.probe_interval = Duration::zero();
     ShardedNode node(options, shards);
     node.receive_message(0, Peer{.name = "peer", .host = 3}.alive(1));
@@ -374,7 +374,7 @@ TEST(Hosting, FailBroadcastsDeadFromAnotherHostedMember) {
     for (const std::string name : {"me0", "me3", "me5"}) {
       node.command({.request_id = 7, .what = commands::Fail{.name = name}});
       std::size_t failed = 0, done = 0;
-      for (const KeptEvent& kept : node.take_events()) {
+      for (const CapturedEvent& kept : node.take_events()) {
         failed += kept.is(MemberEventKind::failed) && kept.name() == name;
         done += kept.is<events::Done>() && kept.result() == CommandResult::ok;
       }
@@ -385,11 +385,12 @@ TEST(Hosting, FailBroadcastsDeadFromAnotherHostedMember) {
     std::set<std::string> dead;
     for (const ByteVector& message : node.take_messages(MessageType::dead)) {
       Scratch scratch;
-      const auto said = decode_dead(body_of(message), scratch);
-      ASSERT_TRUE(said);
-      EXPECT_NE(said->node, said->from) << "a dead message from the member itself means a leave";
-      EXPECT_FALSE(said->from.empty());
-      dead.insert(std::string(said->node));
+      const auto gossiped_alive = decode_dead(body_of(message), scratch);
+      ASSERT_TRUE(gossiped_alive);
+      EXPECT_NE(gossiped_alive->node, gossiped_alive->from)
+          << "a dead message from the member itself means a leave";
+      EXPECT_FALSE(gossiped_alive->from.empty());
+      dead.insert(std::string(gossiped_alive->node));
     }
     EXPECT_EQ(dead, (std::set<std::string>{"me0", "me3", "me5"}));
     // A stale alive message is ignored, and the node does not refute its own dead message.
@@ -409,7 +410,7 @@ TEST(Hosting, FailBroadcastsDeadFromAnotherHostedMember) {
 }
 
 TEST(Hosting, FailOfLastMemberIsNotReportedAsLeave) {
-  LoneNode node(crowded(0));
+  LoneNode node(options_with_hosted(0));
   add_peers(node, 1);
   node.advance(seconds(3));
   node.take_packets();
@@ -430,7 +431,7 @@ TEST(Hosting, FailOfLastMemberIsNotReportedAsLeave) {
 }
 
 TEST(Hosting, FailIsRejectedDuringLeave) {
-  LoneNode node(crowded(2));
+  LoneNode node(options_with_hosted(2));
   add_peers(node, 1);
   node.advance(seconds(1));
   node.command({.request_id = 1, .what = commands::Unhost{.name = "me1"}});
@@ -443,14 +444,14 @@ TEST(Hosting, FailIsRejectedDuringLeave) {
 }
 
 TEST(HostingOptions, ErrorNamesInvalidMember) {
-  EngineOptions options = crowded(1);
+  EngineOptions options = options_with_hosted(1);
   options.hosted[0].meta.assign(513, 'x');
   EXPECT_EQ(validate(options).value_or(""),
             "hosted member \"me1\": Encoded length of tags exceeds limit of 512 bytes");
-  options = crowded(1);
+  options = options_with_hosted(1);
   options.hosted[0].name.clear();
   EXPECT_EQ(validate(options).value_or(""), "hosted member \"\": name is empty");
-  options = crowded(3);
+  options = options_with_hosted(3);
   options.capacity.hosted_max = 3;
   EXPECT_EQ(validate(options).value_or(""), "hosted members is 4, must be at most 3");
 }

@@ -19,7 +19,7 @@ TEST(BadPackets, AreCountedAndTraced) {
   node.receive(from_hex("0482a44e6f6465"));  // truncated
   node.receive(from_hex("07"));              // a compound without a count
   std::vector<std::string> layers;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is<events::Trace>()) layers.emplace_back(kept.error().layer);
   }
   EXPECT_GE(layers.size(), 5u);

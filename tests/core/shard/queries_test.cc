@@ -34,7 +34,7 @@ TEST(ReceivedQueries, AreRebroadcastOnceAndAcked) {
 TEST(ReceivedQueries, AreReportedWithAllFields) {
   LoneNode node = node_with_origin();
   node.receive(query_datagram(load_query()));
-  const std::vector<KeptEvent> seen = events_of<events::Query>(node);
+  const std::vector<CapturedEvent> seen = events_of<events::Query>(node);
   ASSERT_EQ(seen.size(), 1u);
   const auto& event = *seen[0].as<events::Query>();
   EXPECT_EQ(seen[0].name(), "load");
@@ -67,7 +67,7 @@ TEST(ReceivedQueries, ForOtherMembersAreOnlyRebroadcast) {
   node.receive(query_datagram(query));
   EXPECT_TRUE(node.take_packets().empty());
   std::vector<TraceKind> traces;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     EXPECT_TRUE(kept.is<events::Trace>());
     traces.push_back(kept.as<events::Trace>()->kind);
     EXPECT_EQ(kept.name(), "load");
@@ -83,7 +83,7 @@ TEST(ReceivedQueries, WithTagFiltersAreAckedOnCommand) {
   query.filters = filters.list();
   node.receive(query_datagram(query));
   EXPECT_TRUE(node.take_packets().empty());
-  const std::vector<KeptEvent> seen = events_of<events::Query>(node);
+  const std::vector<CapturedEvent> seen = events_of<events::Query>(node);
   ASSERT_EQ(seen.size(), 1u);
   EXPECT_EQ(seen[0].filter_count(), 2u);
   EXPECT_TRUE(equal(seen[0].as<events::Query>()->filters, filters.bytes));
@@ -158,7 +158,7 @@ TEST(QueryResponses, AreSentDirectlyToOriginatorOnce) {
   EXPECT_EQ(response.flags, 0u);
   EXPECT_EQ(as_text(response.payload), "0.5");
   EXPECT_EQ(respond(node, query, "0.5"),
-            (Done{31, CommandResult::already_answered, "response already sent"}));
+            (Done{31, CommandResult::already_responded, "response already sent"}));
   EXPECT_TRUE(serf_messages(node.take_packets(), SerfType::query_response).empty());
 }
 
@@ -183,9 +183,9 @@ TEST(QueryResponses, EachHostedMemberRespondsOnceToUnfilteredQuery) {
     return std::pair(done.at(0).result, from);
   };
   EXPECT_EQ(answer_as("two", query), std::pair(CommandResult::ok, std::string("two")));
-  EXPECT_EQ(answer_as("two", query), std::pair(CommandResult::already_answered, std::string()));
+  EXPECT_EQ(answer_as("two", query), std::pair(CommandResult::already_responded, std::string()));
   EXPECT_EQ(answer_as("", query), std::pair(CommandResult::ok, std::string("me")));
-  EXPECT_EQ(answer_as("me", query), std::pair(CommandResult::already_answered, std::string()));
+  EXPECT_EQ(answer_as("me", query), std::pair(CommandResult::already_responded, std::string()));
   EXPECT_EQ(answer_as("three", query), std::pair(CommandResult::not_hosted, std::string()));
 
   const Filters filters({"me"});
@@ -335,7 +335,7 @@ TEST(NameConflicts, AreReportedOnlyForHostedNames) {
   LoneNode node = node_with_origin();
   node.receive_message(Peer{.name = "me", .host = 66}.alive(3));
   node.receive_message(Peer{.name = "origin", .host = 67}.alive(3));
-  const std::vector<KeptEvent> conflicts = events_of<events::Conflict>(node);
+  const std::vector<CapturedEvent> conflicts = events_of<events::Conflict>(node);
   ASSERT_EQ(conflicts.size(), 1u);
   EXPECT_EQ(conflicts[0].name(), "me");
   EXPECT_EQ(conflicts[0].endpoint(), (Endpoint{IpAddress::v4(127, 0, 0, 66), 7946}));

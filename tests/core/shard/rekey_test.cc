@@ -53,7 +53,7 @@ Done do_command(AnyNode& node, Change change, const ByteVector& key) {
   node.command({.request_id = 9, .what = commands::ChangeKeys{.change = change, .key = key}});
   Done done{};
   std::size_t count = 0;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Done>()) continue;
     done = {kept.request_id(), kept.result(), kept.text()};
     ++count;
@@ -151,7 +151,8 @@ TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
     still.verify_incoming = false;
     return LoneNode(still);
   };
-  const auto teach = [](LoneNode& node, std::size_t first, std::size_t end, std::uint32_t inc) {
+  const auto add_members = [](LoneNode& node, std::size_t first, std::size_t end,
+                              std::uint32_t inc) {
     for (std::size_t i = first; i < end; ++i) {
       const std::string name = "member-" + std::to_string(i);
       node.receive_message(Peer{.name = name, .host = 7}.alive(inc));
@@ -159,16 +160,16 @@ TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
     node.take_events();
   };
   LoneNode changing = filled(options), fixed = filled(other);
-  teach(changing, 0, 5'000, 1);
-  teach(fixed, 0, 5'000, 1);
+  add_members(changing, 0, 5'000, 1);
+  add_members(fixed, 0, 5'000, 1);
   const std::uint64_t before = changing.stats().digest_root;
   EXPECT_NE(before, fixed.stats().digest_root);
   EXPECT_EQ(do_command(changing, Change::use, two), done_ok());
   EXPECT_LT(changing.stats().digest_count, 5'001u) << "the digest is rebuilt in batches";
   // Change rows on both sides of the rebuild position, and add new rows.
   for (LoneNode* node : {&changing, &fixed}) {
-    teach(*node, 0, 10, 2);
-    teach(*node, 4'900, 5'050, 2);
+    add_members(*node, 0, 10, 2);
+    add_members(*node, 4'900, 5'050, 2);
   }
   changing.advance(milliseconds(20));
   fixed.advance(milliseconds(20));

@@ -25,7 +25,7 @@ TEST(SwimStart, ReportsItselfAsJoined) {
 // The node relayed hundreds of indirect pings that got no ack, so all nacks are due at once.
 TEST(Poll, PingIsAckedWhileManyTimersAreDue) {
   constexpr std::uint32_t asked = 900;
-  constexpr std::uint32_t portion = 100;
+  constexpr std::uint32_t batch_max = 100;
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.relays_max = 1'024;
   options.swim.gossip_interval = Duration::zero();
@@ -49,16 +49,16 @@ TEST(Poll, PingIsAckedWhileManyTimersAreDue) {
     nacks = node.poll().tx_count;
   }
   EXPECT_GT(nacks, 0u);
-  EXPECT_LE(nacks, portion);
-  std::uint32_t turns = 0;
-  for (; nacks < asked; ++turns) {
-    ASSERT_LT(turns, asked);
+  EXPECT_LE(nacks, batch_max);
+  std::uint32_t polls = 0;
+  for (; nacks < asked; ++polls) {
+    ASSERT_LT(polls, asked);
     const std::uint32_t filled = node.poll(0, std::span(&datagram, 1)).tx_count;
     ASSERT_GE(filled, 1u);
-    EXPECT_LE(filled, 1 + portion);
+    EXPECT_LE(filled, 1 + batch_max);
     nacks += filled - 1;
   }
-  EXPECT_EQ(node.stats().counters.pings_answered, turns);
+  EXPECT_EQ(node.stats().counters.pings_answered, polls);
 }
 
 }  // namespace

@@ -60,7 +60,7 @@ TEST_P(Shards, EachMemberIsOwnedByOneShard) {
   EXPECT_EQ(stats.members_alive, peers + 1);
   EXPECT_EQ(stats.nodes, peers + 1);
   std::multiset<std::string> joined;
-  for (const KeptEvent& kept : node_.take_events()) {
+  for (const CapturedEvent& kept : node_.take_events()) {
     if (kept.is(MemberEventKind::join)) joined.insert(kept.name());
   }
   EXPECT_EQ(joined.size(), peers + 1);
@@ -109,7 +109,7 @@ TEST_P(Shards, UseRelaysFromAllShardsAndFailUnresponsiveMember) {
         }
       }
     }
-    for (const KeptEvent& kept : node_.take_events()) {
+    for (const CapturedEvent& kept : node_.take_events()) {
       failed |= kept.is(MemberEventKind::failed) && kept.name() == "peer7";
     }
   }
@@ -152,14 +152,14 @@ TEST_P(Shards, GossipOfOneRoundGoesToDifferentMembers) {
     node.take_packets();
     node.command({.request_id = 9, .what = commands::Leave{}});
     node.advance(seconds(3));
-    std::map<Endpoint, std::size_t> told;
+    std::map<Endpoint, std::size_t> dead_counts;
     for (const SentPacket& packet : node.take_packets()) {
       for (const ByteVector& message : packet.messages) {
-        told[packet.to] += message.front() == static_cast<std::byte>(MessageType::dead);
+        dead_counts[packet.to] += message.front() == static_cast<std::byte>(MessageType::dead);
       }
     }
-    ASSERT_EQ(told.size(), 2u) << seed;
-    for (const auto& [to, times] : told) EXPECT_EQ(times, 2u) << "seed " << seed;
+    ASSERT_EQ(dead_counts.size(), 2u) << seed;
+    for (const auto& [to, times] : dead_counts) EXPECT_EQ(times, 2u) << "seed " << seed;
   }
 }
 
@@ -178,7 +178,7 @@ TEST_P(Shards, DeliverAUserEventOnce) {
         shard, user_datagram(UserEvent{.time = LamportTime{1}, .name = "deploy", .payload = {}}));
   }
   std::size_t seen = 0;
-  for (const KeptEvent& kept : node_.take_events()) {
+  for (const CapturedEvent& kept : node_.take_events()) {
     seen += kept.is<events::User>() && kept.name() == "deploy";
   }
   EXPECT_EQ(seen, 1u);
@@ -190,7 +190,7 @@ TEST_P(Shards, AddAndRemoveHostedMembersAtRunTime) {
   std::uint64_t request_id = 100;
   const auto answers = [&] {
     std::vector<CommandResult> results;
-    for (const KeptEvent& kept : node_.take_events()) {
+    for (const CapturedEvent& kept : node_.take_events()) {
       if (kept.is<events::Done>()) results.push_back(kept.result());
     }
     return results;
@@ -251,25 +251,25 @@ TEST_P(Shards, LeaveWithHundredsOfHostedMembers) {
   options.capacity.hosted_max = 1'024;
   options.swim.probe_interval = Duration::zero();
   HandNode node(options);
-  const auto take_in = [&](std::string_view name) {
+  const auto host_one = [&](std::string_view name) {
     ASSERT_TRUE(
         node.command({.what = commands::Host{.advertise = options.advertise, .name = name}}));
-    node.turn_all();
+    node.poll_all();
   };
-  for (std::uint32_t i = 1; i < many; ++i) take_in("hosted" + std::to_string(i));
-  node.turn_all(50);
+  for (std::uint32_t i = 1; i < many; ++i) host_one("hosted" + std::to_string(i));
+  node.poll_all(50);
   node.drain();
   ASSERT_EQ(node.stats().members, many);
   ASSERT_TRUE(node.command({.request_id = 5, .what = commands::Leave{}}));
-  node.turn_all();
-  take_in("late");
+  node.poll_all();
+  host_one("late");
   for (int i = 0; i < 300; ++i) {
     node.pass(std::chrono::milliseconds(100));
-    node.turn_all(10);
+    node.poll_all(10);
     node.drain();
   }
   std::size_t answers = 0;
-  for (const KeptEvent& kept : node.events()) {
+  for (const CapturedEvent& kept : node.events()) {
     if (!kept.is<events::Done>()) continue;
     ++answers;
     EXPECT_EQ(kept.request_id(), 5u);

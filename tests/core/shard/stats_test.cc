@@ -20,16 +20,16 @@ TEST_P(GatherStats, AllConcurrentRequestsComplete) {
   options.capacity.members_max = 256;
   options.capacity.event_ring_bytes = 32u << 10;
   HandNode node(options);
-  node.turn_all(10);
+  node.poll_all(10);
   for (std::uint64_t request_id = 1; request_id <= asked; ++request_id) {
     ASSERT_TRUE(node.command({.request_id = request_id, .what = commands::Stats{}}));
   }
   for (int i = 0; i < 200; ++i) {
-    node.turn_all(20);
+    node.poll_all(20);
     node.drain();
   }
   std::set<std::uint64_t> answered;
-  for (const KeptEvent& kept : node.events()) {
+  for (const CapturedEvent& kept : node.events()) {
     if (!kept.is<events::Stats>()) continue;
     answered.insert(kept.request_id());
     EXPECT_EQ(kept.stats().members, 1u);

@@ -91,7 +91,7 @@ class UntrustedSenders : public testing::Test {
 };
 
 // Returns requests whose responses are many times their size.
-std::vector<ByteVector> questions(SyncCookie cookie) {
+std::vector<ByteVector> amplifying_requests(SyncCookie cookie) {
   const SyncHeader header{.exchange = ExchangeId{7}, .from_responder = false, .cookie = cookie};
   std::vector<ByteVector> all;
   const auto add = [&](const auto& message) {
@@ -100,9 +100,9 @@ std::vector<ByteVector> questions(SyncCookie cookie) {
     encode(header, message, out);
     all.push_back(to_vector(out.written()));
   };
-  add(SyncCellsWanted{.first = 0, .count = 4096});
-  add(SyncRangeWanted{.first_bucket = 0, .buckets = 4096, .page = 0});
-  add(SyncRangeWanted{.first_bucket = 0, .buckets = 4096, .page = 63});
+  add(SyncCodedSymbolsRequest{.first = 0, .count = 4096});
+  add(SyncRangeRequest{.first_bucket = 0, .buckets = 4096, .page = 0});
+  add(SyncRangeRequest{.first_bucket = 0, .buckets = 4096, .page = 63});
   const std::array<std::byte, 512> sums{};
   add(SyncDigest{.root = 1, .count = 1, .fold_log2 = 9, .sums = sums});
   add(SyncFinished{.serial = 1});
@@ -110,17 +110,17 @@ std::vector<ByteVector> questions(SyncCookie cookie) {
 }
 
 TEST_F(UntrustedSenders, DigestRequestsRequireCookie) {
-  for (const ByteVector& question : questions(SyncCookie{})) {
-    EXPECT_EQ(sent_for(question).packets, 0u);
+  for (const ByteVector& request : amplifying_requests(SyncCookie{})) {
+    EXPECT_EQ(sent_for(request).packets, 0u);
   }
   EXPECT_EQ(node_.stats().counters.syncs_refused, 5u);
   // A cookie is valid only from the address to which it was sent.
   const SyncCookie cookie = cookie_of(node_, untrusted);
   const Endpoint victim{IpAddress::v4(203, 0, 113, 6), 53};
   EXPECT_NE(cookie_of(node_, victim), cookie);
-  for (const ByteVector& question : questions(cookie)) {
-    EXPECT_GT(sent_for(question).packets, 0u);
-    EXPECT_EQ(sent_for(question, victim).packets, 0u);
+  for (const ByteVector& request : amplifying_requests(cookie)) {
+    EXPECT_GT(sent_for(request).packets, 0u);
+    EXPECT_EQ(sent_for(request, victim).packets, 0u);
   }
 }
 

@@ -85,7 +85,7 @@ Outcome feed(Stream& stream, Bytes input, NextSize&& next_size) {
     input = input.subspan(piece.size());
     progress = stream.inbound.feed(piece, sink);
   }
-  return {text_of(progress), !progress && stream.inbound.answer_with_error(),
+  return {text_of(progress), !progress && stream.inbound.needs_error_response(),
           to_hex(sink.collected())};
 }
 
@@ -136,7 +136,7 @@ TEST(InboundStream, DetectsEarlyCloseWithoutErrorResponse) {
       ASSERT_EQ(outcome.end, "more") << size;
       const auto finished = stream.inbound.finish();
       ASSERT_EQ(finished.has_value(), size == 0) << size;
-      ASSERT_FALSE(stream.inbound.answer_with_error());
+      ASSERT_FALSE(stream.inbound.needs_error_response());
     }
     stream.inbound.reset(!packet.is_reply);
     feed(stream, packet.bytes, [] { return 50u; });

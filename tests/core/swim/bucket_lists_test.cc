@@ -43,9 +43,9 @@ TEST(BucketLists, ForEachVisitsExactlyTheRowsInRange) {
     std::vector<int> seen(rows, 0);
     for (const Slot slot : listed(first, count)) ++seen[index_of(slot)];
     for (std::uint32_t i = 0; i < rows; ++i) {
-      const bool wanted =
+      const bool expected =
           kept[i] && to_number(*kept[i]) >= first && to_number(*kept[i]) < first + count;
-      ASSERT_EQ(seen[i], wanted ? 1 : 0) << i;
+      ASSERT_EQ(seen[i], expected ? 1 : 0) << i;
     }
     ASSERT_EQ(listed(0, bucket_count), listed(0, bucket_count));
   }

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint32_t known_members = 3'000;
 
-struct KnownOfThousands {
+struct KnownAlivesFixture {
   test::ArenaBlock block{KnownAlives::footprint(known_members)};
   KnownAlives known{block.arena(), known_members, HashKey(5)};
 };
@@ -23,7 +23,7 @@ std::string message(std::uint32_t member, std::uint32_t incarnation) {
 }
 
 TEST(KnownAlives, RetainsLatestMessageOfMostMembers) {
-  KnownOfThousands table;
+  KnownAlivesFixture table;
   const auto contains = [&](std::uint32_t member, std::uint32_t incarnation) {
     const std::string bytes = message(member, incarnation);
     return table.known.contains(hash_name(subject(member)), table.known.sum_of(as_bytes(bytes)));

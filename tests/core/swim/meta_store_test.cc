@@ -53,13 +53,13 @@ TEST(MetaStore, StoresEqualBytesOnce) {
 TEST(MetaStore, FullBucketStoresUnsharedCopy) {
   Store s(1, 100'000);  // one bucket
   std::vector<SlabRef> first;
-  for (std::size_t i = 0; i < MetaStore::places_per_bucket; ++i) {
+  for (std::size_t i = 0; i < MetaStore::entries_per_bucket; ++i) {
     first.push_back(s.put("meta " + std::to_string(i)).value());
   }
   const SlabRef own = s.put("one too many").value();
   const SlabRef copy = s.put("one too many").value();
   EXPECT_NE(own, copy);
-  EXPECT_EQ(s.metas.shared_count(), MetaStore::places_per_bucket);
+  EXPECT_EQ(s.metas.shared_count(), MetaStore::entries_per_bucket);
   for (std::size_t i = 0; i < first.size(); ++i) {
     EXPECT_EQ(s.put("meta " + std::to_string(i)), first[i]);
   }

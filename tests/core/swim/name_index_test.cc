@@ -94,8 +94,8 @@ TEST(NameIndex, ErasingAllEntriesClearsOverflowCounts) {
 // The worst lookup cost, in groups read and names compared, while adversarial names are inserted
 // into an index with four times the required capacity.
 struct Search {
-  std::uint32_t groups_most = 0;
-  std::uint32_t compared_most = 0;
+  std::uint32_t groups_max = 0;
+  std::uint32_t compared_max = 0;
 };
 Search search_among(std::span<const std::string> names) {
   const auto entries_max = static_cast<std::uint32_t>(4 * names.size());
@@ -107,8 +107,8 @@ Search search_among(std::span<const std::string> names) {
     std::uint32_t compared = 0;
     EXPECT_EQ(index.find(hash, names[i], [&](const NameIndex::Entry&) { return ++compared == 0; }),
               no_slot);
-    search.groups_most = std::max(search.groups_most, index.groups_read(hash, names[i]));
-    search.compared_most = std::max(search.compared_most, compared);
+    search.groups_max = std::max(search.groups_max, index.groups_read(hash, names[i]));
+    search.compared_max = std::max(search.compared_max, compared);
     index.insert(hash, names[i], {.slot = Slot{i}, .name = SlabRef{1}});
   }
   return search;
@@ -121,8 +121,8 @@ TEST(NameIndex, NamesInAdjacentBucketsDoNotCluster) {
     if (to_number(hash_name(name)) >> (64 - 8) == 0) names.push_back(name);
   }
   const Search search = search_among(names);
-  EXPECT_LE(search.groups_most, 3u);
-  EXPECT_LE(search.compared_most, 4u);
+  EXPECT_LE(search.groups_max, 3u);
+  EXPECT_LE(search.compared_max, 4u);
 }
 
 // XXH3 XORs the first eight bytes with a constant and multiplies them by the next eight. If a name
@@ -137,8 +137,8 @@ TEST(NameIndex, NamesWithEqualHashDoNotCluster) {
     names.push_back(name);
   }
   const Search search = search_among(names);
-  EXPECT_LE(search.groups_most, 4u);
-  EXPECT_LE(search.compared_most, NameIndex::tags_per_group + 4u);
+  EXPECT_LE(search.groups_max, 4u);
+  EXPECT_LE(search.compared_max, NameIndex::tags_per_group + 4u);
 }
 
 TEST(NameIndexDeath, ErasingAbsentEntryAborts) {

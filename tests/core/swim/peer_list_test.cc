@@ -24,19 +24,19 @@ struct Peers {
   PeerList list;
 };
 
-constexpr auto nobody = [](Slot) { return false; };
+constexpr auto exclude_none = [](Slot) { return false; };
 
 TEST(PeerList, InsertPicksUniformEarlierPosition) {
   Rng rng(1);
-  std::array<int, 4> place{};
+  std::array<int, 4> position{};
   for (int round = 0; round < 8000; ++round) {
     Peers peers(4);
     peers.fill(rng, 4);
     // The new member is swapped with one of the three before it, so it is never last.
-    for (std::uint32_t i = 0; i < 4; ++i) place.at(i) += peers.list.at(i) == Slot{3} ? 1 : 0;
+    for (std::uint32_t i = 0; i < 4; ++i) position.at(i) += peers.list.at(i) == Slot{3} ? 1 : 0;
   }
-  for (std::size_t i = 0; i < 3; ++i) EXPECT_NEAR(place[i], 8000 / 3, 250);
-  EXPECT_EQ(place[3], 0);
+  for (std::size_t i = 0; i < 3; ++i) EXPECT_NEAR(position[i], 8000 / 3, 250);
+  EXPECT_EQ(position[3], 0);
 }
 
 TEST(PeerList, SweepRemovesMembersInBatches) {
@@ -48,17 +48,17 @@ TEST(PeerList, SweepRemovesMembersInBatches) {
     EXPECT_FALSE(peers.list.sweeping());
     EXPECT_EQ(peers.list.sweep(budget, odd), 0u) << "no sweep has started";
     peers.list.start_sweep();
-    std::uint32_t removed = 0, asked = 0, portions = 0;
+    std::uint32_t removed = 0, calls_made = 0, batches = 0;
     while (peers.list.sweeping()) {
-      ++portions;
+      ++batches;
       removed += peers.list.sweep(budget, [&](Slot slot) {
-        ++asked;
+        ++calls_made;
         return odd(slot);
       });
     }
     EXPECT_EQ(removed, 50u);
-    EXPECT_EQ(asked, 100u);
-    EXPECT_EQ(portions, (100 + budget - 1) / budget);
+    EXPECT_EQ(calls_made, 100u);
+    EXPECT_EQ(batches, (100 + budget - 1) / budget);
     std::set<Slot> left(peers.list.all().begin(), peers.list.all().end());
     EXPECT_EQ(left.size(), 50u);
     EXPECT_EQ(peers.list.size(), 50u);
@@ -78,7 +78,7 @@ TEST(PeerList, SamplesAreDistinctEligibleAndUniform) {
     Peers peers(members);
     peers.fill(rng, members);
     const auto excluded = [&](Slot slot) { return slot == Slot{0}; };
-    std::map<std::uint32_t, int> drawn;
+    std::map<std::uint32_t, int> times_sampled;
     std::size_t total = 0;
     constexpr int rounds = 4000;
     for (int round = 0; round < rounds; ++round) {
@@ -87,7 +87,7 @@ TEST(PeerList, SamplesAreDistinctEligibleAndUniform) {
       std::set<Slot> distinct(out.begin(), out.begin() + static_cast<long>(found));
       ASSERT_EQ(distinct.size(), found);
       ASSERT_FALSE(distinct.contains(Slot{0}));
-      for (const Slot slot : distinct) ++drawn[to_number(slot)];
+      for (const Slot slot : distinct) ++times_sampled[to_number(slot)];
       total += found;
     }
     if (members < 9) {
@@ -95,9 +95,9 @@ TEST(PeerList, SamplesAreDistinctEligibleAndUniform) {
     } else {
       EXPECT_GT(total, rounds * 299u / 100);
     }
-    EXPECT_EQ(drawn.size(), members - 1);
+    EXPECT_EQ(times_sampled.size(), members - 1);
     const double expected = static_cast<double>(total) / (members - 1);
-    for (const auto& [slot, count] : drawn) {
+    for (const auto& [slot, count] : times_sampled) {
       EXPECT_NEAR(count, expected, 6 * std::sqrt(expected)) << members << " " << slot;
     }
   }
@@ -107,17 +107,17 @@ TEST(PeerList, SampleIsEmptyWhenAllAreExcluded) {
   Rng rng(5);
   Peers peers(100);
   std::array<Slot, 3> out{};
-  EXPECT_EQ(peers.list.sample(rng, out, nobody), 0u);
+  EXPECT_EQ(peers.list.sample(rng, out, exclude_none), 0u);
   peers.fill(rng, 100);
-  int asked = 0;
+  int calls_made = 0;
   EXPECT_EQ(peers.list.sample(rng, out,
                               [&](Slot) {
-                                ++asked;
+                                ++calls_made;
                                 return true;
                               }),
             0u);
-  EXPECT_EQ(asked, 400) << "three picks per member, then one pass over the short list";
-  EXPECT_EQ(peers.list.sample(rng, {}, nobody), 0u);
+  EXPECT_EQ(calls_made, 400) << "three picks per member, then one pass over the short list";
+  EXPECT_EQ(peers.list.sample(rng, {}, exclude_none), 0u);
 }
 
 TEST(PeerList, SampleAttemptsAreBoundedForLongList) {
@@ -125,10 +125,10 @@ TEST(PeerList, SampleAttemptsAreBoundedForLongList) {
   Peers peers(20'000);
   peers.fill(rng, 20'000);
   std::array<Slot, 3> out{};
-  std::uint32_t asked = 0;
-  const auto count_and_exclude = [&](Slot) { return ++asked > 0; };
+  std::uint32_t calls_made = 0;
+  const auto count_and_exclude = [&](Slot) { return ++calls_made > 0; };
   EXPECT_EQ(peers.list.sample(rng, out, count_and_exclude), 0u);
-  EXPECT_EQ(asked, PeerList::draws_max);
+  EXPECT_EQ(calls_made, PeerList::sample_attempts_max);
 }
 
 TEST(PeerList, AllocatesNothing) {
@@ -137,9 +137,9 @@ TEST(PeerList, AllocatesNothing) {
   std::array<Slot, 64> out{};
   const test::AllocationCounter allocations;
   peers.fill(rng, 100);
-  peers.list.sample(rng, out, nobody);
-  peers.list.sample(rng, std::span(out).first(3), nobody);
-  peers.list.next(rng, nobody, [] {});
+  peers.list.sample(rng, out, exclude_none);
+  peers.list.sample(rng, std::span(out).first(3), exclude_none);
+  peers.list.next(rng, exclude_none, [] {});
   peers.list.start_sweep();
   peers.list.sweep(100, [](Slot) { return true; });
   EXPECT_EQ(allocations.count(), 0u);
@@ -177,7 +177,7 @@ TEST(PeerListProbeOrder, EveryOrderIsEquallyLikely) {
   for (int round = 0; round < rounds; ++round) {
     std::vector<Slot> order;
     // The wrap uses one of a call's four checks, but the next check always finds a member.
-    for (int i = 0; i < 4; ++i) order.push_back(peers.list.next(rng, nobody, [] {}).value());
+    for (int i = 0; i < 4; ++i) order.push_back(peers.list.next(rng, exclude_none, [] {}).value());
     ++orders[order];
   }
   EXPECT_EQ(orders.size(), 24u);
@@ -188,19 +188,19 @@ TEST(PeerListProbeOrder, WrapCountsAsOneCheckAndCallStopsAfterOneRound) {
   Rng rng(8);
   Peers peers(4);
   int wraps = 0, skips = 0;
-  const auto encode_envelope = [&] { ++wraps; };
+  const auto on_wrap = [&] { ++wraps; };
   const auto skip_all = [&](Slot) {
     ++skips;
     return true;
   };
-  EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
+  EXPECT_FALSE(peers.list.next(rng, skip_all, on_wrap));
   EXPECT_EQ(wraps, 0);
   peers.fill(rng, 4);
-  EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
+  EXPECT_FALSE(peers.list.next(rng, skip_all, on_wrap));
   EXPECT_EQ(skips, 4);
   EXPECT_EQ(wraps, 0);
   // The round is now complete, so the wrap uses one of the four checks.
-  EXPECT_FALSE(peers.list.next(rng, skip_all, encode_envelope));
+  EXPECT_FALSE(peers.list.next(rng, skip_all, on_wrap));
   EXPECT_EQ(wraps, 1);
   EXPECT_EQ(skips, 7);
 }
@@ -222,37 +222,37 @@ TEST(PeerListProbeOrder, HandlesWrapThatRemovesAllMembers) {
   Rng rng(9);
   Peers peers(3);
   peers.fill(rng, 3);
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(peers.list.next(rng, nobody, [] {}));
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(peers.list.next(rng, exclude_none, [] {}));
   const auto reap = [&] {
     peers.list.start_sweep();
     peers.list.sweep(3, [](Slot) { return true; });
   };
-  EXPECT_FALSE(peers.list.next(rng, nobody, reap));
+  EXPECT_FALSE(peers.list.next(rng, exclude_none, reap));
   EXPECT_TRUE(peers.list.empty());
 }
 
 // Covers every subset of removed members and every point in the round at which the sweep can run.
 TEST(PeerListProbeOrder, SweepNeitherSkipsNorRepeatsMembers) {
-  for (std::uint32_t turns_before = 0; turns_before <= 8; ++turns_before) {
+  for (std::uint32_t visits_before = 0; visits_before <= 8; ++visits_before) {
     for (std::uint32_t gone = 0; gone < 256; ++gone) {
       Rng rng(gone);
       Peers peers(8);
       peers.fill(rng, 8);
       const auto is_gone = [&](Slot slot) { return (gone >> to_number(slot) & 1) != 0; };
-      std::map<Slot, int> turns;
-      for (std::uint32_t i = 0; i < turns_before; ++i) {
-        ++turns[peers.list.next(rng, nobody, [] {}).value()];
+      std::map<Slot, int> visits;
+      for (std::uint32_t i = 0; i < visits_before; ++i) {
+        ++visits[peers.list.next(rng, exclude_none, [] {}).value()];
       }
       peers.list.start_sweep();
       while (peers.list.sweeping()) peers.list.sweep(3, is_gone);
-      while (peers.list.turns_had() < peers.list.size()) {
-        const Slot slot = peers.list.next(rng, nobody, [] {}).value();
+      while (peers.list.visited() < peers.list.size()) {
+        const Slot slot = peers.list.next(rng, exclude_none, [] {}).value();
         ASSERT_FALSE(is_gone(slot));
-        ++turns[slot];
+        ++visits[slot];
       }
       for (std::uint32_t i = 0; i < 8; ++i) {
         if (!is_gone(Slot{i})) {
-          ASSERT_EQ(turns[Slot{i}], 1) << turns_before << " " << gone;
+          ASSERT_EQ(visits[Slot{i}], 1) << visits_before << " " << gone;
         }
       }
     }

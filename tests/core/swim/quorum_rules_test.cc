@@ -30,7 +30,7 @@ TEST(QuorumRules, ResultFollowsQuorumForEveryTally) {
 TEST(QuorumRules, InconclusiveWhenNoVoterResponds) {
   for (std::uint32_t voters = 1; voters <= voters_max; ++voters) {
     EXPECT_EQ(quorum_verdict({.voters = voters, .there = 0, .reached = false}),
-              QuorumResult::unclear);
+              QuorumResult::inconclusive);
   }
 }
 
@@ -42,20 +42,20 @@ TEST(QuorumRules, CountingSeparatesLossyTargetFromLossyNetwork) {
   // Sixteen voters with five requests each. The arguments are the network's and the target's loss
   // rate.
   const auto seen = [](double network, double own) {
-    const double way = 1 - network;
-    const double there_and_back = way * way;
+    const double one_way = 1 - network;
+    const double round_trip = one_way * one_way;
     return QuorumTally{
         .voters = 16,
         .there = 16,
         .questions = 80,
-        .replies = static_cast<std::uint32_t>(80 * there_and_back),
-        .answers = static_cast<std::uint32_t>(80 * there_and_back * there_and_back * (1 - own))};
+        .replies = static_cast<std::uint32_t>(80 * round_trip),
+        .answers = static_cast<std::uint32_t>(80 * round_trip * round_trip * (1 - own))};
   };
   for (const double network : {0.0, 0.05, 0.2}) {
-    EXPECT_EQ(weigh(seen(network, 0)), QuorumResult::alive) << network;
-    EXPECT_EQ(weigh(seen(network, 0.5)), QuorumResult::alive) << network;
-    EXPECT_EQ(weigh(seen(network, 0.8)), QuorumResult::lossy) << network;
-    EXPECT_EQ(weigh(seen(network, 1)), QuorumResult::gone) << network;
+    EXPECT_EQ(counted_quorum_verdict(seen(network, 0)), QuorumResult::alive) << network;
+    EXPECT_EQ(counted_quorum_verdict(seen(network, 0.5)), QuorumResult::alive) << network;
+    EXPECT_EQ(counted_quorum_verdict(seen(network, 0.8)), QuorumResult::lossy) << network;
+    EXPECT_EQ(counted_quorum_verdict(seen(network, 1)), QuorumResult::gone) << network;
   }
   // Fewer acks never turn the result into alive. Without a quorum it is inconclusive.
   for (std::uint32_t answers = 0; answers < 80; ++answers) {
@@ -63,11 +63,11 @@ TEST(QuorumRules, CountingSeparatesLossyTargetFromLossyNetwork) {
         .voters = 16, .there = 14, .questions = 80, .replies = 70, .answers = answers + 1};
     QuorumTally fewer = more;
     fewer.answers = answers;
-    if (weigh(more) != QuorumResult::alive) {
-      EXPECT_NE(weigh(fewer), QuorumResult::alive);
+    if (counted_quorum_verdict(more) != QuorumResult::alive) {
+      EXPECT_NE(counted_quorum_verdict(fewer), QuorumResult::alive);
     }
     fewer.there = 11;
-    EXPECT_EQ(weigh(fewer), QuorumResult::unclear);
+    EXPECT_EQ(counted_quorum_verdict(fewer), QuorumResult::inconclusive);
   }
 }
 

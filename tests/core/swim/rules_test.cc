@@ -57,13 +57,14 @@ TEST(Rules, DeadFollowsSection10_4) {
   for_every_known([&](Known known, Incarnation claimed) {
     for (const bool from_self : booleans)
       for (const bool leaving : booleans) {
-        const bool heard = known.exists && !(to_number(claimed) < to_number(known.incarnation));
+        const bool is_current =
+            known.exists && !(to_number(claimed) < to_number(known.incarnation));
         const bool was_up =
             known.state == MemberState::alive || known.state == MemberState::suspect;
         Verdict expected = Verdict::ignore;
-        if (heard && was_up) {
-          const bool about_us_and_staying = known.is_self && !leaving;
-          expected = about_us_and_staying ? Verdict::refute : Verdict::accept;
+        if (is_current && was_up) {
+          const bool local_and_staying = known.is_self && !leaving;
+          expected = local_and_staying ? Verdict::refute : Verdict::accept;
         }
         ASSERT_EQ(judge_dead(known, claimed, from_self, leaving), expected);
       }

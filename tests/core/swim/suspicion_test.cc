@@ -65,10 +65,10 @@ TEST(Suspicion, DeadlinesMatchFormula) {
     SuspicionFixture f(8);
     const SuspicionTiming timing{.min = 3s, .max = 18s, .confirmations_needed = needed};
     f.suspicions.start(member, start, timing, NameHash{0});
-    for (std::uint32_t heard = 1; heard <= needed; ++heard) {
+    for (std::uint32_t confirmed = 1; confirmed <= needed; ++confirmed) {
       const Duration timeout = suspicion_remaining(
-          {.confirmations = heard, .confirmations_needed = needed, .min = 3s, .max = 18s});
-      EXPECT_EQ(f.suspicions.confirm(member, start + 1s, NameHash{heard}), start + timeout);
+          {.confirmations = confirmed, .confirmations_needed = needed, .min = 3s, .max = 18s});
+      EXPECT_EQ(f.suspicions.confirm(member, start + 1s, NameHash{confirmed}), start + timeout);
     }
     EXPECT_FALSE(f.suspicions.confirm(member, start + 1s, NameHash{99}));
   }
@@ -78,9 +78,9 @@ TEST(Suspicion, ConfirmationsAreCappedAtMaximum) {
   SuspicionFixture f(8);
   f.suspicions.start(member, start, {.min = 1s, .max = 6s, .confirmations_needed = 50},
                      NameHash{0});
-  std::uint32_t heard = 0;
-  while (f.suspicions.confirm(member, start, NameHash{heard + 1})) ++heard;
-  EXPECT_EQ(heard, Suspicions::confirmers_max);
+  std::uint32_t confirmed = 0;
+  while (f.suspicions.confirm(member, start, NameHash{confirmed + 1})) ++confirmed;
+  EXPECT_EQ(confirmed, Suspicions::confirmers_max);
 }
 
 TEST(Suspicion, ForgetFreesRecordForReuse) {

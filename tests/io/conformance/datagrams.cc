@@ -282,7 +282,7 @@ TEST_P(DatagramConformance, AllocatesNothingPerDatagram) {
     }
     a.transport->datagrams().send(std::span(tx_buffers).first(lent));
     std::size_t received = 0;
-    const Instant give_up = MonotonicClock::now() + patience;
+    const Instant give_up = MonotonicClock::now() + io_test_timeout;
     while (received < lent && MonotonicClock::now() < give_up) {
       b.transport->wait(std::chrono::milliseconds(1));
       const std::size_t got = b.transport->datagrams().receive(burst);

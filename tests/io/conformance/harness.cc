@@ -44,7 +44,7 @@ TransportKind memory_kind() {
 }
 
 bool until(const std::function<bool()>& done, const std::function<void()>& step) {
-  const Instant give_up = MonotonicClock::now() + patience;
+  const Instant give_up = MonotonicClock::now() + io_test_timeout;
   while (!done()) {
     if (MonotonicClock::now() > give_up) return false;
     step();

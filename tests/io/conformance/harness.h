@@ -49,7 +49,7 @@ inline Endpoint loopback_v6() {
 
 // Upper bound for every wait. Expected events arrive within half of it, even on a machine that
 // starves the test of CPU for many seconds.
-constexpr Duration patience = std::chrono::seconds(60);
+constexpr Duration io_test_timeout = std::chrono::seconds(60);
 
 // Calls `step` until `done` returns true. Returns false if io_test_timeout elapses first.
 bool until(const std::function<bool()>& done, const std::function<void()>& step);
@@ -122,7 +122,8 @@ class Conformance : public testing::TestWithParam<TransportKind> {
   void open(Side& side, TransportOptions options = {.bind = loopback_v4()}) {
     // Extend the default linger time, so that a one-second stall of the test does not close
     // streams.
-    if (options.linger_max == TransportOptions().linger_max) options.linger_max = 6 * patience;
+    if (options.linger_max == TransportOptions().linger_max)
+      options.linger_max = 6 * io_test_timeout;
     TransportKind::Result result = GetParam().open(options);
     if (result.transport == nullptr) GTEST_SKIP() << result.skip;
     side.transport = std::move(result.transport);

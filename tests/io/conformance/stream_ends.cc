@@ -26,7 +26,7 @@ TEST_P(StreamConformance, RejectedConnectIsNotReportedAfterClose) {
   a.connect(StreamId{2}, b.transport->bound());
   a.close(StreamId{2});
   ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::connected) == 1; }));
-  expect_silence();
+  expect_no_events();
   EXPECT_EQ(a.seen.events.size(), 1U);
 }
 
@@ -43,7 +43,7 @@ TEST_P(StreamConformance, FinishBeforeConnectClosesBothSides) {
 
 TEST_P(StreamConformance, DeliversInputWhileClosedStreamsDiscardTheirs) {
   OPEN(a);
-  OPEN(b, {.bind = loopback_v4(), .linger_max = 6 * patience});
+  OPEN(b, {.bind = loopback_v4(), .linger_max = 6 * io_test_timeout});
   constexpr std::uint32_t last = 19;
   for (std::uint32_t i = 0; i <= last; ++i) a.connect(StreamId{i}, b.transport->bound());
   ASSERT_TRUE(poll_until([&] {
@@ -52,17 +52,17 @@ TEST_P(StreamConformance, DeliversInputWhileClosedStreamsDiscardTheirs) {
   a.write(StreamId{last}, "read");
   ASSERT_TRUE(poll_until(
       [&] { return b.seen.count(Kind::readable) == 1 && a.seen.count(Kind::written) == 1; }));
-  const StreamId heard = b.seen.first(Kind::readable).stream;
+  const StreamId kept_open = b.seen.first(Kind::readable).stream;
   for (const SeenEvent& event : std::vector(b.seen.events)) {
-    if (event.kind == Kind::accepted && event.stream != heard) b.close(event.stream);
+    if (event.kind == Kind::accepted && event.stream != kept_open) b.close(event.stream);
   }
   // a has not polled since b closed the other streams.
   for (std::uint32_t i = 0; i <= last; ++i) a.write(StreamId{i}, " me");
   // Discarded input may occupy the transport's buffers only briefly.
   const Instant before = MonotonicClock::now();
-  ASSERT_TRUE(
-      until([&] { return b.seen.bytes_of(heard) == "read me"; }, [&] { b.poll_once(patience); }));
-  EXPECT_LT(MonotonicClock::now() - before, patience / 2);
+  ASSERT_TRUE(until([&] { return b.seen.bytes_of(kept_open) == "read me"; },
+                    [&] { b.poll_once(io_test_timeout); }));
+  EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
 }
 
 TEST_P(StreamConformance, InputBeforeResetIsDelivered) {

@@ -20,15 +20,15 @@ TEST_P(StreamConformance, CarriesBytesBothWays) {
   OPEN_PAIR({.bind = usual});
   EXPECT_TRUE(is_accepted(accepted));
   EXPECT_EQ(b.seen.first(Kind::accepted).peer.address, usual.address);
-  const std::string question = "state?", answer = pattern(100'000);
-  a.write(dialled, question);
-  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == question; }));
+  const std::string request = "state?", response = pattern(100'000);
+  a.write(dialled, request);
+  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == request; }));
   ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::written) == 1; }));
-  b.write(accepted, answer);
-  ASSERT_TRUE(poll_until([&] { return a.seen.bytes_of(dialled).size() == answer.size(); }));
-  EXPECT_EQ(a.seen.bytes_of(dialled), answer);
+  b.write(accepted, response);
+  ASSERT_TRUE(poll_until([&] { return a.seen.bytes_of(dialled).size() == response.size(); }));
+  EXPECT_EQ(a.seen.bytes_of(dialled), response);
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::written) == 1; }));
-  expect_silence();
+  expect_no_events();
 }
 
 TEST_P(StreamConformance, CarriesBytesOverIpv6) {
@@ -40,22 +40,22 @@ TEST_P(StreamConformance, CarriesBytesOverIpv6) {
 
 TEST_P(StreamConformance, ReportsARefusedConnect) {
   OPEN(a);  // open first, or a could be assigned the port that is freed below
-  Endpoint nobody;
+  Endpoint unbound;
   {
     Side gone;
     OPEN(gone);
-    nobody = gone.transport->bound();
+    unbound = gone.transport->bound();
     gone.poll_once();
     gone.transport->leave();
   }
-  a.connect(dialled, nobody);
+  a.connect(dialled, unbound);
   ASSERT_TRUE(until([&] { return !a.seen.events.empty(); }, [&] { a.poll_once(); }));
   ASSERT_EQ(a.seen.events.size(), 1U);
   EXPECT_EQ(a.seen.events[0].kind, Kind::failed);
   EXPECT_EQ(a.seen.events[0].stream, dialled);
   EXPECT_EQ(a.seen.events[0].error_number, ECONNREFUSED);
   // The id is free again.
-  a.connect(dialled, nobody);
+  a.connect(dialled, unbound);
   ASSERT_TRUE(until([&] { return a.seen.events.size() == 2; }, [&] { a.poll_once(); }));
 }
 
@@ -112,7 +112,7 @@ TEST_P(StreamConformance, FinishSendsPendingWriteThenFin) {
   // The `closed` event freed the stream at a, which also ends it at b.
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(b.seen.count(Kind::written), 1U);
-  expect_silence();
+  expect_no_events();
 }
 
 TEST_P(StreamConformance, PeerCanRespondAfterFinish) {
@@ -120,26 +120,26 @@ TEST_P(StreamConformance, PeerCanRespondAfterFinish) {
   a.write(dialled, "question");
   a.finish(dialled);
   ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == "question"; }));
-  const std::string answer = pattern(200'000);
+  const std::string response = pattern(200'000);
   // b must report `closed` only after its response is written.
-  b.write(accepted, answer);
+  b.write(accepted, response);
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
   ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
-  EXPECT_EQ(a.seen.bytes_of(dialled), answer);
+  EXPECT_EQ(a.seen.bytes_of(dialled), response);
 }
 
 TEST_P(StreamConformance, CloseWithUnreadInputPreservesWrittenBytes) {
   OPEN_PAIR();
   // b has not read all of a's bytes when it closes: a plain close would reset the connection.
-  const std::string answer = pattern(60'000);
+  const std::string response = pattern(60'000);
   a.write(dialled, pattern(100'000));
   ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::written) == 1; }));
-  b.write(accepted, answer);
+  b.write(accepted, response);
   ASSERT_TRUE(until([&] { return b.seen.count(Kind::written) == 1; }, [&] { b.poll_once(); }));
   b.close(accepted);
   const std::size_t at_close = b.seen.events.size();
   ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
-  EXPECT_EQ(a.seen.bytes_of(dialled), answer);
+  EXPECT_EQ(a.seen.bytes_of(dialled), response);
   EXPECT_EQ(a.seen.count(Kind::failed), 0U);
   for (int i = 0; i < 20; ++i) poll_once();
   EXPECT_EQ(b.seen.events.size(), at_close);  // no events after close
@@ -198,7 +198,7 @@ TEST_P(StreamConformance, OperationsOnEndedStreamAreIgnored) {
   a.write(dialled, "late");
   b.write(accepted, "late");
   b.close(accepted);
-  expect_silence();
+  expect_no_events();
 }
 
 TEST_P(StreamConformance, AcceptedIdIsNotReusedImmediately) {
@@ -256,15 +256,15 @@ TEST_P(StreamConformance, LongLivedStreamDoesNotCountAgainstLimit) {
   OPEN(b, {.bind = loopback_v4(), .streams_max = 1});
   a.connect(StreamId{1}, b.transport->bound());
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 1; }));
-  const StreamId lasting = b.seen.first(Kind::accepted).stream;
-  b.keep(lasting);
+  const StreamId long_lived = b.seen.first(Kind::accepted).stream;
+  b.keep(long_lived);
   a.keep(StreamId{1});
   a.connect(StreamId{2}, b.transport->bound());
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::accepted) == 2; }));
   a.write(StreamId{1}, "still there");
-  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(lasting) == "still there"; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(long_lived) == "still there"; }));
   a.close(StreamId{1});
-  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed, lasting) == 1; }));
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed, long_lived) == 1; }));
 }
 
 TEST_P(StreamConformance, DialsBeyondTheLimitFail) {
@@ -285,7 +285,7 @@ TEST_P(StreamConformance, FinishedStreamClosesAfterLingerMaxWithoutPeerFin) {
   const Instant before = MonotonicClock::now();
   ASSERT_TRUE(until([&] { return b.seen.count(Kind::closed) == 1; },
                     [&] { b.poll_once(std::chrono::milliseconds(500)); }));
-  EXPECT_LT(MonotonicClock::now() - before, patience / 2);
+  EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
 }
 
 TEST_P(StreamConformance, SurvivesAThousandShortStreams) {

@@ -26,7 +26,7 @@ class StreamConformance : public Conformance {
     return until(done, [&] { poll_once(); });
   }
   // Polls both sides 20 times and expects no new events.
-  void expect_silence() {
+  void expect_no_events() {
     const std::size_t before = a.seen.events.size() + b.seen.events.size();
     for (int i = 0; i < 20; ++i) poll_once();
     EXPECT_EQ(a.seen.events.size() + b.seen.events.size(), before);

@@ -16,7 +16,7 @@ TEST_P(WaitConformance, ReturnsAfterTimeout) {
   for (int i = 0; i < 5; ++i) a.transport->wait(milliseconds(20));
   const Duration took = MonotonicClock::now() - before;
   EXPECT_GE(took, milliseconds(70));
-  EXPECT_LT(took, patience / 2);
+  EXPECT_LT(took, io_test_timeout / 2);
 }
 
 TEST_P(WaitConformance, DoesNotSleepForZeroOrNegativeTimeout) {
@@ -36,11 +36,11 @@ TEST_P(WaitConformance, DoesNotSleepForZeroOrNegativeTimeout) {
 TEST_P(WaitConformance, AWakeBeforeTheWaitIsNotLost) {
   Side a;
   OPEN(a);
-  for (const Duration at_most : {patience, Duration::max()}) {
+  for (const Duration at_most : {io_test_timeout, Duration::max()}) {
     a.transport->wake();
     const Instant before = MonotonicClock::now();
     a.transport->wait(at_most);
-    EXPECT_LT(MonotonicClock::now() - before, patience / 2);
+    EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
   }
 }
 
@@ -54,8 +54,8 @@ TEST_P(WaitConformance, AWakeSeenWhileReceivingEndsTheNextWait) {
     EXPECT_EQ(a.transport->streams().deliver(a.seen), 0U);
   }
   const Instant before = MonotonicClock::now();
-  a.transport->wait(patience);
-  EXPECT_LT(MonotonicClock::now() - before, patience / 2);
+  a.transport->wait(io_test_timeout);
+  EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
 }
 
 TEST_P(WaitConformance, AnotherThreadWakesTheWaiter) {
@@ -67,8 +67,8 @@ TEST_P(WaitConformance, AnotherThreadWakesTheWaiter) {
       a.transport->wake();
     });
     const Instant before = MonotonicClock::now();
-    a.transport->wait(patience);
-    EXPECT_LT(MonotonicClock::now() - before, patience / 2);
+    a.transport->wait(io_test_timeout);
+    EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
     waker.join();
   }
 }
@@ -83,8 +83,8 @@ TEST_P(WaitConformance, ADatagramWakesTheWaiter) {
     send_text(*b.transport, to, "knock");
   });
   const Instant before = MonotonicClock::now();
-  a.transport->wait(patience);
-  EXPECT_LT(MonotonicClock::now() - before, patience / 2);
+  a.transport->wait(io_test_timeout);
+  EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
   sender.join();
   EXPECT_EQ(receive_texts(*a.transport, 1).size(), 1U);
 }
@@ -113,7 +113,7 @@ TEST_P(WaitConformance, AddressCanBeReboundAfterLeave) {
     a.transport->leave();
     a.transport.reset();
     TransportKind::Result again =
-        GetParam().open({.bind = bound, .bind_patience = Duration::zero()});
+        GetParam().open({.bind = bound, .bind_timeout = Duration::zero()});
     ASSERT_NE(again.transport, nullptr) << again.skip;
     EXPECT_EQ(again.transport->bound(), bound);
     a.transport = std::move(again.transport);

@@ -12,7 +12,7 @@ INSTANTIATE_TEST_SUITE_P(Dpdk, DatagramConformance, testing::Values(dpdk_kind())
 using Packet = std::vector<std::byte>;
 
 // One DpdkDatagrams. The test acts as every other host on its link.
-class OnTheWire : public testing::Test {
+class DpdkDatagramsTest : public testing::Test {
  protected:
   static constexpr MacAddress peer_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{9}}};
   const IpAddress own = IpAddress::v4(10, 0, 0, 1), peer = IpAddress::v4(10, 0, 0, 9);
@@ -25,7 +25,7 @@ class OnTheWire : public testing::Test {
     auto created =
         DpdkDatagrams::create(options, {own, 7946}, wire->device(), std::nullopt, counters);
     ASSERT_TRUE(created) << created.error();
-    port = std::move(*created);
+    datagrams = std::move(*created);
   }
 
   void send(std::string_view text, const IpAddress& to) { send_together({text}, to); }
@@ -33,13 +33,13 @@ class OnTheWire : public testing::Test {
   // timeout.
   void send_together(const std::vector<std::string_view>& texts, const IpAddress& to) {
     std::vector<TxPacket> tx_buffers(texts.size());
-    ASSERT_EQ(port->borrow(tx_buffers), texts.size());
+    ASSERT_EQ(datagrams->borrow(tx_buffers), texts.size());
     for (std::size_t i = 0; i < texts.size(); ++i) {
       std::memcpy(tx_buffers[i].buffer.data(), texts[i].data(), texts[i].size());
       tx_buffers[i].bytes = static_cast<std::uint32_t>(texts[i].size());
       tx_buffers[i].to = {to, 8000};
     }
-    port->send(tx_buffers);
+    datagrams->send(tx_buffers);
   }
   Packet from_peer(std::string_view text, std::uint16_t port_number = 7946) {
     const DatagramRoute route{.source_mac = peer_mac,
@@ -49,7 +49,7 @@ class OnTheWire : public testing::Test {
                               .destination_port = port_number};
     Packet packet(headers_bytes(own) + text.size());
     put_bytes(packet, packet.size() - text.size(), as_bytes(text));
-    write_headers(packet, route, Checksums::here);
+    write_headers(packet, route, Checksums::software);
     return packet;
   }
   void answer_discovery() {
@@ -59,24 +59,24 @@ class OnTheWire : public testing::Test {
   }
   // Receives and releases one burst. Returns the number of datagrams.
   std::size_t receive() {
-    const std::size_t got = port->receive(burst);
-    port->release(std::span(burst).first(got));
+    const std::size_t got = datagrams->receive(burst);
+    datagrams->release(std::span(burst).first(got));
     return got;
   }
 
   TransportOptions options{.send_slots = 8};
   TransportCounters counters;
   WireTap* wire = nullptr;
-  std::unique_ptr<DpdkDatagrams> port;
+  std::unique_ptr<DpdkDatagrams> datagrams;
   std::array<RxPacket, 16> burst;
 };
 
-TEST_F(OnTheWire, ResolvesNeighborThenSendsQueuedPackets) {
+TEST_F(DpdkDatagramsTest, ResolvesNeighborThenSendsQueuedPackets) {
   send_together({"first", "second"}, peer);
   const auto requests = wire->sent();
   ASSERT_EQ(requests.size(), 1U);
   EXPECT_EQ(parse_frame(requests[0], {}).kind, FrameKind::arp);
-  EXPECT_TRUE(port->searching());
+  EXPECT_TRUE(datagrams->searching());
   answer_discovery();
   EXPECT_EQ(receive(), 0U);
   const auto sent = wire->sent();
@@ -88,13 +88,13 @@ TEST_F(OnTheWire, ResolvesNeighborThenSendsQueuedPackets) {
     EXPECT_EQ(frame.from, (Endpoint{own, 7946}));
     EXPECT_EQ(as_text(frame.payload), i == 0 ? "first" : "second");
   }
-  EXPECT_FALSE(port->searching());
+  EXPECT_FALSE(datagrams->searching());
   EXPECT_EQ(counters.datagrams_sent, 2U);
   send("third", peer);
   EXPECT_EQ(wire->sent().size(), 1U);
 }
 
-TEST_F(OnTheWire, DropsAndCountsPacketsBeyondResolutionQueue) {
+TEST_F(DpdkDatagramsTest, DropsAndCountsPacketsBeyondResolutionQueue) {
   send_together(std::vector<std::string_view>(options.send_slots, "x"), peer);
   EXPECT_EQ(counters.datagrams_send_failed, 0U);
   for (std::size_t i = options.send_slots; i < 20; ++i) send("x", peer);
@@ -104,7 +104,7 @@ TEST_F(OnTheWire, DropsAndCountsPacketsBeyondResolutionQueue) {
   EXPECT_EQ(counters.datagrams_sent, options.send_slots);
 }
 
-TEST_F(OnTheWire, RepliesToArpRequestForOwnAddress) {
+TEST_F(DpdkDatagramsTest, RepliesToArpRequestForOwnAddress) {
   std::array<std::byte, discovery_bytes_max> buffer;
   const std::size_t bytes = write_request(buffer, {peer, peer_mac}, own);
   wire->arrive(Bytes(buffer).first(bytes));
@@ -116,7 +116,7 @@ TEST_F(OnTheWire, RepliesToArpRequestForOwnAddress) {
   EXPECT_EQ(answer->sender->address, own);
 }
 
-TEST_F(OnTheWire, ReceivesOnlyValidDatagramsForOwnAddressAndPort) {
+TEST_F(DpdkDatagramsTest, ReceivesOnlyValidDatagramsForOwnAddressAndPort) {
   wire->arrive(from_peer("ours"));
   wire->arrive(from_peer("another port", 7947));
   Packet damaged = from_peer("damaged");
@@ -124,14 +124,14 @@ TEST_F(OnTheWire, ReceivesOnlyValidDatagramsForOwnAddressAndPort) {
   wire->arrive(damaged);
   wire->arrive(Packet(14));
   wire->arrive(Packet(5));
-  ASSERT_EQ(port->receive(burst), 1U);
+  ASSERT_EQ(datagrams->receive(burst), 1U);
   EXPECT_EQ(as_text(burst[0].bytes), "ours");
   EXPECT_EQ(burst[0].from, (Endpoint{peer, 8000}));
-  port->release(std::span(burst).first(1));
+  datagrams->release(std::span(burst).first(1));
   EXPECT_EQ(counters.datagrams_received, 1U);
 }
 
-TEST_F(OnTheWire, CountsAFragmentAsTooLarge) {
+TEST_F(DpdkDatagramsTest, CountsAFragmentAsTooLarge) {
   Packet packet = from_peer("a piece");
   put_big16(packet, 20, 0x2000);
   put_big16(packet, 24, 0);
@@ -142,26 +142,26 @@ TEST_F(OnTheWire, CountsAFragmentAsTooLarge) {
   EXPECT_EQ(counters.datagrams_too_large, 1U);
 }
 
-TEST_F(OnTheWire, DropsAndCountsPacketAboveMtu) {
+TEST_F(DpdkDatagramsTest, DropsAndCountsPacketAboveMtu) {
   send(std::string(1500 - 28 + 1, 'x'), peer);
   EXPECT_EQ(counters.datagrams_send_failed, 1U);
   send(std::string(1500 - 28, 'x'), peer);
   EXPECT_EQ(counters.datagrams_send_failed, 1U);
 }
 
-TEST_F(OnTheWire, KeepsDatagramsThatExceedCallersBurst) {
+TEST_F(DpdkDatagramsTest, KeepsDatagramsThatExceedCallersBurst) {
   for (int i = 0; i < 10; ++i) wire->arrive(from_peer(std::to_string(i)));
   std::string seen;
   for (int i = 0; i < 10; ++i) {
-    ASSERT_EQ(port->receive(std::span(burst).first(1)), 1U);
+    ASSERT_EQ(datagrams->receive(std::span(burst).first(1)), 1U);
     seen += as_text(burst[0].bytes);
-    port->release(std::span(burst).first(1));
+    datagrams->release(std::span(burst).first(1));
   }
   EXPECT_EQ(seen, "0123456789");
 }
 
-TEST_F(OnTheWire, WildcardBindFailsWithoutKernelInterface) {
-  port.reset();
+TEST_F(DpdkDatagramsTest, WildcardBindFailsWithoutKernelInterface) {
+  datagrams.reset();
   const auto created = DpdkDatagrams::create(options, {IpAddress::v4(0, 0, 0, 0), 7946},
                                              wire->device(), std::nullopt, counters);
   ASSERT_FALSE(created);

@@ -27,7 +27,7 @@ TEST(Device, ReportsItsProperties) {
   ASSERT_TRUE(device);
   EXPECT_EQ(device->driver(), "net_ring");
   EXPECT_EQ(device->interface(), InterfaceIndex::none);
-  EXPECT_EQ(device->checksums(), Checksums::here);
+  EXPECT_EQ(device->checksums(), Checksums::software);
   EXPECT_EQ(device->mtu(), 1500U);
   EXPECT_FALSE(device->name().empty());
 }

@@ -23,9 +23,9 @@ Neighbour node(bool six, std::uint8_t number) {
           {{std::byte{2}, {}, {}, {}, {}, std::byte{number}}}};
 }
 
-Packet request(const Neighbour& own, const IpAddress& wanted) {
+Packet request(const Neighbour& own, const IpAddress& expected) {
   std::array<std::byte, discovery_bytes_max> buffer;
-  const std::size_t bytes = write_request(buffer, own, wanted);
+  const std::size_t bytes = write_request(buffer, own, expected);
   return {buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(bytes)};
 }
 
@@ -44,33 +44,33 @@ TEST(Discovery, RequestAndReplyRoundTripInBothFamilies) {
 
     const auto at_b = read_discovery(asked, b);
     ASSERT_TRUE(at_b && at_b->sender);
-    EXPECT_TRUE(at_b->asks_for_us);
+    EXPECT_TRUE(at_b->targets_own_address);
     EXPECT_EQ(at_b->sender->address, a.address);
     EXPECT_EQ(at_b->sender->mac, a.mac);
     const auto at_c = read_discovery(asked, c);
     ASSERT_TRUE(at_c);
-    EXPECT_FALSE(at_c->asks_for_us);
+    EXPECT_FALSE(at_c->targets_own_address);
 
     const Packet answered = answer(b, *at_b->sender);
     EXPECT_EQ(mac_at(answered, 0), a.mac);
     const auto at_a = read_discovery(answered, a);
     ASSERT_TRUE(at_a && at_a->sender);
-    EXPECT_FALSE(at_a->asks_for_us);
+    EXPECT_FALSE(at_a->targets_own_address);
     EXPECT_EQ(at_a->sender->address, b.address);
     EXPECT_EQ(at_a->sender->mac, b.mac);
   }
 }
 
 TEST(Discovery, ArpRequestMatchesExpectedBytes) {
-  const std::array<std::uint8_t, 42> wanted{
+  const std::array<std::uint8_t, 42> expected{
       0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2,  0, 0, 0, 0, 1, 8, 6,  // Ethernet
       0,    1,    8,    0,    6,    4,    0,  1,                    // a request
       2,    0,    0,    0,    0,    1,    10, 0, 0, 1,              // sender
       0,    0,    0,    0,    0,    0,    10, 0, 0, 2};             // target
   const Packet asked = request(node(false, 1), node(false, 2).address);
-  ASSERT_EQ(asked.size(), wanted.size());
-  for (std::size_t i = 0; i < wanted.size(); ++i) {
-    EXPECT_EQ(std::to_integer<int>(asked[i]), wanted[i]) << i;
+  ASSERT_EQ(asked.size(), expected.size());
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    EXPECT_EQ(std::to_integer<int>(asked[i]), expected[i]) << i;
   }
 }
 
@@ -116,7 +116,7 @@ TEST(Discovery, ArpProbeYieldsNoSender) {
   const auto found = read_discovery(probe, node(false, 2));
   ASSERT_TRUE(found);
   EXPECT_FALSE(found->sender);
-  EXPECT_FALSE(found->asks_for_us);
+  EXPECT_FALSE(found->targets_own_address);
 }
 
 TEST(Discovery, MulticastSenderMacYieldsNoSender) {
@@ -129,14 +129,14 @@ TEST(Discovery, MulticastSenderMacYieldsNoSender) {
 
 TEST(Discovery, RandomCorruptionStaysInBounds) {
   std::uint32_t state = 3;
-  const auto draw = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
+  const auto next_random = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
   for (int round = 0; round < 50'000; ++round) {
-    const bool six = draw() % 2 == 0;
+    const bool six = next_random() % 2 == 0;
     Packet packet = request(node(six, 1), node(six, 2).address);
-    for (std::uint32_t i = 0; i <= draw() % 3; ++i) {
-      packet[draw() % packet.size()] = static_cast<std::byte>(draw());
+    for (std::uint32_t i = 0; i <= next_random() % 3; ++i) {
+      packet[next_random() % packet.size()] = static_cast<std::byte>(next_random());
     }
-    if (six && draw() % 2 == 0) {
+    if (six && next_random() % 2 == 0) {
       // Fix the checksum, so that parsing reaches the options.
       put_big16(packet, 56, 0);
       const std::uint16_t sum =
@@ -145,10 +145,10 @@ TEST(Discovery, RandomCorruptionStaysInBounds) {
               .checksum();
       std::memcpy(packet.data() + 56, &sum, 2);
     }
-    packet.resize(draw() % 8 == 0 ? draw() % packet.size() : packet.size());
+    packet.resize(next_random() % 8 == 0 ? next_random() % packet.size() : packet.size());
     const Packet own(packet);
     const auto found = read_discovery(own, node(six, 2));
-    if (found && found->asks_for_us) {
+    if (found && found->targets_own_address) {
       EXPECT_TRUE(found->sender);
     }
   }

@@ -11,20 +11,20 @@ namespace {
 
 TEST(Mute, MutedSocketReceivesNothingAndKeepsItsPort) {
   const TransportOptions loopback{.bind = loopback_v4()};
-  const auto deaf = bind_sockets(loopback), sender = bind_sockets(loopback);
-  ASSERT_TRUE(deaf && sender);
+  const auto muted = bind_sockets(loopback), sender = bind_sockets(loopback);
+  ASSERT_TRUE(muted && sender);
   SocketAddress to;
-  ASSERT_TRUE(to_socket_address(deaf->bound, AF_INET, Zone::none, to));
-  const auto heard_within = [&](int milliseconds) {
+  ASSERT_TRUE(to_socket_address(muted->bound, AF_INET, Zone::none, to));
+  const auto received_within = [&](int milliseconds) {
     EXPECT_EQ(::sendto(sender->datagrams.descriptor(), "x", 1, 0, to.get(), to.bytes), 1);
-    pollfd arrival{.fd = deaf->datagrams.descriptor(), .events = POLLIN, .revents = 0};
+    pollfd arrival{.fd = muted->datagrams.descriptor(), .events = POLLIN, .revents = 0};
     if (::poll(&arrival, 1, milliseconds) != 1) return false;
     std::array<char, 4> buffer;
-    return ::recv(deaf->datagrams.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT) == 1;
+    return ::recv(muted->datagrams.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT) == 1;
   };
-  EXPECT_TRUE(heard_within(60'000));
-  ASSERT_TRUE(mute(deaf->datagrams.descriptor()));
-  EXPECT_FALSE(heard_within(0));
+  EXPECT_TRUE(received_within(60'000));
+  ASSERT_TRUE(mute(muted->datagrams.descriptor()));
+  EXPECT_FALSE(received_within(0));
   // No "port unreachable" was sent: it would leave an error in the sender's queue.
   pollfd event{.fd = sender->datagrams.descriptor(), .events = 0, .revents = 0};
   EXPECT_EQ(::poll(&event, 1, 0), 0);

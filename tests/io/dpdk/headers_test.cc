@@ -34,7 +34,7 @@ DatagramRoute route(const IpAddress& from, const IpAddress& to) {
 }
 
 Packet built(const DatagramRoute& way, std::string_view text,
-             Checksums checksums = Checksums::here) {
+             Checksums checksums = Checksums::software) {
   Packet packet(headers_bytes(way.destination) + text.size());
   put_bytes(packet, packet.size() - text.size(), as_bytes(text));
   write_headers(packet, way, checksums);
@@ -75,18 +75,18 @@ TEST(Headers, IncrementalRewriteMatchesFreshHeaders) {
   std::uint32_t state = 5;
   for (int round = 0; round < 100'000; ++round) {
     state = state * 1664525 + 1013904223;
-    std::array<std::byte, 6> place;  // address and port
-    std::memcpy(place.data(), &state, 4);
-    put_big16(place, 4, static_cast<std::uint16_t>(round));
+    std::array<std::byte, 6> endpoint;  // address and port
+    std::memcpy(endpoint.data(), &state, 4);
+    put_big16(endpoint, 4, static_cast<std::uint16_t>(round));
     DatagramRoute way = route(a4, b4);
     Packet packet = built(way, "payload");
-    const std::uint16_t address = replace_bytes(packet, 30, Bytes(place).first<4>());
-    const std::uint16_t port = replace_bytes(packet, 36, Bytes(place).last<2>());
+    const std::uint16_t address = replace_bytes(packet, 30, Bytes(endpoint).first<4>());
+    const std::uint16_t port = replace_bytes(packet, 36, Bytes(endpoint).last<2>());
     change_checksum(packet, 24, address);
     change_udp_checksum(packet, 40, address);
     change_udp_checksum(packet, 40, port);
-    way.destination = IpAddress(Bytes(place).first(4));
-    way.destination_port = big16(place, 4);
+    way.destination = IpAddress(Bytes(endpoint).first(4));
+    way.destination_port = big16(endpoint, 4);
     ASSERT_EQ(packet, built(way, "payload")) << round;
   }
 }
@@ -99,14 +99,14 @@ TEST(Headers, ZeroUdpChecksumStaysZero) {
 
 TEST(Headers, DatagramMatchesHandWrittenBytes) {
   // 10.0.0.1:7946 -> 10.0.0.2:8000 "hi", written out by hand from RFC 791 and 768.
-  const std::array<std::uint8_t, 44> wanted{
+  const std::array<std::uint8_t, 44> expected{
       2,    0,  0, 0,  0, 2,    2,    0,    0,    0,  0,    1,    8,    0,  // Ethernet
       0x45, 0,  0, 30, 0, 0,    0x40, 0,    64,   17, 0x26, 0xcd, 10,   0,   0,
       1,    10, 0, 0,  2, 0x1f, 0x0a, 0x1f, 0x40, 0,  10,   0x45, 0x24, 'h', 'i'};
   const Packet packet = built(route(a4, b4), "hi");
-  ASSERT_EQ(packet.size(), wanted.size());
-  for (std::size_t i = 0; i < wanted.size(); ++i) {
-    EXPECT_EQ(std::to_integer<int>(packet[i]), wanted[i]) << "at " << i;
+  ASSERT_EQ(packet.size(), expected.size());
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    EXPECT_EQ(std::to_integer<int>(packet[i]), expected[i]) << "at " << i;
   }
 }
 
@@ -162,7 +162,9 @@ TEST(Headers, PaddingBehindAShortDatagramIsNotPayload) {
 
 TEST(Headers, DatagramForOtherDestinationIsClassifiedAsOther) {
   const Packet packet = built(route(a4, b4), "x");
-  const auto kind = [&](const LocalAddress& who) { return parse_frame(packet, who).kind; };
+  const auto kind = [&](const LocalAddress& listener) {
+    return parse_frame(packet, listener).kind;
+  };
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {a4, 8000})), FrameKind::other);
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {b4, 8001})), FrameKind::other);
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(3), {b4, 8000})), FrameKind::other);
@@ -234,14 +236,14 @@ TEST(Headers, RejectsInconsistentLengths) {
 
 TEST(Headers, RandomCorruptionStaysInBounds) {
   std::uint32_t state = 7;
-  const auto draw = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
+  const auto next_random = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
   for (int round = 0; round < 50'000; ++round) {
-    const bool six = draw() % 2 == 0;
+    const bool six = next_random() % 2 == 0;
     Packet packet = built(six ? route(v6(1), v6(2)) : route(a4, b4), "payload");
-    for (std::uint32_t i = 0; i <= draw() % 4; ++i) {
-      packet[draw() % packet.size()] = static_cast<std::byte>(draw());
+    for (std::uint32_t i = 0; i <= next_random() % 4; ++i) {
+      packet[next_random() % packet.size()] = static_cast<std::byte>(next_random());
     }
-    packet.resize(draw() % (packet.size() + 1));
+    packet.resize(next_random() % (packet.size() + 1));
     const Packet own(packet);
     const Frame frame = parse_frame(own, local(six ? v6(2) : b4));
     if (frame.kind != FrameKind::datagram) continue;

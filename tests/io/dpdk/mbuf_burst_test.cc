@@ -17,8 +17,8 @@ TEST(MbufBurst, LendsFillsAndReadsBack) {
   ASSERT_EQ(lend_mbufs(pool, tx_buffers), 32U);
   EXPECT_GE(tx_buffers[0].buffer.size(), 2048U);
   const std::string_view text = "ping";
-  for (const Checksums checksums : {Checksums::here, Checksums::hardware}) {
-    TxPacket& tx_buffer = tx_buffers[checksums == Checksums::here ? 0 : 1];
+  for (const Checksums checksums : {Checksums::software, Checksums::hardware}) {
+    TxPacket& tx_buffer = tx_buffers[checksums == Checksums::software ? 0 : 1];
     std::memcpy(tx_buffer.buffer.data(), text.data(), text.size());
     tx_buffer.bytes = static_cast<std::uint32_t>(text.size());
     rte_mbuf* const mbuf = finish_datagram(

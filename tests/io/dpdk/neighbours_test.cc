@@ -17,7 +17,7 @@ const IpAddress own_address = IpAddress::v4(10, 0, 0, 1), peer = IpAddress::v4(1
 constexpr MacAddress own_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{1}}};
 constexpr MacAddress peer_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{2}}};
 
-class OwnSearch : public testing::Test {
+class NeighborResolution : public testing::Test {
  protected:
   Neighbours neighbours = std::move(*Neighbours::create(
       {.local = LocalAddress::from(own_mac, {own_address, 7946}), .destinations_max = 16}));
@@ -29,27 +29,27 @@ class OwnSearch : public testing::Test {
     while (neighbours.take_request(buffer) > 0) ++count;
     return count;
   }
-  std::size_t hear_answer(const IpAddress& from, const MacAddress& mac) {
+  std::size_t receive_reply(const IpAddress& from, const MacAddress& mac) {
     std::array<std::byte, discovery_bytes_max> frame, reply;
     const std::size_t bytes = write_answer(frame, {from, mac}, {own_address, own_mac});
     return neighbours.on_discovery(now, Bytes(frame).first(bytes), reply);
   }
 };
 
-TEST_F(OwnSearch, SendsRequestAndLearnsFromReply) {
+TEST_F(NeighborResolution, SendsRequestAndLearnsFromReply) {
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::searching);
   const std::size_t bytes = neighbours.take_request(buffer);
   const auto asked = read_discovery(Bytes(buffer).first(bytes), {peer, peer_mac});
   ASSERT_TRUE(asked);
-  EXPECT_TRUE(asked->asks_for_us);
-  EXPECT_EQ(hear_answer(peer, peer_mac), 0U);
+  EXPECT_TRUE(asked->targets_own_address);
+  EXPECT_EQ(receive_reply(peer, peer_mac), 0U);
   const Neighbours::Found found = neighbours.find(now, peer);
   ASSERT_EQ(found.answer, Answer::known);
   EXPECT_EQ(found.hop.mac, peer_mac);
   EXPECT_EQ(found.hop.source, own_address);
 }
 
-TEST_F(OwnSearch, RetriesFourTimesPerSecondThenBacksOff) {
+TEST_F(NeighborResolution, RetriesFourTimesPerSecondThenBacksOff) {
   std::size_t asked = 0;
   Neighbours::Answer answer = Answer::searching;
   const Instant began = now;
@@ -57,37 +57,37 @@ TEST_F(OwnSearch, RetriesFourTimesPerSecondThenBacksOff) {
     answer = neighbours.find(now, peer).answer;
     asked += requests();
   }
-  EXPECT_EQ(answer, Answer::nowhere);
+  EXPECT_EQ(answer, Answer::unreachable);
   EXPECT_GE(now - began, seconds(1));
   EXPECT_LE(now - began, milliseconds(1'002));
   EXPECT_GE(asked, 4U);
   EXPECT_LE(asked, 5U);
-  EXPECT_EQ(neighbours.find(now + milliseconds(400), peer).answer, Answer::nowhere);
+  EXPECT_EQ(neighbours.find(now + milliseconds(400), peer).answer, Answer::unreachable);
   EXPECT_EQ(neighbours.find(now + milliseconds(600), peer).answer, Answer::searching);
 }
 
-TEST_F(OwnSearch, EntryIsUpdatedByRepliesAndExpiresAfterTenSeconds) {
+TEST_F(NeighborResolution, EntryIsUpdatedByRepliesAndExpiresAfterTenSeconds) {
   neighbours.find(now, peer);
-  hear_answer(peer, peer_mac);
+  receive_reply(peer, peer_mac);
   EXPECT_EQ(neighbours.find(now + milliseconds(9'999), peer).answer, Answer::known);
-  hear_answer(peer, own_mac);
+  receive_reply(peer, own_mac);
   EXPECT_EQ(neighbours.find(now, peer).hop.mac, own_mac);
   EXPECT_EQ(neighbours.find(now + seconds(10), peer).answer, Answer::searching);
 }
 
-TEST_F(OwnSearch, UnsolicitedReplyIsIgnored) {
-  hear_answer(peer, peer_mac);
+TEST_F(NeighborResolution, UnsolicitedReplyIsIgnored) {
+  receive_reply(peer, peer_mac);
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::searching);
 }
 
-TEST_F(OwnSearch, LearnsSenderOfRequestForOwnAddress) {
+TEST_F(NeighborResolution, LearnsSenderOfRequestForOwnAddress) {
   std::array<std::byte, discovery_bytes_max> frame, reply;
   const std::size_t bytes = write_request(frame, {peer, peer_mac}, own_address);
   EXPECT_GT(neighbours.on_discovery(now, Bytes(frame).first(bytes), reply), 0U);
   EXPECT_EQ(neighbours.find(now, peer).answer, Answer::known);
 }
 
-TEST_F(OwnSearch, RepliesOnlyToRequestsForOwnAddress) {
+TEST_F(NeighborResolution, RepliesOnlyToRequestsForOwnAddress) {
   std::array<std::byte, discovery_bytes_max> frame, reply;
   std::size_t bytes = write_request(frame, {peer, peer_mac}, own_address);
   const std::size_t answered = neighbours.on_discovery(now, Bytes(frame).first(bytes), reply);
@@ -98,10 +98,10 @@ TEST_F(OwnSearch, RepliesOnlyToRequestsForOwnAddress) {
   EXPECT_EQ(neighbours.on_discovery(now, Bytes(frame).first(bytes), reply), 0U);
 }
 
-TEST_F(OwnSearch, FullCacheEvictsOldestEntries) {
+TEST_F(NeighborResolution, FullCacheEvictsOldestEntries) {
   for (std::uint8_t i = 2; i < 200; ++i) {
     neighbours.find(now, IpAddress::v4(10, 0, 1, i));
-    hear_answer(IpAddress::v4(10, 0, 1, i), peer_mac);
+    receive_reply(IpAddress::v4(10, 0, 1, i), peer_mac);
     now += milliseconds(1);
   }
   requests();
@@ -123,8 +123,8 @@ TEST(KernelNeighborResolution, LocalAddressesAndOtherInterfacesAreUnreachable) {
   ASSERT_TRUE(neighbours) << neighbours.error();
   EXPECT_TRUE(neighbours->asks_kernel());
   const Instant now(seconds(1));
-  EXPECT_EQ(neighbours->find(now, IpAddress::v4(127, 0, 0, 1)).answer, Answer::nowhere);
-  EXPECT_EQ(neighbours->find(now, IpAddress::v4(203, 0, 113, 5)).answer, Answer::nowhere);
+  EXPECT_EQ(neighbours->find(now, IpAddress::v4(127, 0, 0, 1)).answer, Answer::unreachable);
+  EXPECT_EQ(neighbours->find(now, IpAddress::v4(203, 0, 113, 5)).answer, Answer::unreachable);
   std::array<std::byte, discovery_bytes_max> buffer;
   EXPECT_EQ(neighbours->take_request(buffer), 0U);
 }

@@ -21,17 +21,17 @@ rte_mempool* new_pool(const char* name) {
 TEST(RingBoard, FindsInboxByIpv4OrMappedAddress) {
   NEED_EAL();
   RingBoard board(new_pool("board_a"), 4, 63);
-  const Endpoint place{IpAddress::v4(127, 0, 0, 1), 5};
-  const auto inbox = board.enter(place);
+  const Endpoint endpoint{IpAddress::v4(127, 0, 0, 1), 5};
+  const auto inbox = board.enter(endpoint);
   ASSERT_NE(inbox, nullptr);
-  EXPECT_EQ(board.find(place), inbox);
+  EXPECT_EQ(board.find(endpoint), inbox);
   std::array<std::byte, 16> mapped{};
   mapped[10] = mapped[11] = std::byte{0xff};
-  std::ranges::copy(place.address.bytes(), mapped.begin() + 12);
+  std::ranges::copy(endpoint.address.bytes(), mapped.begin() + 12);
   EXPECT_EQ(board.find({IpAddress(mapped), 5}), inbox);
-  EXPECT_EQ(board.find({place.address, 6}), nullptr);
-  board.leave(place);
-  EXPECT_EQ(board.find(place), nullptr);
+  EXPECT_EQ(board.find({endpoint.address, 6}), nullptr);
+  board.leave(endpoint);
+  EXPECT_EQ(board.find(endpoint), nullptr);
 }
 
 TEST(RingBoard, FreesUnreadPacketsWithInbox) {
@@ -60,11 +60,11 @@ TEST(RingBoard, DatagramWakesSleepingReceiver) {
   std::size_t received = 0;
   until([&] { return received > 0; },
         [&] {
-          a.transport->wait(patience);
+          a.transport->wait(io_test_timeout);
           received = a.transport->datagrams().receive(burst);
         });
   sender.join();
-  EXPECT_LT(MonotonicClock::now() - began, patience / 2);
+  EXPECT_LT(MonotonicClock::now() - began, io_test_timeout / 2);
   ASSERT_EQ(received, 1u);
   a.transport->datagrams().release(burst);
 }

@@ -11,7 +11,7 @@ namespace {
 
 TEST(RingNetwork, RejectsTransportsBeyondLimit) {
   NEED_EAL();
-  auto network = RingNetwork::create({.ports_max = 2, .waiting_max = 100, .transport = {}},
+  auto network = RingNetwork::create({.transports_max = 2, .waiting_max = 100, .transport = {}},
                                      open_memory_network());
   ASSERT_TRUE(network) << network.error();
   auto a = network->open({.bind = loopback_v4()});
@@ -26,7 +26,7 @@ TEST(RingNetwork, RejectsTransportsBeyondLimit) {
 
 TEST(RingNetwork, AddressInUseIsAnError) {
   NEED_EAL();
-  auto network = RingNetwork::create({.ports_max = 2, .waiting_max = 100, .transport = {}},
+  auto network = RingNetwork::create({.transports_max = 2, .waiting_max = 100, .transport = {}},
                                      open_memory_network());
   ASSERT_TRUE(network) << network.error();
   const auto a = network->open({.bind = loopback_v4()});
@@ -39,14 +39,14 @@ TEST(RingNetwork, AddressInUseIsAnError) {
 TEST(RingNetwork, ReportsPoolAllocationFailure) {
   NEED_EAL();
   const auto network = RingNetwork::create(
-      {.ports_max = 10'000, .waiting_max = 100'000, .transport = {}}, open_memory_network());
+      {.transports_max = 10'000, .waiting_max = 100'000, .transport = {}}, open_memory_network());
   ASSERT_FALSE(network);
   EXPECT_TRUE(network.error().starts_with("DPDK cannot allocate ")) << network.error();
 }
 
 TEST(RingNetwork, RejectsBufferSizeAbovePoolBufferSize) {
   NEED_EAL();
-  auto network = RingNetwork::create({.ports_max = 2, .waiting_max = 100, .transport = {}},
+  auto network = RingNetwork::create({.transports_max = 2, .waiting_max = 100, .transport = {}},
                                      open_memory_network());
   ASSERT_TRUE(network) << network.error();
   const auto port = network->open({.bind = loopback_v4(), .tx_buffer_bytes = 65'536});
@@ -56,7 +56,7 @@ TEST(RingNetwork, RejectsBufferSizeAbovePoolBufferSize) {
 
 TEST(RingNetwork, EalArgumentsReserveEnoughMemory) {
   const std::string arguments =
-      RingNetwork::eal_arguments({.ports_max = 16, .waiting_max = 4096, .transport = {}});
+      RingNetwork::eal_arguments({.transports_max = 16, .waiting_max = 4096, .transport = {}});
   EXPECT_TRUE(arguments.starts_with("--no-huge -m ")) << arguments;
   const int mib = std::stoi(arguments.substr(arguments.rfind(' ')));
   EXPECT_GE(mib, 16 * (4096 + 512 + 256) * 2432 / (1 << 20));

@@ -113,8 +113,8 @@ std::unique_ptr<Transport> muted_kernel(const TransportOptions& options) {
 
 TransportKind dpdk_kind() {
   return {.name = "dpdk", .open = [](const TransportOptions& options) {
-            if (std::string problem = start_test_eal(); !problem.empty()) {
-              return TransportKind::Result{nullptr, std::move(problem)};
+            if (std::string eal_error = start_test_eal(); !eal_error.empty()) {
+              return TransportKind::Result{nullptr, std::move(eal_error)};
             }
             if (options.tx_buffer_bytes > 2048) {
               return TransportKind::Result{nullptr, "a datagram must fit in one frame"};
@@ -135,8 +135,8 @@ TransportKind dpdk_kind() {
 
 TransportKind rings_kind() {
   return {.name = "rings", .open = [](const TransportOptions& options) {
-            if (const std::string problem = start_test_eal(); !problem.empty()) {
-              return TransportKind::Result{nullptr, problem};
+            if (const std::string eal_error = start_test_eal(); !eal_error.empty()) {
+              return TransportKind::Result{nullptr, eal_error};
             }
             if (options.tx_buffer_bytes > 2048) {
               return TransportKind::Result{nullptr, "a datagram must fit in one mbuf"};
@@ -144,8 +144,9 @@ TransportKind rings_kind() {
             // All tests share one network, because EAL has memory for only a few.
             static std::optional<RingNetwork> network;
             if (!network) {
-              auto made = RingNetwork::create(
-                  {.ports_max = 8, .waiting_max = 1024, .transport = {}}, open_memory_network());
+              auto made =
+                  RingNetwork::create({.transports_max = 8, .waiting_max = 1024, .transport = {}},
+                                      open_memory_network());
               EXPECT_TRUE(made) << made.error();
               network.emplace(std::move(*made));
             }

@@ -48,4 +48,4 @@ TransportKind dpdk_kind();
 
 // Skips the test if EAL cannot start.
 #define NEED_EAL() \
-  if (const std::string problem = start_test_eal(); !problem.empty()) GTEST_SKIP() << problem
+  if (const std::string eal_error = start_test_eal(); !eal_error.empty()) GTEST_SKIP() << eal_error

@@ -39,12 +39,12 @@ TEST_P(RingTransportTest, ReachesPeerThatReopensSameAddress) {
   Side a, b;
   OPEN(a);
   OPEN(b);
-  const Endpoint place = b.transport->bound();
-  send_text(*a.transport, place, "never read");
+  const Endpoint endpoint = b.transport->bound();
+  send_text(*a.transport, endpoint, "never read");
   b.transport.reset();
-  send_text(*a.transport, place, "to a closed address");
-  OPEN(b, {.bind = place});
-  send_text(*a.transport, place, "to the new one");
+  send_text(*a.transport, endpoint, "to a closed address");
+  OPEN(b, {.bind = endpoint});
+  send_text(*a.transport, endpoint, "to the new one");
   const auto received = receive_texts(*b.transport, 1);
   ASSERT_EQ(received.size(), 1u);
   EXPECT_EQ(received[0].text, "to the new one");

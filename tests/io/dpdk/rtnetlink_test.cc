@@ -115,13 +115,13 @@ TEST(Rtnetlink, RejectsEveryTruncation) {
 
 TEST(Rtnetlink, RandomCorruptionStaysInBounds) {
   std::uint32_t state = 11;
-  const auto draw = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
+  const auto next_random = [&] { return (state = state * 1664525 + 1013904223) >> 8; };
   for (int round = 0; round < 50'000; ++round) {
-    Packet packet = draw() % 2 == 0 ? route_answer() : neighbour_answer(NUD_REACHABLE);
-    for (std::uint32_t i = 0; i <= draw() % 4; ++i) {
-      packet[draw() % packet.size()] = static_cast<std::byte>(draw());
+    Packet packet = next_random() % 2 == 0 ? route_answer() : neighbour_answer(NUD_REACHABLE);
+    for (std::uint32_t i = 0; i <= next_random() % 4; ++i) {
+      packet[next_random() % packet.size()] = static_cast<std::byte>(next_random());
     }
-    packet.resize(draw() % (packet.size() + 1));
+    packet.resize(next_random() % (packet.size() + 1));
     const Packet own_copy(packet);
     parse_route(own_copy, 5, far);
     parse_neighbour(own_copy, 6);
@@ -146,7 +146,7 @@ TEST(Rtnetlink, KernelReturnsNoRouteForLocalAddress) {
   ASSERT_TRUE(netlink) << netlink.error();
   EXPECT_FALSE(netlink->route(IpAddress::v4(127, 0, 0, 1)));
   EXPECT_FALSE(netlink->neighbour(InterfaceIndex{1}, IpAddress::v4(203, 0, 113, 77)));
-  netlink->provoke(IpAddress::v4(127, 0, 0, 1), InterfaceIndex{1});
+  netlink->trigger_resolution(IpAddress::v4(127, 0, 0, 1), InterfaceIndex{1});
 }
 
 }  // namespace

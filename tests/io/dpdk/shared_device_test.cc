@@ -50,7 +50,7 @@ class TwoShards {
                               .source_port = 8000,
                               .destination_port = 7946};
     std::vector<std::byte> packet(headers_bytes(own) + 4);
-    write_headers(packet, route, Checksums::here);
+    write_headers(packet, route, Checksums::software);
     return packet;
   }
   void answer_discovery(std::size_t queue) {

@@ -26,17 +26,17 @@ TEST_P(DpdkTransportTest, CountsKernelStreams) {
 
 TEST_P(DpdkTransportTest, IdleWaitUsesLittleCpu) {
   OPEN(a);
-  const auto processor_time = [] {
+  const auto cpu_time = [] {
     rusage usage{};
     ::getrusage(RUSAGE_THREAD, &usage);
     return std::chrono::seconds(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
            std::chrono::microseconds(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
   };
-  const auto before = processor_time();
+  const auto before = cpu_time();
   const Instant until = MonotonicClock::now() + std::chrono::milliseconds(300);
   while (MonotonicClock::now() < until) a.transport->wait(std::chrono::milliseconds(100));
   // A busy loop would use the full 300 ms.
-  EXPECT_LT(processor_time() - before, std::chrono::milliseconds(150));
+  EXPECT_LT(cpu_time() - before, std::chrono::milliseconds(150));
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ TEST(Doorbell, StaysRungUntilAcknowledged) {
   bell.ring();
   EXPECT_TRUE(bell.wait(milliseconds(0)));
   EXPECT_TRUE(bell.wait(milliseconds(0)));
-  bell.silence();
+  bell.acknowledge();
   EXPECT_FALSE(bell.wait(milliseconds(0)));
   bell.ring();
   EXPECT_TRUE(bell.wait(milliseconds(0)));
@@ -38,7 +38,7 @@ TEST(Doorbell, LosesNoWakeupBetweenThreads) {
   std::uint64_t seen = 0;
   // A lost wakeup would leave the reader blocked before it sees the last value.
   while (seen < last && bell.wait(std::chrono::minutes(1))) {
-    bell.silence();
+    bell.acknowledge();
     seen = written.load(std::memory_order_relaxed);
   }
   writer.join();

@@ -18,7 +18,7 @@ class EchoShard {
     went_backwards = went_backwards || now < last;
     last = now;
     for (const RxPacket& packet : rx) {
-      if (result.tx_count == tx.size() || result.rx_consumed == taken_max) break;
+      if (result.tx_count == tx.size() || result.rx_consumed == inbound_max) break;
       TxPacket& tx_buffer = tx[result.tx_count++];
       ++result.rx_consumed;
       std::memcpy(tx_buffer.buffer.data(), packet.bytes.data(), packet.bytes.size());
@@ -36,7 +36,7 @@ class EchoShard {
         {.kind = StreamOp::Kind::write, .stream = event.stream, .to = {}, .bytes = as_bytes(held)});
     ops.push_back({.kind = StreamOp::Kind::finish, .stream = event.stream, .to = {}, .bytes = {}});
   }
-  bool wants_streams() const { return true; }
+  bool accepts_stream_events() const { return true; }
   bool has_shard_messages() const { return false; }
   MutableBytes take_idle_memory() { return {}; }
   std::span<const StreamOp> take_stream_ops() {
@@ -46,7 +46,7 @@ class EchoShard {
   }
 
   Duration sleep = std::chrono::minutes(1);
-  std::size_t taken_max = 1000;  // datagrams per poll
+  std::size_t inbound_max = 1000;  // datagrams per poll
   std::atomic<std::uint64_t> polls = 0;
   Instant last{};
   bool went_backwards = false;

@@ -62,7 +62,7 @@ class RunningNode {
     transport_.front()->wake();
   }
   // Drains the events, requests new statistics, and returns the latest ones received.
-  const Stats& look() {
+  const Stats& poll_stats() {
     engine_->events().drain(10'000, [&](const Event& event) {
       if (const auto* stats = event.as<events::Stats>()) stats_ = stats->stats;
       if (event.as<events::User>() != nullptr) ++user_events_;
@@ -94,29 +94,29 @@ TEST_P(TwoShards, FormClusterDeliverEventsAndDetectFailure) {
   for (std::size_t i = 1; i < count; ++i) {
     nodes[i]->command({.what = commands::Join{.at = nodes[0]->at(), .announce = true}});
   }
-  const auto everybody = [&](auto&& agrees) {
+  const auto eventually_all = [&](auto&& agrees) {
     for (int tries = 0; tries < 3000; ++tries) {  // at most one minute
       if (std::ranges::all_of(nodes, agrees)) return true;
       std::this_thread::sleep_for(milliseconds(20));
     }
     return false;
   };
-  ASSERT_TRUE(everybody([](auto& node) { return node->look().members_alive == count; }));
+  ASSERT_TRUE(eventually_all([](auto& node) { return node->poll_stats().members_alive == count; }));
 
   nodes[1]->command({.what = commands::UserEvent{.name = "deploy", .payload = as_bytes("1")}});
-  EXPECT_TRUE(everybody([](auto& node) {
-    node->look();
+  EXPECT_TRUE(eventually_all([](auto& node) {
+    node->poll_stats();
     return node->user_events() >= 1;
   }));
 
   nodes.back()->stop();
   nodes.pop_back();
-  EXPECT_TRUE(everybody([](auto& node) { return node->look().members_failed == 1; }));
+  EXPECT_TRUE(eventually_all([](auto& node) { return node->poll_stats().members_failed == 1; }));
   for (const auto& node : nodes) {
-    EXPECT_EQ(node->look().counters.shard_messages_dropped, 0u);
+    EXPECT_EQ(node->poll_stats().counters.shard_messages_dropped, 0u);
     EXPECT_EQ(node->user_events(), 1u);
   }
-  EXPECT_GT(nodes[2]->look().counters.shard_messages_sent, 0u)
+  EXPECT_GT(nodes[2]->poll_stats().counters.shard_messages_sent, 0u)
       << "a node with three shards must send shard messages";
 }
 

@@ -43,7 +43,7 @@ TEST(ShardThread, EchoesDatagramsAndStreams) {
 TEST(ShardThread, OffersUnconsumedPacketsAgain) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
-  shard.taken_max = 3;
+  shard.inbound_max = 3;
   auto thread = ShardThread::start(shard, *transport, [] {}, {});
   ASSERT_TRUE(thread);
   const std::unique_ptr<Transport> client = loopback_transport();
@@ -73,8 +73,8 @@ TEST(ShardThread, AnIdleShardSleeps) {
 TEST(ShardThread, SpinningShardKeepsPollingWhenIdle) {
   const std::unique_ptr<Transport> transport = loopback_transport();
   EchoShard shard;
-  auto thread =
-      ShardThread::start(shard, *transport, [] {}, {.name = "spin", .core = {}, .run = {patience}});
+  auto thread = ShardThread::start(shard, *transport, [] {},
+                                   {.name = "spin", .core = {}, .run = {io_test_timeout}});
   ASSERT_TRUE(thread);
   // A shard that slept after each poll would poll at most twice.
   EXPECT_TRUE(until([&] { return shard.polls > 50; },
@@ -93,7 +93,7 @@ TEST(ShardThread, CallsOnEventsAndStopsWhileAsleep) {
   EXPECT_FALSE(bell.wait(milliseconds(50))) << "no events are ready yet";
   const std::unique_ptr<Transport> other = loopback_transport();
   send_text(*other, transport->bound(), "ping");
-  EXPECT_TRUE(bell.wait(patience));
+  EXPECT_TRUE(bell.wait(io_test_timeout));
   const Instant before = MonotonicClock::now();
   (*thread)->stop();
   (*thread)->stop();
@@ -119,13 +119,13 @@ TEST(ShardThread, PinsToCoreOrReportsError) {
   {
     auto thread = ShardThread::start(shard, *transport, [] {}, {.name = "bound", .core = 0});
     ASSERT_TRUE(thread);
-    const std::string& problem = (*thread)->bind_problem();
-    EXPECT_TRUE(problem.empty() || problem.starts_with("bind to core 0: ")) << problem;
+    const std::string& error = (*thread)->pin_error();
+    EXPECT_TRUE(error.empty() || error.starts_with("bind to core 0: ")) << error;
   }
   const std::unique_ptr<Transport> more = loopback_transport();
-  auto nowhere = ShardThread::start(shard, *more, [] {}, {.name = "nowhere", .core = 100'000});
-  ASSERT_TRUE(nowhere) << nowhere.error();
-  EXPECT_TRUE((*nowhere)->bind_problem().starts_with("bind to core 100000: only "));
+  auto unpinned = ShardThread::start(shard, *more, [] {}, {.name = "nowhere", .core = 100'000});
+  ASSERT_TRUE(unpinned) << unpinned.error();
+  EXPECT_TRUE((*unpinned)->pin_error().starts_with("bind to core 100000: only "));
 }
 
 }  // namespace

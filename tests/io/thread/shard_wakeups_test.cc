@@ -23,20 +23,20 @@ class CountingTransport final : public Transport {
 
 TEST(ShardWakeups, WakesOnlySleepingShardsInMask) {
   CountingTransport a, b, c;
-  ShardWakeups bells({&a, &b, &c});
-  bells.wake(0b111);
+  ShardWakeups wakeups({&a, &b, &c});
+  wakeups.wake(0b111);
   EXPECT_EQ(a.wakes + b.wakes + c.wakes, 0);
-  bells.lie_down(1);
-  bells.lie_down(2);
-  bells.wake(0b011);
+  wakeups.prepare_sleep(1);
+  wakeups.prepare_sleep(2);
+  wakeups.wake(0b011);
   EXPECT_EQ(a.wakes, 0);
   EXPECT_EQ(b.wakes, 1);
   EXPECT_EQ(c.wakes, 0);
-  bells.get_up(1);
-  bells.wake(0b111);
+  wakeups.finish_sleep(1);
+  wakeups.wake(0b111);
   EXPECT_EQ(b.wakes, 1);
   EXPECT_EQ(c.wakes, 1);
-  bells.wake(0);
+  wakeups.wake(0);
   EXPECT_EQ(c.wakes, 1);
 }
 

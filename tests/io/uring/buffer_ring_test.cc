@@ -10,7 +10,8 @@ namespace starling::io {
 namespace {
 
 TEST(BufferRing, BufferIsNotReusedUntilGivenBack) {
-  if (const auto problem = Ring::problem()) GTEST_SKIP() << *problem;
+  if (const auto unsupported_reason = Ring::unsupported_reason())
+    GTEST_SKIP() << *unsupported_reason;
   auto ring = Ring::create();
   ASSERT_TRUE(ring) << ring.error();
   auto buffers = BufferRing::create(**ring, {.group = 3, .buffers = 3, .buffer_bytes = 100});

@@ -14,7 +14,8 @@ namespace {
 class RingTest : public testing::Test {
  protected:
   void SetUp() override {
-    if (const auto problem = Ring::problem()) GTEST_SKIP() << *problem;
+    if (const auto unsupported_reason = Ring::unsupported_reason())
+      GTEST_SKIP() << *unsupported_reason;
     auto made = Ring::create();
     ASSERT_TRUE(made) << made.error();
     ring = std::move(*made);

@@ -64,7 +64,7 @@ class EtcdStores : public testing::Test {
     return open_until(store, [](const Store::Opened& opened) { return opened.open; });
   }
   // Retries until a server responds, because a busy one may time out.
-  static Store::Opened open_or_hear_who_writes(EtcdStore& store) {
+  static Store::Opened open_or_get_writer(EtcdStore& store) {
     return open_until(
         store, [](const Store::Opened& opened) { return opened.open || !opened.writer.empty(); });
   }
@@ -91,17 +91,17 @@ TEST_F(EtcdStores, KeepBatchesForTheNextWriter) {
     ASSERT_EQ(first->append(batch_number(i)).result, Result::durable);
   }
   EtcdStore second(options("n2"));
-  const Store::Opened refused = open_or_hear_who_writes(second);
+  const Store::Opened refused = open_or_get_writer(second);
   EXPECT_FALSE(refused.open);
   EXPECT_EQ(refused.writer, "n1");
   first.reset();  // releases the journal immediately
-  Store::Opened opened = open_or_hear_who_writes(second);
+  Store::Opened opened = open_or_get_writer(second);
   // The release times out in under a second. If the servers were too slow, try again.
   for (int i = 0; i < 2 && !opened.open; ++i) {
     first.emplace(options("n1"));
     ASSERT_TRUE(open(*first).open);
     first.reset();
-    opened = open_or_hear_who_writes(second);
+    opened = open_or_get_writer(second);
   }
   ASSERT_TRUE(opened.open) << opened.why << opened.writer;
   Numbers all;
@@ -138,12 +138,12 @@ TEST_F(EtcdStores, ReleaseJournalOnClose) {
     ASSERT_TRUE(open(first).open);
     first.close();
     first.keep();
-    opened = open_or_hear_who_writes(second);
+    opened = open_or_get_writer(second);
   }
   ASSERT_TRUE(opened.open) << opened.why << opened.writer;
   EXPECT_LT(io::MonotonicClock::now() - begin, 50s);
   EXPECT_EQ(second.append(batch_number(1)).result, Result::durable);
-  EXPECT_EQ(open_or_hear_who_writes(first).writer, "n2");
+  EXPECT_EQ(open_or_get_writer(first).writer, "n2");
 }
 
 TEST_F(EtcdStores, FenceReplacedWriter) {
@@ -162,7 +162,7 @@ TEST_F(EtcdStores, FenceReplacedWriter) {
   EXPECT_EQ(refused.result, Result::not_writer);
   EXPECT_EQ(refused.why, "n2 has taken over");
   EXPECT_EQ(next.append(batch_number(3)).result, Result::durable);
-  EXPECT_EQ(open_or_hear_who_writes(paused).writer, "n2");
+  EXPECT_EQ(open_or_get_writer(paused).writer, "n2");
 }
 
 // Fencing with a process that is stopped by SIGSTOP and later resumes unaware.
@@ -240,7 +240,7 @@ TEST_F(EtcdStores, FenceAppendThatTimedOut) {
   for (std::size_t server = 0; server < 3; ++server) cluster->kill(server);
   EXPECT_EQ(store.append(batch_number(1)).result, Result::failed);
   for (std::size_t server = 0; server < 3; ++server) cluster->start(server);
-  const Store::Opened opened = open_or_hear_who_writes(store);
+  const Store::Opened opened = open_or_get_writer(store);
   ASSERT_TRUE(opened.open) << opened.writer;
   EXPECT_NE(writer(), before) << "that append's condition no longer holds";
 }

@@ -38,8 +38,8 @@ Bytes receive_direct_message(int socket, Duration at_most, DirectMessageBuffer& 
   const ssize_t size = recv(socket, buffer.data(), buffer.size(), MSG_DONTWAIT);
   return Bytes(buffer).first(size > 0 ? static_cast<std::size_t>(size) : 0);
 }
-void send_direct_message(int socket, Bytes note) {  // best effort
-  static_cast<void>(send(socket, note.data(), note.size(), MSG_DONTWAIT | MSG_NOSIGNAL) > 0);
+void send_direct_message(int socket, Bytes message) {  // best effort
+  static_cast<void>(send(socket, message.data(), message.size(), MSG_DONTWAIT | MSG_NOSIGNAL) > 0);
 }
 
 struct KilledOptions {
@@ -65,9 +65,9 @@ class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
   [[noreturn]] void run() {
     for (;;) {
       DirectMessageBuffer buffer;
-      const Bytes note = receive_direct_message(socket_, 1ms, buffer);
+      const Bytes message = receive_direct_message(socket_, 1ms, buffer);
       const Instant now = io::MonotonicClock::now();
-      if (!note.empty()) sequencer_.on_direct_message(now, {.proven = true}, note);
+      if (!message.empty()) sequencer_.on_direct_message(now, {.proven = true}, message);
       while (loop_.turn(0s)) {
       }
       const auto clock = static_cast<std::uint64_t>(now.time_since_epoch() / 1us);
@@ -77,8 +77,8 @@ class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
 
  private:
   void send(std::string_view, Bytes) override {}
-  void send_to_anybody(Bytes note) override { send_direct_message(socket_, note); }
-  void answer(const ReplyTo&, Bytes note) override { send_direct_message(socket_, note); }
+  void send_to_random_peer(Bytes message) override { send_direct_message(socket_, message); }
+  void answer(const ReplyTo&, Bytes message) override { send_direct_message(socket_, message); }
   Duration spread_time() override { return 1h; }
   bool has(std::string_view, Hlc) override { return true; }
   void gossip(const StampedEvent&) override {}
@@ -92,7 +92,7 @@ class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
   Sequencer sequencer_;
 };
 
-class PatientPublisher final : public DirectSender, public Publisher::Delegate {
+class RetryingPublisher final : public DirectSender, public Publisher::Delegate {
  public:
   void publish() {
     const auto taken =
@@ -107,9 +107,9 @@ class PatientPublisher final : public DirectSender, public Publisher::Delegate {
     socket_ = with;
     publisher_.turn(io::MonotonicClock::now());
     DirectMessageBuffer buffer;
-    const Bytes note = receive_direct_message(socket_, 1ms, buffer);
-    if (note.empty() || publisher_.on_direct_message(io::MonotonicClock::now(), note)) return;
-    const auto read = decode_order_message(note);
+    const Bytes message = receive_direct_message(socket_, 1ms, buffer);
+    if (message.empty() || publisher_.on_direct_message(io::MonotonicClock::now(), message)) return;
+    const auto read = decode_order_message(message);
     ASSERT_TRUE(read);
     const auto* const wanted = std::get_if<HeadsRequest>(&*read);
     if (wanted == nullptr) return;
@@ -121,17 +121,17 @@ class PatientPublisher final : public DirectSender, public Publisher::Delegate {
     send_direct_message(socket_, out.written());
   }
 
-  std::uint64_t published = 0, marked = 0;
+  std::uint64_t published = 0, sequenced = 0;
   std::map<Hlc, Hlc> before;  // predecessor of each assigned id
   int twice = 0;              // ids that were assigned twice
 
  private:
-  void send(std::string_view, Bytes note) override { send_direct_message(socket_, note); }
-  void send_to_anybody(Bytes) override {}
+  void send(std::string_view, Bytes message) override { send_direct_message(socket_, message); }
+  void send_to_random_peer(Bytes) override {}
   void answer(const ReplyTo&, Bytes) override {}
   std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
   void on_sequenced(std::uint64_t, const StampedEvent& event) override {
-    ++marked;
+    ++sequenced;
     const auto stamp = decode_stamp(event.stamp);
     if (!before.emplace(stamp->mark, stamp->before).second) ++twice;
   }
@@ -148,7 +148,7 @@ class PatientPublisher final : public DirectSender, public Publisher::Delegate {
 
 // Publishes until an event is sequenced and a few milliseconds more, then kills the sequencer. With
 // `last`, runs until all events are sequenced.
-void run_and_kill(const KilledOptions& options, PatientPublisher& publisher, int turns_left,
+void run_and_kill(const KilledOptions& options, RetryingPublisher& publisher, int turns_left,
                   bool last = false) {
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()), 0);
@@ -161,21 +161,21 @@ void run_and_kill(const KilledOptions& options, PatientPublisher& publisher, int
     KilledSequencer(options, its.descriptor()).run();
   }
   its.close();
-  const std::uint64_t marked = publisher.marked;
+  const std::uint64_t sequenced = publisher.sequenced;
   const Instant give_up = io::MonotonicClock::now() + 1min;
   while (io::MonotonicClock::now() < give_up) {
     // Bounds the backlog, which the last process could not clear on a busy machine.
-    constexpr std::uint64_t unmarked_max = 500;
-    if (!last && publisher.published - publisher.marked < unmarked_max) publisher.publish();
+    constexpr std::uint64_t unsequenced_max = 500;
+    if (!last && publisher.published - publisher.sequenced < unsequenced_max) publisher.publish();
     publisher.turn(ours.descriptor());
-    if (last && publisher.marked == publisher.published) break;
-    if (!last && publisher.marked > marked && turns_left-- <= 0) break;
+    if (last && publisher.sequenced == publisher.published) break;
+    if (!last && publisher.sequenced > sequenced && turns_left-- <= 0) break;
   }
   kill(sequencer, SIGKILL);
   waitpid(sequencer, nullptr, 0);
 }
 
-void expect_one_order(const PatientPublisher& publisher) {
+void expect_one_order(const RetryingPublisher& publisher) {
   EXPECT_EQ(publisher.twice, 0);
   EXPECT_EQ(publisher.before.size(), publisher.published);
   Hlc last{};
@@ -189,7 +189,7 @@ TEST(KilledSequencers, KeepOneOrder) {
   constexpr int kills = starling::test::sanitized ? 26 : 200;
   const test::TemporaryDirectory directory;
   const KilledOptions options{.directory = directory.path("j")};
-  PatientPublisher publisher;
+  RetryingPublisher publisher;
   for (int round = 0; round < kills; ++round) run_and_kill(options, publisher, round % 13);
   run_and_kill(options, publisher, 0, true);
   expect_one_order(publisher);
@@ -197,7 +197,7 @@ TEST(KilledSequencers, KeepOneOrder) {
 }
 
 // Every third process finds the directory as it was two processes earlier.
-void run_on_old_copies(const KilledOptions& options, PatientPublisher& publisher) {
+void run_on_old_copies(const KilledOptions& options, RetryingPublisher& publisher) {
   const std::string copy = options.directory + ".copy";
   for (int round = 0; round < 12; ++round) {
     if (round % 3 == 1) std::filesystem::copy(options.directory, copy);
@@ -211,7 +211,7 @@ void run_on_old_copies(const KilledOptions& options, PatientPublisher& publisher
 
 TEST(KilledSequencers, NeverReuseAnIdAfterStaleDisk) {
   const test::TemporaryDirectory directory;
-  PatientPublisher publisher;
+  RetryingPublisher publisher;
   run_on_old_copies({.directory = directory.path("j"), .clock_stands = true}, publisher);
   expect_one_order(publisher);
 }
@@ -219,7 +219,7 @@ TEST(KilledSequencers, NeverReuseAnIdAfterStaleDisk) {
 // Shows that the previous test can fail.
 TEST(KilledSequencers, ReuseIdsWithoutRecovery) {
   const test::TemporaryDirectory directory;
-  PatientPublisher publisher;
+  RetryingPublisher publisher;
   run_on_old_copies({.directory = directory.path("j"), .asked = 0, .clock_stands = true},
                     publisher);
   EXPECT_GT(publisher.twice, 0);

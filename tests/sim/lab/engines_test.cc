@@ -43,9 +43,9 @@ TEST(LabEngines, MatchModel) {
       model.add(simulate(experiment, run));
     }
     SCOPED_TRACE(rule);
-    const auto expect_close = [&](std::string_view what, std::vector<double> Sums::*figure) {
-      const Mean ours = mean_of(model.*figure);
-      const Mean theirs = mean_of(engines.*figure);
+    const auto expect_close = [&](std::string_view what, std::vector<double> Sums::*series) {
+      const Mean ours = mean_of(model.*series);
+      const Mean theirs = mean_of(engines.*series);
       // By chance, one comparison in ten thousand exceeds this tolerance.
       EXPECT_LE(std::abs(ours.value - theirs.value),
                 std::max(4 * std::hypot(ours.error, theirs.error), 0.03 * theirs.value))
@@ -60,12 +60,12 @@ TEST(LabEngines, MatchModel) {
 }
 
 TEST(LabEngines, RejectUnsupportedExperiments) {
-  EXPECT_EQ(problem_for_engines(case_of("auto", 0)), std::nullopt);
-  EXPECT_EQ(problem_for_engines(case_of("count", 0)), std::nullopt);
+  EXPECT_EQ(validate_for_engines(case_of("auto", 0)), std::nullopt);
+  EXPECT_EQ(validate_for_engines(case_of("count", 0)), std::nullopt);
   const auto refused = [](auto&& change) {
     Experiment experiment = case_of("auto", 0);
     change(experiment);
-    return problem_for_engines(experiment).has_value();
+    return validate_for_engines(experiment).has_value();
   };
   EXPECT_TRUE(refused([](Experiment& e) { e.members = 5'000; }));
   EXPECT_TRUE(refused([](Experiment& e) { e.event_bytes = 2'000; }));
@@ -89,7 +89,7 @@ TEST(LabEngines, CountDeliveriesRepairedByProbes) {
   EngineCluster cluster(case_of("hops:1,1", 0), 2);  // pushed to one member and not forwarded
   const Outcome outcome = cluster.run(parse_stop_rule("hops:1,1").value());
   EXPECT_EQ(outcome.arrivals_us.size(), 32u);
-  EXPECT_EQ(outcome.told, 1u);
+  EXPECT_EQ(outcome.pushed, 1u);
   EXPECT_EQ(outcome.repaired, 30u);
 }
 

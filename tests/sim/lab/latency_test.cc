@@ -13,7 +13,7 @@ TEST(LabLatency, SamplesUniformlyWithinBounds) {
   Random random(2);
   Duration sum{};
   for (int i = 0; i < 10'000; ++i) {
-    const Duration one = latency.draw(1, 2, random);
+    const Duration one = latency.sample(1, 2, random);
     EXPECT_GE(one, milliseconds(20));
     EXPECT_LE(one, milliseconds(120));
     sum += one;
@@ -29,11 +29,11 @@ TEST(LabLatency, ParsesTableOfSites) {
       "berlin, 0.4, 240\n"
       "tokyo,  238, 0.5\n");
   ASSERT_TRUE(latency) << latency.error();
-  EXPECT_EQ(latency->places(), 2u);
+  EXPECT_EQ(latency->sites(), 2u);
   Random random(1);
-  EXPECT_EQ(latency->draw(0, 1, random), milliseconds(120));
-  EXPECT_EQ(latency->draw(3, 4, random), milliseconds(119));  // members are assigned round-robin
-  EXPECT_EQ(latency->draw(2, 4, random), microseconds(200));
+  EXPECT_EQ(latency->sample(0, 1, random), milliseconds(120));
+  EXPECT_EQ(latency->sample(3, 4, random), milliseconds(119));  // members are assigned round-robin
+  EXPECT_EQ(latency->sample(2, 4, random), microseconds(200));
   EXPECT_EQ(latency->low(), microseconds(200));
   EXPECT_EQ(latency->high(), milliseconds(120));
 }
@@ -41,11 +41,11 @@ TEST(LabLatency, ParsesTableOfSites) {
 TEST(LabLatency, ParsesListOfRoundTrips) {
   const auto latency = Latency::measured("10\n20\n30\n");
   ASSERT_TRUE(latency) << latency.error();
-  EXPECT_EQ(latency->places(), 0u);
+  EXPECT_EQ(latency->sites(), 0u);
   EXPECT_EQ(latency->mean(), milliseconds(10));
   Random random(1);
   bool longest = false;
-  for (int i = 0; i < 100; ++i) longest |= latency->draw(0, 1, random) == milliseconds(15);
+  for (int i = 0; i < 100; ++i) longest |= latency->sample(0, 1, random) == milliseconds(15);
   EXPECT_TRUE(longest);
 }
 

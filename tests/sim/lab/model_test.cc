@@ -13,24 +13,24 @@
 namespace starling::sim::lab {
 namespace {
 
-struct Figures {
+struct ModelStats {
   double copies = 0, ids = 0, packets = 0, bytes = 0;  // per member
   std::uint64_t missed = 0;
-  double half_ms = 0, most_ms = 0;  // medians
+  double p50_ms = 0, p999_ms = 0;  // medians
   Mean last_round;
 };
 
-Figures figures_of(const Experiment& experiment, std::uint32_t runs) {
-  Figures figures;
+ModelStats stats_of(const Experiment& experiment, std::uint32_t runs) {
+  ModelStats stats;
   std::vector<double> half, most, last;
   const double sent_by_one = 1.0 / (static_cast<double>(runs) * experiment.members);
   for (std::uint32_t run = 0; run < runs; ++run) {
     const Outcome outcome = simulate(experiment, run + 1);
-    figures.copies += static_cast<double>(outcome.copies) * sent_by_one;
-    figures.ids += static_cast<double>(outcome.ids) * sent_by_one;
-    figures.packets += static_cast<double>(outcome.packets) * sent_by_one;
-    figures.bytes += static_cast<double>(outcome.bytes) * sent_by_one;
-    figures.missed += outcome.eligible - outcome.arrivals_us.size();
+    stats.copies += static_cast<double>(outcome.copies) * sent_by_one;
+    stats.ids += static_cast<double>(outcome.ids) * sent_by_one;
+    stats.packets += static_cast<double>(outcome.packets) * sent_by_one;
+    stats.bytes += static_cast<double>(outcome.bytes) * sent_by_one;
+    stats.missed += outcome.eligible - outcome.arrivals_us.size();
     const auto ms = [&](double share) {
       const auto time = outcome.time_until(share);
       return time ? std::chrono::duration<double, std::milli>(*time).count() : 1e9;
@@ -41,10 +41,10 @@ Figures figures_of(const Experiment& experiment, std::uint32_t runs) {
   }
   std::ranges::sort(half);
   std::ranges::sort(most);
-  figures.half_ms = half[runs / 2];
-  figures.most_ms = most[runs / 2];
-  figures.last_round = mean_of(last);
-  return figures;
+  stats.p50_ms = half[runs / 2];
+  stats.p999_ms = most[runs / 2];
+  stats.last_round = mean_of(last);
+  return stats;
 }
 
 Experiment with(std::string_view rule, double loss, Profile profile = Profile::lan) {
@@ -72,12 +72,12 @@ TEST(LabModel, MessageCountsMatchReferenceTables) {
   for (const Row& row : rows) {
     const auto experiment =
         Experiment::in_rounds(parse_stop_rule(row.rule).value(), 1'000, row.loss);
-    const Figures figures = figures_of(experiment, 20);
+    const ModelStats stats = stats_of(experiment, 20);
     SCOPED_TRACE(std::string(row.rule) + " with loss " + std::to_string(row.loss));
-    EXPECT_NEAR(figures.copies, row.copies, 0.02 * row.copies);
-    EXPECT_NEAR(figures.ids, row.ids, 0.06 * row.ids);
+    EXPECT_NEAR(stats.copies, row.copies, 0.02 * row.copies);
+    EXPECT_NEAR(stats.ids, row.ids, 0.06 * row.ids);
     if (row.last_round > 0) {
-      EXPECT_NEAR(figures.last_round.value, row.last_round, 0.5);
+      EXPECT_NEAR(stats.last_round.value, row.last_round, 0.5);
     }
   }
 }
@@ -94,7 +94,7 @@ TEST(LabModel, MissedShareMatchesTheory) {
         if (outcome.reached() < 0.1) continue;  // the gossip died out at the start
         missed.push_back(1 - outcome.reached());
         expected.push_back(
-            missed_share(static_cast<double>(outcome.told) / outcome.eligible, loss));
+            missed_share(static_cast<double>(outcome.pushed) / outcome.eligible, loss));
       }
       EXPECT_TRUE(agree(mean_of(missed), mean_of(expected), 0.02))
           << rule << " with loss " << loss << ": " << mean_of(missed).value << ", not "
@@ -107,7 +107,7 @@ TEST(LabModel, LatencyMatchesReferenceTables) {
   struct Row {
     std::string_view rule;
     Profile profile;
-    double loss, half_ms, most_ms, packets;
+    double loss, p50_ms, p999_ms, packets;
   };
   const std::vector<Row> rows{
       {"count", Profile::lan, 0.01, 440, 821, 14.1},   {"auto", Profile::lan, 0, 2.1, 3.4, 12},
@@ -118,30 +118,30 @@ TEST(LabModel, LatencyMatchesReferenceTables) {
   for (const Row& row : rows) {
     Experiment experiment = with(row.rule, row.loss, row.profile);
     experiment.repair = row.rule != "count";  // memberlist has no repair
-    const Figures figures = figures_of(experiment, 20);
+    const ModelStats stats = stats_of(experiment, 20);
     SCOPED_TRACE(std::string(row.rule) + " with loss " + std::to_string(row.loss));
-    EXPECT_NEAR(figures.half_ms, row.half_ms, 0.15 * row.half_ms);
-    EXPECT_NEAR(figures.most_ms, row.most_ms, 0.12 * row.most_ms);
-    EXPECT_NEAR(figures.packets, row.packets, 0.03 * row.packets);
-    EXPECT_EQ(figures.missed, 0u);
+    EXPECT_NEAR(stats.p50_ms, row.p50_ms, 0.15 * row.p50_ms);
+    EXPECT_NEAR(stats.p999_ms, row.p999_ms, 0.12 * row.p999_ms);
+    EXPECT_NEAR(stats.packets, row.packets, 0.03 * row.packets);
+    EXPECT_EQ(stats.missed, 0u);
   }
 }
 
 TEST(LabModel, CopiesGrowWithShareOfSerfPeers) {
   Experiment experiment = with("auto", 0.01);
   experiment.serf_share = 0.1;
-  EXPECT_NEAR(figures_of(experiment, 10).copies, 4.0, 0.1);
+  EXPECT_NEAR(stats_of(experiment, 10).copies, 4.0, 0.1);
   experiment.serf_share = 0.5;
-  EXPECT_NEAR(figures_of(experiment, 10).copies, 12.5, 0.2);
+  EXPECT_NEAR(stats_of(experiment, 10).copies, 12.5, 0.2);
   experiment.serf_share = 1;
-  EXPECT_NEAR(figures_of(experiment, 5).copies, 16.0, 0.1);
+  EXPECT_NEAR(stats_of(experiment, 5).copies, 16.0, 0.1);
 }
 
 TEST(LabModel, ProbesRepairMembersThatGossipMissed) {
   Experiment experiment = with("hops:64,3", 0.1);
-  EXPECT_EQ(figures_of(experiment, 5).missed, 0u);
+  EXPECT_EQ(stats_of(experiment, 5).missed, 0u);
   experiment.repair = false;
-  EXPECT_GT(figures_of(experiment, 5).missed, 200u);
+  EXPECT_GT(stats_of(experiment, 5).missed, 200u);
 }
 
 TEST(LabModel, ExcludesChurnedMembers) {
@@ -178,9 +178,9 @@ TEST(LabModel, ByteCountsMatchWireSizes) {
     return Experiment::in_rounds(parse_stop_rule(rule).value(), 1'000, 0);
   };
   const std::uint32_t counted = wire_sizes({.kind = StopKind::count}, 100).event + crc_bytes;
-  EXPECT_NEAR(figures_of(in_rounds("count"), 2).bytes, 16 * packet_bytes(counted), 1);
+  EXPECT_NEAR(stats_of(in_rounds("count"), 2).bytes, 16 * packet_bytes(counted), 1);
   const WireSizes sizes = wire_sizes({}, 100);
-  EXPECT_NEAR(figures_of(in_rounds("auto"), 2).bytes,
+  EXPECT_NEAR(stats_of(in_rounds("auto"), 2).bytes,
               10 * packet_bytes(sizes.id) + packet_bytes(sizes.id) + packet_bytes(sizes.event), 8);
 }
 

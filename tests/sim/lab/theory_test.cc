@@ -24,11 +24,11 @@ TEST(LabTheory, ComparesMeansByStandardError) {
   EXPECT_NEAR(mean.error, 0.6455, 1e-4);
   EXPECT_TRUE(agree(mean, {4.4, 0}));
   EXPECT_FALSE(agree(mean, {4.5, 0}));
-  EXPECT_NEAR(chance_of_difference({0, 3}, {10, 4}), 0.0455, 1e-4) << "two standard errors";
-  EXPECT_NEAR(chance_of_difference({0, 3, 10}, {10, 4, 10}), 0.0734, 2e-3)
+  EXPECT_NEAR(p_value_of_difference({0, 3}, {10, 4}), 0.0455, 1e-4) << "two standard errors";
+  EXPECT_NEAR(p_value_of_difference({0, 3, 10}, {10, 4, 10}), 0.0734, 2e-3)
       << "few degrees of freedom";
-  EXPECT_EQ(chance_of_difference({1, 0}, {1, 0}), 1);
-  EXPECT_EQ(chance_of_difference({1, 0}, {2, 0}), 0);
+  EXPECT_EQ(p_value_of_difference({1, 0}, {1, 0}), 1);
+  EXPECT_EQ(p_value_of_difference({1, 0}, {2, 0}), 0);
   EXPECT_TRUE(agree({100, 0}, {102, 0}, 0.03));
   EXPECT_FALSE(agree({100, 0}, {104, 0}, 0.03));
 }
@@ -49,11 +49,11 @@ std::vector<Outcome> runs(std::uint32_t from, std::uint64_t seed) {
 double chance(const std::vector<Outcome>& a, const std::vector<Outcome>& b) {
   std::vector<Outcome> all = a;
   all.insert(all.end(), b.begin(), b.end());
-  const auto times = telling_times(all, 50);
+  const auto times = comparison_times(all, 50);
   std::vector<Curve> curves;
   for (const Outcome& outcome : all) curves.push_back(curve_of(outcome, times));
-  return chance_of_distance(std::span(curves).first(a.size()), std::span(curves).subspan(a.size()),
-                            1);
+  return p_value_of_curves(std::span(curves).first(a.size()), std::span(curves).subspan(a.size()),
+                           1);
 }
 
 TEST(LabTheory, DistinguishesCurvesOnlyWhenTheyDiffer) {

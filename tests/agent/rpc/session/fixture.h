@@ -12,7 +12,7 @@
 namespace starling::agent {
 
 // Defers some requests. Their completions are stored in `pending`.
-struct LateBackend : SmallBackend {
+struct LateBackend : FakeBackend {
   std::vector<std::function<void()>> pending;
   std::vector<QueryCallbacks> queries;
   std::function<bool(std::string_view name)> hosts_it = [](auto name) {
@@ -21,15 +21,15 @@ struct LateBackend : SmallBackend {
 
   bool hosts(std::string_view name) const override { return hosts_it(name); }
   void join(const JoinRequest& request, JoinDone done) override {
-    note("join", std::to_string(request.existing.size()));
+    record("join", std::to_string(request.existing.size()));
     pending.push_back([done, count = request.existing.size()] { done(count, ""); });
   }
   void unhost_member(const UnhostMemberRequest& request, Done done) override {
-    note("unhost-member", request.name);
+    record("unhost-member", request.name);
     pending.push_back([done] { done("not today"); });
   }
   QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
-    note("query", request.name);
+    record("query", request.name);
     queries.push_back(std::move(callbacks));
     done(request.name == "refused" ? "no" : "");
     return queries.size();

@@ -43,14 +43,14 @@ TEST(RpcSession, ListsAreWrittenWhileTheyAreSent) {
     fill(f.members);
     ask_for(f, "members");
     std::string received;
-    std::size_t most = 0;
+    std::size_t max_pending = 0;
     while (!f.session->output().empty()) {
-      most = std::max(most, f.session->output().size());
+      max_pending = std::max(max_pending, f.session->output().size());
       const std::string_view taken = f.session->output().substr(0, piece);
       received += taken;
       f.session->sent(taken.size());
     }
-    EXPECT_LT(most, RpcSession::listing_bytes_max + 1024);
+    EXPECT_LT(max_pending, RpcSession::listing_bytes_max + 1024);
     EXPECT_FALSE(f.session->busy());
     std::string after;
     EXPECT_EQ(list_in(received, after).size(), many);
@@ -139,9 +139,9 @@ TEST(RpcSession, SelectsMembersInBatches) {
   EXPECT_EQ(f.ask(bytes), "");
   EXPECT_TRUE(f.session->unfinished());
   EXPECT_TRUE(f.session->busy());
-  int portions = 1;
-  for (; f.session->unfinished() && portions <= members; ++portions) f.session->go_on();
-  EXPECT_GT(portions, 1);
+  int batches = 1;
+  for (; f.session->unfinished() && batches <= members; ++batches) f.session->go_on();
+  EXPECT_GT(batches, 1);
   const std::string answer = f.take();
   EXPECT_TRUE(answer.starts_with(header("", 3)));
   EXPECT_NE(answer.find("m7"), std::string::npos);

@@ -92,8 +92,8 @@ TEST(LocalQueries, ReportEachAckAndResponseOnce) {
     node.receive(answer_to(asked.query, "origin", QueryResponse::flag_ack));
     node.receive(answer_to(asked.query, "origin", 0, "0.7"));
   }
-  std::vector<KeptEvent> events = node.take_events();
-  std::erase_if(events, [](const KeptEvent& kept) { return kept.is<events::Trace>(); });
+  std::vector<CapturedEvent> events = node.take_events();
+  std::erase_if(events, [](const CapturedEvent& kept) { return kept.is<events::Trace>(); });
   ASSERT_EQ(events.size(), 2u);
   EXPECT_TRUE(events[0].is<events::QueryAck>());
   EXPECT_EQ(events[0].request_id(), 9u);
@@ -108,8 +108,8 @@ TEST(LocalQueries, ReportEachAckAndResponseOnce) {
 TEST(LocalQueries, OwnRepliesBypassNetwork) {
   LoneNode node = node_with_origin();
   node.command(ask_command());
-  std::vector<KeptEvent> events = node.take_events();
-  std::erase_if(events, [](const KeptEvent& kept) { return kept.is<events::Trace>(); });
+  std::vector<CapturedEvent> events = node.take_events();
+  std::erase_if(events, [](const CapturedEvent& kept) { return kept.is<events::Trace>(); });
   ASSERT_EQ(events.size(), 3u);  // the command's completion comes first
   EXPECT_TRUE(events[0].is<events::Done>());
   EXPECT_TRUE(events[1].is<events::QueryAck>());
@@ -126,7 +126,7 @@ TEST(LocalQueries, EndAtDeadlineAndIgnoreLaterReplies) {
   node.advance(990ms);
   EXPECT_TRUE(events_of<events::QueryDone>(node).empty());
   node.advance(20ms);
-  const std::vector<KeptEvent> done = events_of<events::QueryDone>(node);
+  const std::vector<CapturedEvent> done = events_of<events::QueryDone>(node);
   ASSERT_EQ(done.size(), 1u);
   EXPECT_EQ(done[0].request_id(), 9u);
   node.receive(answer_to(asked.query, "origin", 0, "late"));
@@ -152,7 +152,7 @@ TEST(LocalQueries, EndEarlyOnEndQueryCommand) {
   node.receive(answer_to(asked.query, "origin", 0, "late"));
   EXPECT_EQ(node.stats().counters.query_answers_unmatched, 0u);
   node.advance(10s);
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     EXPECT_NE(kept.request_id(), 9u);
   }
 }
@@ -169,9 +169,9 @@ TEST(LocalQueries, RepliesWithWrongIdOrTimeAreUnmatched) {
   other.time = LamportTime{77};
   node.receive(answer_to(other, "origin", 0, "x"));
   std::vector<std::string> reasons;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     EXPECT_FALSE(kept.is<events::QueryResponse>());
-    if (kept.is(TraceKind::answer_stray)) {
+    if (kept.is(TraceKind::reply_unmatched)) {
       reasons.push_back(kept.text());
     }
   }
@@ -247,7 +247,7 @@ TEST(ShardedQueries, RepliesAreCollectedOnceFromAnyShard) {
     node.receive(shard, answer_to(asked, "m0", QueryResponse::flag_ack));
   }
   std::multiset<std::string> acks, responses;
-  for (const KeptEvent& kept : node.take_events()) {
+  for (const CapturedEvent& kept : node.take_events()) {
     if (kept.is<events::QueryAck>()) acks.insert(kept.from());
     if (kept.is<events::QueryResponse>()) responses.insert(kept.from());
   }

@@ -56,9 +56,9 @@ inline QueryResponse decoded(const ByteVector& message, Scratch& scratch) {
 }
 
 template <class Kind>
-std::vector<KeptEvent> events_of(LoneNode& node) {
-  std::vector<KeptEvent> found;
-  for (KeptEvent& kept : node.take_events()) {
+std::vector<CapturedEvent> events_of(LoneNode& node) {
+  std::vector<CapturedEvent> found;
+  for (CapturedEvent& kept : node.take_events()) {
     if (kept.is<Kind>()) found.push_back(std::move(kept));
   }
   return found;
