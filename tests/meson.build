@@ -1,4 +1,5 @@
-gtest = dependency('gtest_main')
+# Test code is not optimized: compiling it takes longer than running it. The libraries under test keep their level.
+gtest = declare_dependency(dependencies: dependency('gtest_main'), compile_args: '-O0')
 json = dependency('nlohmann_json')
 test_arguments = ['-DSTARLING_SOURCE_DIR="@0@"'.format(meson.project_source_root())]
 

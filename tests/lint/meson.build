@@ -1,16 +1,18 @@
-# What scripts can see of STYLE.md, and that those scripts see it. None of them waits for anything: their time limits are for a
-# busy machine, which may take ten times as long.
+# Checks of the rules in STYLE.md, and tests of those checks. The timeouts allow for a machine that is ten times slower.
 scripts = meson.project_source_root() / 'scripts'
 python = import('python').find_installation('python3')
 
 test('layers', python, args: [scripts / 'checks/layers.py'], suite: 'lint', timeout: 300)
 test('tidy', python, args: [scripts / 'checks/tidy.py'], suite: 'lint', timeout: 300)
+test('wording', python, args: ['-B', scripts / 'checks/wording.py'], suite: 'lint', timeout: 300)
+test('reference', python, args: [scripts / 'reference', '--check', starling_program], suite: 'lint', timeout: 300)
 test('pages', python, args: [scripts / 'checks/pages.py'], suite: 'lint', timeout: 300)
 test('picture', python, args: [scripts / 'plot-beside-serf', '--check'], suite: 'lint', timeout: 300)
 test('format', find_program(scripts / 'format'), args: ['--check'], suite: 'lint', timeout: 600)
-test('headers', python, suite: 'lint', timeout: 3600, is_parallel: false,
+# These compile many files, so only scripts/test --all runs them.
+test('headers', python, suite: 'headers', timeout: 3600, is_parallel: false,
   args: [scripts / 'checks/headers.py', '--cache', meson.current_build_dir() / 'headers'])
-test('benchmarks', python, suite: 'lint', timeout: 3600,
+test('benchmarks', python, suite: 'headers', timeout: 3600,
   args: [scripts / 'checks/headers.py', '--benchmarks', '--cache', meson.current_build_dir() / 'headers'])
 test('compatibility', python, args: [files('compatibility_test.py'), starling_program], suite: 'lint', timeout: 600)
 test('install', python, args: [files('install_test.py'), meson.project_build_root()], suite: 'lint', timeout: 1800)
@@ -18,3 +20,4 @@ test('lint_scripts', python, args: [files('lint_test.py')], suite: 'lint', timeo
 test('lint_directories', python, suite: 'lint', timeout: 1800,
   args: [files('directory_tests_test.py'), meson.project_build_root()])
 test('lint_pages', python, args: [files('pages_test.py')], suite: 'lint', timeout: 600)
+test('lint_wording', python, args: [files('wording_test.py')], suite: 'lint', timeout: 300)
