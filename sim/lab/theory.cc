@@ -108,11 +108,11 @@ double p_value_of_curves(std::span<const Curve> a, std::span<const Curve> b, std
   for (const Curve& curve : a) curves.push_back(&curve);
   for (const Curve& curve : b) curves.push_back(&curve);
   const double seen = distance(curves, a.size());
-  Random random(seed);
+  Random rng(seed);
   std::uint32_t extreme = 1;  // the observed split counts as one permutation
   std::uint32_t permutations = 1;
   while (permutations < permutations_max && extreme < extreme_count_max) {
-    random.shuffle(std::span(curves));
+    rng.shuffle(std::span(curves));
     if (distance(curves, a.size()) >= seen - 1e-9) ++extreme;
     ++permutations;
   }

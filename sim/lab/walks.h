@@ -17,10 +17,10 @@ namespace starling::sim::lab {
 class Walks {
  public:
   Walks(std::uint32_t members, std::uint64_t seed) : others_(members > 1 ? members - 1 : 1) {
-    Random random(seed);
-    seed_ = random.next();
+    Random rng(seed);
+    seed_ = rng.next();
     for (std::uint32_t& stride : strides_) {
-      do stride = 1 + static_cast<std::uint32_t>(random.below(others_));
+      do stride = 1 + static_cast<std::uint32_t>(rng.below(others_));
       while (std::gcd(stride, others_) != 1);
     }
   }
