@@ -56,7 +56,8 @@ class Machine {
   // Returns Instant::max() if the machine only waits for input.
   Instant next_due() const;
   bool ready(Instant now) const { return running() && !paused() && next_due() <= now; }
-  // Polls until the shards are idle and returns the number of polls. Gives up after `polls_max`.
+  // Polls until the shards are idle and returns the number of polls. Gives up once that number
+  // exceeds `polls_max`.
   std::uint32_t poll(Instant now, Random& random, Network& network, std::uint32_t polls_max);
 
  private:

@@ -68,7 +68,8 @@ struct HandlerEvent {
 // Returns the NAME=VALUE entries to add to the agent's environment.
 std::vector<std::string> handler_environment(const HandlerEvent& event, const HandlerSelf& self);
 
-// Returns the script's standard input: one line per member, or the payload.
+// Returns the script's standard input: one line per member, or the payload. A newline is appended
+// to a non-empty payload that does not end with one.
 std::string handler_input(const HandlerEvent& event);
 
 }  // namespace starling::agent

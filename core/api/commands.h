@@ -6,7 +6,8 @@
 //
 // Every command with a nonzero request id produces exactly one completion event with that id,
 // either immediately or when the work ends: events::Stats for commands::Stats, and events::Done
-// otherwise. The errors named below are values of events::Done::result.
+// otherwise. The errors named below are values of events::Done::result. With several shards, a
+// command that is forwarded to another shard can also fail with no_capacity.
 #pragma once
 
 #include <variant>

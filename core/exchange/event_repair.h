@@ -20,9 +20,10 @@
 
 namespace starling {
 
-// Timer handler.
+// Timer handler. Asks a peer for the missing events, or looks for the next gap if none are missing
+// or all attempts are used.
 void event_repair_due(ShardState& shard, Instant now);
-// Requests the missing events from this member.
+// Requests the missing events from the member `name` at `peer`.
 void repair_events_from(ShardState& shard, Instant now, std::string_view name,
                         const Endpoint& peer);
 

@@ -20,7 +20,8 @@ namespace starling {
 void count_digest_change(ShardState& shard);
 // Whether the symbols of all shards are ready to read. If not, starts building them.
 bool coded_symbols_ready(ShardState& shard, Instant now);
-// Adds the next batch of rows to this shard's symbols. Arms the timer if rows remain.
+// Adds the next batch of member table rows to this shard's coded symbols, which anti-entropy uses
+// to find differing rows. Schedules another call if rows remain.
 void build_coded_symbols(ShardState& shard, Instant now);
 
 }  // namespace starling
