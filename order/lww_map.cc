@@ -79,7 +79,7 @@ std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) 
   const auto old = entries_.find(write.key);
   const bool is_known = old != entries_.end();
   if (write.deletes && (!is_known || old->second.deleted)) {
-    return std::unexpected("there is no key " + quoted(write.key));
+    return std::unexpected("key not found: " + quoted(write.key));
   }
   const std::uint64_t known = is_known ? to_number(old->second.mark) : 0;
   // Peers would drop the tombstone immediately, and a peer that missed it would resurrect the key.

@@ -31,7 +31,8 @@ void print_member(const Stats& response, std::ostream& out) {
   const auto of = [&](const std::string& key) { return value(response, "member", key); };
   out << of("name") << " is " << of("status");
   if (!of("gone_s").empty()) out << " for " << of("gone_s") << " s";
-  out << ", status time " << (of("status_time").empty() ? "unknown" : of("status_time")) << "\n";
+  out << ", status Lamport time " << (of("status_time").empty() ? "unknown" : of("status_time"))
+      << "\n";
   out << "  address      " << of("address") << "\n";
   out << "  state        " << of("state") << " for " << of("changed_s") << " s, incarnation "
       << of("incarnation") << "\n";

@@ -176,7 +176,7 @@ int run_render(std::span<const std::string> arguments, Console& console) {
 }  // namespace
 
 Command render_command() {
-  return {"render", "Keep a file made of a service's instances", render_help(), run_render};
+  return {"render", "Render a service's instances to a file", render_help(), run_render};
 }
 
 }  // namespace starling::agent::cli

@@ -95,7 +95,7 @@ std::expected<KvResponse, std::string> KvManager::answer(const KvRequest& reques
   KvResponse answer;
   if (what == "get") {
     const auto found = map_.find(request.key);
-    if (!found || found->deleted) return std::unexpected("there is no key '" + request.key + "'");
+    if (!found || found->deleted) return std::unexpected("key not found: '" + request.key + "'");
     answer.entries.push_back(entry_of(*found));
   } else if (what == "list") {
     map_.list(request.key, [&answer](const order::MapEntry& entry) {

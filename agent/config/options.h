@@ -482,7 +482,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::coordinates_max,
      {"", "",
       "Maximum number of network coordinates to store, up to\n"
-      "16777216. Default: 0 (members_max, at most 16384)."},
+      "16777216. Default: 0, which means the smaller of\n"
+      "members_max and 16384."},
      {.max = 1 << 24}},
     {"host_members",
      &Config::host_members,

@@ -257,10 +257,11 @@ FlagSet LabFlags::flags() {
              [this](std::string_view text) { return read_network(text, options_); });
   set.custom({"bytes", "100", "Size of the event's name and payload in bytes."},
              whole_number(options_.event_bytes, 1, user_event_bytes_sane));
-  set.custom(
-      {"serf-share", "10%", "Share of members that run Serf, which has only the rule count."},
-      [this](std::string_view text) { return read_share(text, 1, options_.serf_share); });
-  set.custom({"churn", "R/s", "Members that crash per second; as many restart."},
+  set.custom({"serf-share", "10%",
+              "Share of members that run Serf, which supports only the\n"
+              "'count' rule."},
+             [this](std::string_view text) { return read_share(text, 1, options_.serf_share); });
+  set.custom({"churn", "R/s", "Members that crash per second. The same number restart."},
              [this](std::string_view text) -> std::optional<std::string> {
                if (text.ends_with("/s")) text.remove_suffix(2);
                const auto rate = count_in(text);

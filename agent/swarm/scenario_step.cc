@@ -97,7 +97,7 @@ void end_members(SwarmController& controller, StepResult& result) {
     const Duration wave = 2 * serf.broadcast_timeout + serf.leave_propagate_delay;
     result.bound = bounds.spread(result.subjects) + (waves + 1) * wave;
     result.expected =
-        "every engine reports every leave, within gossip + the batches of leave broadcasts";
+        "every engine reports every leave, within the gossip time plus the leave broadcasts";
   } else {
     result.bound = bounds.detection(result.subjects);
     result.expected =
@@ -148,7 +148,7 @@ void change_members(SwarmController& controller, StepResult& result) {
   const std::int64_t waves = result.subjects / (32 * controller.population().engines()) + 1;
   result.bound = controller.plan().bounds.spread(result.subjects) +
                  (waves + 1) * controller.plan().serf.broadcast_timeout;
-  result.expected = "every engine reports every update, within gossip + the batches of broadcasts";
+  result.expected = "every engine reports every update, within the gossip time plus the broadcasts";
   const auto tracker = controller.track(MemberEventKind::update, std::move(subjects));
   const std::string meta = meta_of_generation(static_cast<std::uint64_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(controller.elapsed()).count()));
@@ -183,7 +183,7 @@ void send_events(SwarmController& controller, StepResult& result) {
   std::vector<std::uint32_t> senders = controller.choose_living(result.step.count);
   result.subjects = static_cast<std::uint32_t>(senders.size());
   result.bound = controller.plan().bounds.spread(result.subjects);
-  result.expected = "every engine reports every event, within gossip";
+  result.expected = "every engine reports every event, within the gossip time";
   const auto tracker = controller.track(MemberEventKind::update, std::move(senders));
   const EventCost before = event_cost(controller);
   for (const std::uint32_t member : tracker->subjects()) {

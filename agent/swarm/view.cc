@@ -183,7 +183,7 @@ std::vector<std::string> frame(const RunStatus& status, const FrameSize& size, b
 std::string progress_line(const RunStatus& status) {
   const Sample& now = status.result->timeline.newest();
   return fmt::format(
-      "{}  {}: {:.1f} %, known {} to {}, {:.0f} packets/s, {} suspicions, {:.2f} cores, {}",
+      "{}  {}: {:.1f} %, {} to {} members known, {:.0f} packets/s, {} suspicions, {:.2f} cores, {}",
       clock_text(status.elapsed), status.activity, 100 * status.progress, now.known_min,
       now.known_max, now.packets, now.suspicions, now.cpu_cores,
       bytes_text(static_cast<double>(now.resident_bytes)));

@@ -113,7 +113,7 @@ TEST(LwwMap, RejectsInvalidWritesWithAnError) {
             "key, value and member name together must be at most 1184 bytes, not 1185");
   EXPECT_EQ(problem(std::string(128, 'k'), 1000, 56), "");
   EXPECT_EQ(map.write({.key = "none", .writer = "a", .deletes = true}, midday).error(),
-            "there is no key 'none'");
+            "key not found: 'none'");
   map.merge({.key = "end", .mark = key_versions_max}, midday);
   EXPECT_EQ(problem("end", 1), "timestamp overflow for key 'end'");
 }

@@ -61,7 +61,7 @@ TEST(ExplainCommand, PrintsStateProbeSuspicionAndHistory) {
   const Outcome outcome = explained(suspect, "", {});
   EXPECT_EQ(outcome.status, 0);
   EXPECT_EQ(outcome.out,
-            "x is alive, status time 4\n"
+            "x is alive, status Lamport time 4\n"
             "  address      127.0.0.1:7946\n"
             "  state        suspect for 2.500 s, incarnation 3\n"
             "  last probe   0.100 s ago, unanswered\n"

@@ -42,12 +42,12 @@ TEST(KvCommand, PrintsJson) {
 }
 
 TEST(KvCommand, ReportsAgentErrors) {
-  const Outcome outcome = kv({}, "there is no key 'a'", {"get", "a"});
+  const Outcome outcome = kv({}, "key not found: 'a'", {"get", "a"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.out, "") << "a script would mistake the error for the value";
-  EXPECT_EQ(outcome.err, "Error in get: there is no key 'a'\n");
-  EXPECT_EQ(kv({}, "there is no key 'a'", {"delete", "a"}).out,
-            "Error in delete: there is no key 'a'\n");
+  EXPECT_EQ(outcome.err, "Error in get: key not found: 'a'\n");
+  EXPECT_EQ(kv({}, "key not found: 'a'", {"delete", "a"}).out,
+            "Error in delete: key not found: 'a'\n");
 }
 
 TEST(KvCommand, RejectsInvalidArguments) {

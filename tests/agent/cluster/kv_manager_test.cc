@@ -79,8 +79,8 @@ TEST(KvManager, ExecutesClientRequests) {
   EXPECT_EQ(f.ask("list", "web/"), "web/a=1 web/b=2 ");
   EXPECT_EQ(f.ask("sum", ""), "3");
   EXPECT_EQ(f.ask("delete", "web/a"), "web/a= ");
-  EXPECT_EQ(f.ask("get", "web/a"), "there is no key 'web/a'");
-  EXPECT_EQ(f.ask("delete", "web/a"), "there is no key 'web/a'");
+  EXPECT_EQ(f.ask("get", "web/a"), "key not found: 'web/a'");
+  EXPECT_EQ(f.ask("delete", "web/a"), "key not found: 'web/a'");
   EXPECT_EQ(f.ask("double", "web/a"), "unknown operation 'double'");
   EXPECT_EQ(f.changes, (std::vector<std::string>{"web/a=1", "web/b=2", "web/a= deleted"}));
   Tags numbers;
