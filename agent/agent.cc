@@ -376,7 +376,7 @@ bool Agent::start_join() {
                                [outcome](std::size_t count, const std::string& error) {
                                  *outcome = {.done = true, .reached = count, .error = error};
                                });
-  while (!outcome->done && !stopping_) loop_.turn(std::chrono::seconds(1));
+  while (!outcome->done && !stopping_) loop_.run_once(std::chrono::seconds(1));
   if (!outcome->done) return false;
   if (!outcome->error.empty()) {
     output(outcome->error);
@@ -479,7 +479,7 @@ void Agent::shut_down() {
   if (backend_->left() && status_ == 0) {
     const Instant until = EventLoop::now() + last_handlers_max;
     while (router_->handlers().unstarted() > 0 && EventLoop::now() < until) {
-      loop_.turn(std::chrono::milliseconds(10));
+      loop_.run_once(std::chrono::milliseconds(10));
     }
     if (const std::size_t left = router_->handlers().unstarted(); left > 0) {
       log_.warn("agent: Shutting down: skipping handlers for {} queued events", left);

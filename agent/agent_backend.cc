@@ -92,7 +92,7 @@ void AgentBackend::join(const JoinRequest& request, JoinDone done) {
 }
 
 void AgentBackend::leave_cluster(Done done) {
-  parts_.log.told("leave").info("agent: requesting graceful leave from Serf");
+  parts_.log.routine("leave").info("agent: requesting graceful leave from Serf");
   parts_.on_leave();
   parts_.engine.send(commands::Leave{}, [this, done = std::move(done)](const events::Done& answer) {
     const std::string error = command_error(answer, "timeout while waiting for graceful leave");
@@ -112,7 +112,7 @@ void AgentBackend::leave(Done done) {
 }
 
 void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
-  parts_.log.told("force-leave").info("agent: Force leaving node: {}", request.node);
+  parts_.log.routine("force-leave").info("agent: Force leaving node: {}", request.node);
   const commands::ForceLeave command{.name = request.node, .prune = request.prune};
   parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timed out broadcasting node removal"));
@@ -121,7 +121,7 @@ void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
 
 void AgentBackend::send_event(const EventRequest& request, Done done) {
   const std::string payload = request.payload.value_or("");
-  parts_.log.told("event-request")
+  parts_.log.routine("event-request")
       .debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}", request.name,
              request.coalesce, go_quote(payload));
   // No event can be larger than this, so reject it before it takes space in the command ring.
@@ -161,7 +161,8 @@ void AgentBackend::list_keys(KeysDone done) {
   keys_.list(std::move(done));
 }
 
-QueryTicket AgentBackend::ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) {
+QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks callbacks,
+                                     Done done) {
   QueryParams params{.name = request.name,
                      .payload = request.payload.value_or(""),
                      .nodes = request.nodes,
@@ -173,16 +174,16 @@ QueryTicket AgentBackend::ask(const QueryRequest& request, QueryCallbacks callba
     done(invalid);
     return 0;
   }
-  parts_.log.told("query-request")
+  parts_.log.routine("query-request")
       .debug("agent: Requesting query send: {}. Payload: {}", params.name,
              go_quote(params.payload));
-  return query_manager_.ask(std::move(params), std::move(callbacks),
-                            [this, done = std::move(done)](const std::string& error) {
-                              if (!error.empty())
-                                parts_.log.refused("query-request-failed")
-                                    .warn("agent: failed to start user query: {}", error);
-                              done(error);
-                            });
+  return query_manager_.send_query(std::move(params), std::move(callbacks),
+                                   [this, done = std::move(done)](const std::string& error) {
+                                     if (!error.empty())
+                                       parts_.log.refused("query-request-failed")
+                                           .warn("agent: failed to start user query: {}", error);
+                                     done(error);
+                                   });
 }
 
 void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Done done) {
@@ -389,7 +390,7 @@ void AgentBackend::trace_event(const TraceEventRequest& request, TraceEventDone 
 }
 
 void AgentBackend::kv(const KvRequest& request, KvDone done) {
-  const auto answer = parts_.ordered_broadcast.map().answer(request);
+  const auto answer = parts_.ordered_broadcast.map().handle(request);
   done(answer.value_or(KvResponse{}), answer ? "" : answer.error());
 }
 

@@ -88,7 +88,7 @@ class AgentBackend : public Backend {
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override;
   void list_keys(KeysDone done) override;
 
-  QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
+  QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
   void forget_query(QueryTicket ticket) override { query_manager_.forget(ticket); }
   void respond_to_query(std::uint64_t query, std::string payload, Done done) override;
 

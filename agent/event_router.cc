@@ -24,7 +24,7 @@ std::string event_text(const HandlerEvent& event) {
     case HandlerEvent::Kind::query:
       return "query: " + event.name;
     case HandlerEvent::Kind::gap:
-      return "gap in topic: " + event.place->topic;
+      return "gap in topic: " + event.position->topic;
     case HandlerEvent::Kind::tentative:
     case HandlerEvent::Kind::voided:
       return std::string(event.kind_text()) + " event: " + event.name;
@@ -67,17 +67,18 @@ EventRouter::EventRouter(Parts parts)
     : parts_(std::move(parts)),
       detect_others_(detect_time_from(parts_.config.detect_others).value_or(DetectTime())),
       handlers_(handler_options()),
-      delayed_(parts_.loop,
-               {.is_still = [this](MemberEventKind change,
-                                   std::string_view name) { return is_still(change, name); },
-                .on_due =
-                    [this](const HandlerEvent& event) {
-                      parts_.log.told("delayed-handlers")
-                          .info("agent: Running delayed handlers: delay={} event={}",
-                                format_duration(event.delay), event_text(event));
-                      run_handlers(event);
-                    }},
-               std::max(delayed_capacity_min, static_cast<std::size_t>(parts_.config.members_max))),
+      delayed_(
+          parts_.loop,
+          {.still_applies = [this](MemberEventKind change,
+                                   std::string_view name) { return still_applies(change, name); },
+           .on_due =
+               [this](const HandlerEvent& event) {
+                 parts_.log.routine("delayed-handlers")
+                     .info("agent: Running delayed handlers: delay={} event={}",
+                           format_duration(event.delay), event_text(event));
+                 run_handlers(event);
+               }},
+          std::max(delayed_capacity_min, static_cast<std::size_t>(parts_.config.members_max))),
       pipeline_(
           parts_.loop,
           [this](const HandlerEvent& event, bool coalesce) { publish(event, coalesce); },
@@ -152,7 +153,7 @@ void EventRouter::take(Instant, const events::Member& event) {
   const bool was_failed = before && before->status == MemberStatus::failed;
   const bool was_live = before && is_live_status(before->status);
   const auto line = member_line(event, was_failed);
-  if (line) parts_.log.told("member-event").write(line->level, line->text);
+  if (line) parts_.log.routine("member-event").write(line->level, line->text);
   parts_.members.apply(event);
   parts_.ordered_broadcast.on_member(event);
   parts_.query_manager.on_member(event.name, was_live);
@@ -223,7 +224,7 @@ void EventRouter::on_query(SeenQuery query) {
 }
 
 void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
-  parts_.log.told("event-received").info("agent: Received event: {}", event_text(event));
+  parts_.log.routine("event-received").info("agent: Received event: {}", event_text(event));
   for (const Listener& listener : listeners_) listener(event, coalesce);
   if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
     parts_.log.refused("delayed-event-dropped")
@@ -232,7 +233,7 @@ void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
   run_handlers(event);
 }
 
-bool EventRouter::is_still(MemberEventKind change, std::string_view name) const {
+bool EventRouter::still_applies(MemberEventKind change, std::string_view name) const {
   const std::optional<MemberView> member = parts_.members.find(name);
   switch (change) {
     case MemberEventKind::join:
@@ -271,7 +272,7 @@ void EventRouter::on_report(const HandlerReport& report) {
         .warn("agent: Script '{}' generated {} bytes of output, truncated to {}", report.command,
               report.result.output_bytes, report.result.output.size());
   }
-  parts_.log.told("script-ran")
+  parts_.log.routine("script-ran")
       .debug("agent: Event '{}' script output: {}", report.event->kind_text(),
              report.result.output);
   if (!report.result.succeeded()) {

@@ -86,7 +86,7 @@ class EventRouter {
   EventHandlers::Options handler_options();
   void publish(const HandlerEvent& event, bool coalesce);  // the pipeline's output
   void run_handlers(const HandlerEvent& event);
-  bool is_still(MemberEventKind change, std::string_view name) const;
+  bool still_applies(MemberEventKind change, std::string_view name) const;
   void on_report(const HandlerReport& report);  // called when a handler exits
 
   const Parts parts_;

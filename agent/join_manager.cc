@@ -29,7 +29,7 @@ std::expected<void, std::string> JoinManager::start_mdns() {
             std::move(addresses), parts_.config.replay_on_join,
             [this](std::size_t count, const std::string& error) {
               if (error.empty())
-                return parts_.log.told("mdns-join").info("agent.mdns: Joined {} hosts", count);
+                return parts_.log.routine("mdns-join").info("agent.mdns: Joined {} hosts", count);
               parts_.log.refused("mdns-join-failed").err("agent.mdns: Failed to join: {}", error);
             });
       },

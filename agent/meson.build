@@ -22,7 +22,7 @@ agent_sources = files(
   'base/bounded_regex.cc',
   'base/service_manager.cc',
   'base/text_file.cc',
-  'cluster/awaited_answers.cc',
+  'cluster/pending_responses.cc',
   'cluster/command_error.cc',
   'cluster/engine_runner.cc',
   'cluster/event_trace.cc',

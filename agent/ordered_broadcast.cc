@@ -15,7 +15,7 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
       total_order_({.config = parts_.config,
                     .engine = parts_.engine,
                     .log = parts_.log,
-                    .notes = dispatcher_,
+                    .dispatcher = dispatcher_,
                     .ordering = ordering_,
                     .seed = seeds_.next()},
                    keyring),
@@ -26,8 +26,8 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
             .on_change = parts_.on_change,
             .seed = seeds_.next()},
            std::move(map)) {
-  dispatcher_.read({DirectMessageKind::map_sums, DirectMessageKind::key_versions,
-                    DirectMessageKind::map_entries, DirectMessageKind::key_request},
+  dispatcher_.read({DirectMessageKind::kv_checksums, DirectMessageKind::key_versions,
+                    DirectMessageKind::kv_entries, DirectMessageKind::key_request},
                    [this](const order::ReplyTo& from, Bytes message) { map_.take(from, message); });
   if (parts_.snapshot == nullptr) return;
   for (const auto& [topic, id] : parts_.snapshot->recovered().topics) {
@@ -37,13 +37,13 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
 
 // Records total order positions in the snapshot, so that a restarted agent resumes from there.
 void OrderedBroadcast::deliver(const HandlerEvent& event) {
-  const EventPosition& place = *event.place;
+  const EventPosition& position = *event.position;
   const bool advances =
       event.kind == HandlerEvent::Kind::user || event.kind == HandlerEvent::Kind::gap;
-  if (parts_.snapshot != nullptr && advances && place.order == to_text(Order::total)) {
+  if (parts_.snapshot != nullptr && advances && position.order == to_text(Order::total)) {
     // A gap's id is that of the first event after the gap.
     const bool gap = event.kind == HandlerEvent::Kind::gap;
-    parts_.snapshot->on_ordered(place.topic, gap ? place.id - 1 : place.id);
+    parts_.snapshot->on_ordered(position.topic, gap ? position.id - 1 : position.id);
   }
   parts_.on_ordered(event);
 }

@@ -96,7 +96,7 @@ Delays run_cluster(bool ordered, double loss, std::uint64_t seed) {
     world.run_until(world.now() + time);
     for (const auto& member : members) {
       member->clock = world.now();
-      member->holdback.turn(world.now(), clock(world.now()));
+      member->holdback.poll(world.now(), clock(world.now()));
     }
   };
 

@@ -30,7 +30,7 @@ std::vector<double> OrderExchange::run(Duration time) {
   return ms_;
 }
 
-void OrderExchange::answer(const ReplyTo& reply_to, Bytes message) {
+void OrderExchange::reply(const ReplyTo& reply_to, Bytes message) {
   answers_.push_back({reply_to.at.port, {message.begin(), message.end()}});
 }
 
@@ -39,7 +39,7 @@ void OrderExchange::poll() {
   Instant wake = now + 1ms;
   for (const auto& sender : senders_) {
     if (sequencer_.state() == order::Sequencer::State::serving) sender->publish(now);
-    sender->publisher.turn(now);
+    sender->publisher.poll(now);
     if (sender->open < load_.events_each) wake = std::min(wake, sender->next);
   }
   for (; !submissions_.empty(); submissions_.pop_front()) {
@@ -50,9 +50,9 @@ void OrderExchange::poll() {
     sequencer_.on_direct_message(now, reply_to, queued.message);
   }
   const Hlc clock{static_cast<std::uint64_t>(now.time_since_epoch() / 1us)};
-  sequencer_.turn(now, clock);
+  sequencer_.poll(now, clock);
   const Duration wait = std::max<Duration>(wake - MonotonicClock::now(), 0ns);
-  if (answers_.empty() && loop_.turn(wait)) sequencer_.turn(now, clock);
+  if (answers_.empty() && loop_.run_once(wait)) sequencer_.poll(now, clock);
   for (; !answers_.empty(); answers_.pop_front()) {
     senders_[answers_.front().publisher]->publisher.on_direct_message(now,
                                                                       answers_.front().message);
@@ -74,7 +74,7 @@ void OrderExchange::Sender::publish(Instant now) {
                                 .topic = "bench",
                                 .name = "event",
                                 .payload = as_bytes(exchange->payload_),
-                                .mark = Hlc{++last_hlc},
+                                .hlc = Hlc{++last_hlc},
                                 .timeout = 1min});
     CHECK(taken.has_value());
   }

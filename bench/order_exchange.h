@@ -12,7 +12,7 @@
 #include "order/journals/journal_thread.h"
 #include "order/publisher.h"
 #include "order/sequencer.h"
-#include "tests/order/journals/owner_loop.h"
+#include "tests/order/journals/application_loop.h"
 
 namespace starling::bench {
 
@@ -39,7 +39,7 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
 
     void send(std::string_view, Bytes message) override;
     void send_to_random_peer(Bytes) override {}
-    void answer(const order::ReplyTo&, Bytes) override {}
+    void reply(const order::ReplyTo&, Bytes) override {}
     std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
     void on_sequenced(std::uint64_t token, const order::StampedEvent& event) override;
     void on_failure(std::uint64_t token, order::Publisher::Failure failure,
@@ -61,7 +61,7 @@ class OrderExchange final : private order::DirectSender, private order::Sequence
 
   void send(std::string_view, Bytes) override {}
   void send_to_random_peer(Bytes) override {}
-  void answer(const order::ReplyTo& reply_to, Bytes message) override;
+  void reply(const order::ReplyTo& reply_to, Bytes message) override;
   Duration spread_time() override { return std::chrono::seconds(1); }
   bool has(std::string_view, Hlc) override { return true; }
   void gossip(const order::StampedEvent&) override {}

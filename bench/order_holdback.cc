@@ -54,7 +54,7 @@ std::vector<std::vector<std::byte>> stamps_in(Order order) {
     Stamp stamp{.order = order,
                 .topic = "bench",
                 .sender = sender,
-                .mark = hlc_of_event(i),
+                .hlc = hlc_of_event(i),
                 .before = i < chains ? Hlc{} : hlc_of_event(i - chains),
                 .first = hlc_of_event(i % chains),
                 .submitted = hlc_of_event(i),
@@ -128,9 +128,9 @@ void bench_holdback(const OrderBenchOptions& options) {
 
 void bench_tokens(const OrderBenchOptions& options) {
   const std::string payload(256, 'x');
-  Stamp stamp{.order = Order::total, .topic = "bench", .sender = "p1", .mark = Hlc{2}};
+  Stamp stamp{.order = Order::total, .topic = "bench", .sender = "p1", .hlc = Hlc{2}};
   TokenKeys shared, signing;
-  const order::SigningKey key = order::SigningKey::draw();
+  const order::SigningKey key = order::SigningKey::generate();
   const std::array<Bytes, 1> open_keys{key.open};
   CHECK(signing.sign_with(key.secret) && signing.trust(open_keys));
 

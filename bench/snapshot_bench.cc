@@ -293,7 +293,7 @@ class Rounds {
     };
     const auto run_until = [&](auto done) {
       while (!done()) {
-        loop.turn(1ms);
+        loop.run_once(1ms);
         churn();
       }
     };
@@ -310,7 +310,7 @@ class Rounds {
     round.compaction_seconds = seconds_since(start);
     round.peak_kib = status_kib("VmHWM") - std::min(resident, status_kib("VmHWM"));
     probe.stop();
-    loop.turn(1ms);
+    loop.run_once(1ms);
     snapshot->stop();
     engine->stop();
     round.compaction_bytes = size_of_file();

@@ -18,7 +18,7 @@ constexpr std::size_t awaited_max = 256;
 
 }  // namespace
 
-void AntiEntropy::ask(const Positions& heads) {
+void AntiEntropy::send_request(const Positions& heads) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(MutableBytes(buffer).first(named_bytes_max));
   begin_heads(DirectMessageKind::heads_request, out);
@@ -65,8 +65,8 @@ AntiEntropy::Positions AntiEntropy::overdue(Instant now) {
   return all;
 }
 
-AntiEntropy::Positions AntiEntropy::turn(Instant now, const std::function<Positions()>& heads) {
-  if (now >= next_round_) ask(heads());
+AntiEntropy::Positions AntiEntropy::poll(Instant now, const std::function<Positions()>& heads) {
+  if (now >= next_round_) send_request(heads());
   if (now >= next_round_ || next_round_ == Instant::max()) {
     next_round_ = now + interval / 2 + Duration(rng_.below(interval.count()));
   }

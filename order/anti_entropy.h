@@ -34,13 +34,13 @@ class AntiEntropy {
  public:
   static constexpr Duration interval = std::chrono::seconds(10);  // on average
   using Positions = std::vector<std::pair<std::string, Hlc>>;
-  using Has = std::function<bool(std::string_view topic, Hlc mark)>;
+  using Has = std::function<bool(std::string_view topic, Hlc hlc)>;
 
   AntiEntropy(DirectSender& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
 
   // Calls `heads` (HoldbackQueue::heads) when a request is due. Returns the peers' heads that
-  // gossip should have delivered by now, for HoldbackQueue::heard_of.
-  Positions turn(Instant now, const std::function<Positions()>& heads);
+  // gossip should have delivered by now, for HoldbackQueue::hint_head.
+  Positions poll(Instant now, const std::function<Positions()>& heads);
   // Accepts one response per request. `spread_time` is the time gossip needs to reach all members;
   // `has` is HoldbackQueue::has. Delays grow with the cluster size to spread out the fetches.
   void take(Instant now, const Heads& answer, Duration spread_time, std::size_t members,
@@ -53,7 +53,7 @@ class AntiEntropy {
     Hlc last{};
     Instant due{};
   };
-  void ask(const Positions& heads);
+  void send_request(const Positions& heads);
   Positions overdue(Instant now);
 
   DirectSender* post_;

@@ -24,7 +24,7 @@ bool read_event(const StampedEvent& item, SequencedEvent& event) {
            .name = item.name,
            .payload = item.payload,
            .submitted = stamp->submitted,
-           .mark = stamp->mark,
+           .hlc = stamp->hlc,
            .before = stamp->before,
            .coalesce = item.coalesce};
   return true;
@@ -48,9 +48,9 @@ bool Archive::add(Journal::Content content) {
   Hlc settled = std::max(settled_, batch.settled);
   while (take_item(in, item)) {
     SequencedEvent event;
-    if (!read_event(item, event) || event.mark <= last) return false;
-    last = event.mark;
-    settled = std::max(settled, std::min(event.submitted, event.mark));
+    if (!read_event(item, event) || event.hlc <= last) return false;
+    last = event.hlc;
+    settled = std::max(settled, std::min(event.submitted, event.hlc));
     batch.events.push_back(event);
   }
   if (!in.ok() || in.left() > 0 || batch.events.empty()) return false;
@@ -67,7 +67,7 @@ bool Archive::add(Journal::Content content) {
   bytes_ += batch.bytes();
   for (const SequencedEvent& event : batches_.emplace_back(std::move(batch)).events) {
     Topic& topic = topic_for(event.topic);
-    topic.last = std::max(topic.last, event.mark);
+    topic.last = std::max(topic.last, event.hlc);
     topic.events.push_back(&event);
     submissions_.insert(&event);
   }

@@ -32,7 +32,7 @@ namespace starling::order {
 struct SequencedEvent {
   std::string_view topic, sender, name;
   Bytes payload;
-  Hlc submitted{}, mark{}, before{};
+  Hlc submitted{}, hlc{}, before{};
   bool coalesce = false;
 };
 
@@ -71,11 +71,11 @@ class Archive {
   // Calls `visit` for the events with ids in (after, until], in order.
   template <class Visit>
   void visit(Hlc after, Hlc until, Visit&& visit) const {
-    const auto begins_later = [](Hlc mark, const Held& batch) { return mark < batch.last(); };
+    const auto begins_later = [](Hlc hlc, const Held& batch) { return hlc < batch.last(); };
     for (auto batch = std::upper_bound(batches_.begin(), batches_.end(), after, begins_later);
          batch != batches_.end() && batch->first() <= until; ++batch) {
       for (const SequencedEvent& event : batch->events) {
-        if (event.mark > after && event.mark <= until) visit(event);
+        if (event.hlc > after && event.hlc <= until) visit(event);
       }
     }
   }
@@ -90,8 +90,8 @@ class Archive {
     Journal::Content content;
     Hlc settled{};                       // watermark of all earlier batches
     std::vector<SequencedEvent> events;  // views of the content; never empty
-    Hlc first() const { return events.front().mark; }
-    Hlc last() const { return events.back().mark; }
+    Hlc first() const { return events.front().hlc; }
+    Hlc last() const { return events.back().hlc; }
     std::size_t bytes() const;
   };
   using Submitted = std::tuple<std::string_view, std::string_view, Hlc>;

@@ -27,7 +27,7 @@ class DirectSender {
   // Messages have at most direct_message_bytes_max bytes. Delivery is best effort.
   virtual void send(std::string_view member, Bytes message) = 0;
   virtual void send_to_random_peer(Bytes message) = 0;  // a random starling peer
-  virtual void answer(const ReplyTo& asker, Bytes message) = 0;
+  virtual void reply(const ReplyTo& requester, Bytes message) = 0;
 };
 
 }  // namespace starling::order

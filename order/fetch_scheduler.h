@@ -24,19 +24,18 @@ class FetchScheduler {
   // `missing` is the current HoldbackQueue::missing(). Calls `send(missing_topic, attempt)` for
   // each topic whose request is due.
   template <class Send>
-  void turn(Instant now, const std::vector<HoldbackQueue::Missing>& missing, Send&& send) {
-    std::erase_if(open_, [&](const auto& question) {
-      return !std::ranges::binary_search(missing, question.first, {},
-                                         &HoldbackQueue::Missing::topic);
+  void poll(Instant now, const std::vector<HoldbackQueue::Missing>& missing, Send&& send) {
+    std::erase_if(open_, [&](const auto& fetch) {
+      return !std::ranges::binary_search(missing, fetch.first, {}, &HoldbackQueue::Missing::topic);
     });
     for (const HoldbackQueue::Missing& lack : missing) {
-      Question& question = open_.try_emplace(lack.topic, now + first_wait).first->second;
-      if (question.next > now) continue;
-      question.wait = std::min(2 * question.wait, longest_wait);
-      question.next = now + question.wait;
-      question.reached = lack.after == clock_request_hlc ? Hlc{} : lack.after;
-      if (std::exchange(question.answered, false) && question.attempts > 0) --question.attempts;
-      send(lack, question.attempts++);
+      Fetch& fetch = open_.try_emplace(lack.topic, now + first_wait).first->second;
+      if (fetch.next > now) continue;
+      fetch.wait = std::min(2 * fetch.wait, longest_wait);
+      fetch.next = now + fetch.wait;
+      fetch.reached = lack.after == clock_request_hlc ? Hlc{} : lack.after;
+      if (std::exchange(fetch.answered, false) && fetch.attempts > 0) --fetch.attempts;
+      send(lack, fetch.attempts++);
     }
   }
 
@@ -55,13 +54,13 @@ class FetchScheduler {
   // lost_until(); a non-contiguous message implies nothing about the first event.
   template <class Has>
   bool counts(Instant now, const Events& answer, Hlc lost_until, Has&& has) {
-    const auto question = open_.find(answer.topic);
-    if (question == open_.end()) return true;  // no further events are missing
-    Instant& refused = question->second.refused;
+    const auto fetch = open_.find(answer.topic);
+    if (fetch == open_.end()) return true;  // no further events are missing
+    Instant& refused = fetch->second.refused;
     if (lost_until == Hlc{} && refused != Instant::max()) return false;
     for (const StampedEvent& event : answer.events) {
       const auto stamp = decode_stamp(event.stamp);
-      if (stamp && has(answer.topic, stamp->mark)) continue;
+      if (stamp && has(answer.topic, stamp->hlc)) continue;
       refused = std::min(refused, now);
       return now - refused >= refusing_max;
     }
@@ -72,18 +71,18 @@ class FetchScheduler {
   void answered(Instant now, const Events& answer) {
     const auto open = open_.find(answer.topic);
     if (open == open_.end() || answer.last <= answer.until) return;
-    Question& question = open->second;
-    if (answer.until <= question.reached) return;  // duplicate response
-    question.reached = answer.until;
-    question.next = now + between_messages;
-    question.wait = first_wait;
-    question.answered = true;
+    Fetch& fetch = open->second;
+    if (answer.until <= fetch.reached) return;  // duplicate response
+    fetch.reached = answer.until;
+    fetch.next = now + between_messages;
+    fetch.wait = first_wait;
+    fetch.answered = true;
   }
 
   // Instant::max() if no request is pending.
   Instant next_due() const {
     Instant due = Instant::max();
-    for (const auto& [topic, question] : open_) due = std::min(due, question.next);
+    for (const auto& [topic, fetch] : open_) due = std::min(due, fetch.next);
     return due;
   }
 
@@ -92,8 +91,8 @@ class FetchScheduler {
   static constexpr Duration longest_wait = std::chrono::seconds(3);
   static constexpr Duration between_messages = std::chrono::milliseconds(5);
   static constexpr Duration refusing_max = std::chrono::seconds(30);
-  struct Question {
-    explicit Question(Instant at) : next(at) {}
+  struct Fetch {
+    explicit Fetch(Instant at) : next(at) {}
     Instant next;
     Duration wait = first_wait;
     std::uint32_t attempts = 0;
@@ -101,7 +100,7 @@ class FetchScheduler {
     Hlc reached{};                     // highest id requested or received
     Instant refused = Instant::max();  // responses have been unusable since then
   };
-  std::map<std::string, Question, std::less<>> open_;  // by topic
+  std::map<std::string, Fetch, std::less<>> open_;  // by topic
 };
 
 }  // namespace starling::order

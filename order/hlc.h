@@ -31,9 +31,9 @@ class HybridClock {
     return last_;
   }
   // Records the timestamp of a delivered event.
-  void witness(Hlc mark, Hlc now) {
-    if (to_number(mark) > to_number(now) + hlc_lead_max) return;
-    seen_ = std::max(seen_, to_number(mark) + salt_);
+  void witness(Hlc hlc, Hlc now) {
+    if (to_number(hlc) > to_number(now) + hlc_lead_max) return;
+    seen_ = std::max(seen_, to_number(hlc) + salt_);
   }
   Hlc last() const { return last_; }
 
@@ -53,7 +53,7 @@ constexpr std::uint64_t spread(std::uint64_t number) {
 
 // The timestamp that the sender assigned, whether or not the event was sequenced.
 inline Hlc submitted_hlc(const Stamp& stamp) {
-  return stamp.order == Order::total ? stamp.submitted : stamp.mark;
+  return stamp.order == Order::total ? stamp.submitted : stamp.hlc;
 }
 
 // The key for deduplicating an event that arrives by two paths.

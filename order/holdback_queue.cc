@@ -63,7 +63,7 @@ void HoldbackQueue::forget_chains() {
   std::ranges::nth_element(quiet, end);
   for (const auto& [used, id] : std::span(quiet).first(count)) {
     const Chain& chain = chains_.at(id);
-    if (believes(chain.done)) forgotten_ = std::max(forgotten_, chain.done);
+    if (is_plausible(chain.done)) forgotten_ = std::max(forgotten_, chain.done);
     Topic& topic = *chain.topic;
     topic.frontier.erase(id);
     waiting_for_.erase(id);
@@ -96,28 +96,28 @@ void HoldbackQueue::set_clock(Instant now, Hlc clock) {
 
 // Events arrive soon after they are stamped, so a timestamp approximates the remote clock. The
 // event with the least delay gives the best estimate.
-void HoldbackQueue::compare_clocks(Chain& chain, Hlc mark) const {
+void HoldbackQueue::compare_clocks(Chain& chain, Hlc hlc) const {
   if (!since_ || chain.done != Hlc{}) return;
-  const std::uint64_t since = to_number(*since_), there = to_number(mark), here = to_number(clock_);
+  const std::uint64_t since = to_number(*since_), there = to_number(hlc), here = to_number(clock_);
   const std::uint64_t joined = there >= here ? since + std::min(there - here, head_lead_max)
                                              : since - std::min(since, here - there);
   chain.joined = std::max(chain.joined, Hlc{joined});
 }
 
-bool HoldbackQueue::surely_before_us(const Chain& chain, Hlc mark) const {
-  return since_ && to_number(mark) + hlc_lead_max < to_number(chain.joined);
+bool HoldbackQueue::surely_before_us(const Chain& chain, Hlc hlc) const {
+  return since_ && to_number(hlc) + hlc_lead_max < to_number(chain.joined);
 }
-bool HoldbackQueue::maybe_before_us(const Chain& chain, Hlc mark) const {
-  return !since_ || to_number(mark) < to_number(std::max(*since_, chain.joined)) + hlc_lead_max;
+bool HoldbackQueue::maybe_before_us(const Chain& chain, Hlc hlc) const {
+  return !since_ || to_number(hlc) < to_number(std::max(*since_, chain.joined)) + hlc_lead_max;
 }
 
 HoldbackQueue::Wait HoldbackQueue::wait_of(const Chain& chain, const Stamp& stamp) const {
   Wait wait;
-  const auto lacks = [&](Hlc done, Hlc mark) {
-    if (mark <= done) return false;
-    if (done == Hlc{} && (mark <= forgotten_ || surely_before_us(chain, mark))) return false;
+  const auto lacks = [&](Hlc done, Hlc hlc) {
+    if (hlc <= done) return false;
+    if (done == Hlc{} && (hlc <= forgotten_ || surely_before_us(chain, hlc))) return false;
     wait.any = true;
-    wait.surely_sent |= done != Hlc{} || !maybe_before_us(chain, mark);
+    wait.surely_sent |= done != Hlc{} || !maybe_before_us(chain, hlc);
     return true;
   };
   lacks(chain.done, stamp.before);
@@ -127,7 +127,7 @@ HoldbackQueue::Wait HoldbackQueue::wait_of(const Chain& chain, const Stamp& stam
     const auto other = chains_.find(dependency.chain);
     const bool first = !wait.any;
     const Hlc done = other == chains_.end() ? Hlc{} : other->second.done;
-    if (lacks(done, dependency.mark) && first) wait.other = dependency.chain;
+    if (lacks(done, dependency.hlc) && first) wait.other = dependency.chain;
   }
   return wait;
 }
@@ -143,9 +143,9 @@ void HoldbackQueue::hold(Instant now, Chain& chain, const OrderedEvent& event, c
     held.due = chain.order == Order::total ? Instant::max() : now + limits_.gap_time;
   }
   held_bytes_ += held.bytes();
-  dues_.insert({held.due, chain.id, event.stamp.mark});
+  dues_.insert({held.due, chain.id, event.stamp.hlc});
   if (wait.other) wait_for(*wait.other, chain);
-  chain.held.emplace(event.stamp.mark, std::move(held));
+  chain.held.emplace(event.stamp.hlc, std::move(held));
 }
 
 void HoldbackQueue::wait_for(ChainId other, Chain& chain) {
@@ -177,22 +177,22 @@ void HoldbackQueue::take(Instant now, Hlc clock, const OrderedEvent& event) {
   Chain& chain = chain_for(stamp);
   chain.used = ++events_;
   if (stamp.order == Order::time) return take_by_time(now, clock, chain, event);
-  compare_clocks(chain, stamp.mark);
+  compare_clocks(chain, stamp.hlc);
   // The sequencer would return all retained events. A new member needs only those since it joined.
   if (stamp.order == Order::total && chain.seen == Hlc{} && !maybe_before_us(chain, stamp.before)) {
     chain.done = std::min(stamp.before, std::max({*since_, chain.joined, forgotten_}));
   }
-  chain.seen = std::max(chain.seen, stamp.mark);
-  if (chain.held.contains(stamp.mark)) return;
+  chain.seen = std::max(chain.seen, stamp.hlc);
+  if (chain.held.contains(stamp.hlc)) return;
   // An event that was reported lost did not exist yet at that time.
-  if (chain.lost_after && !believes(chain.done) && stamp.mark > *chain.lost_after &&
-      stamp.mark <= chain.done) {
+  if (chain.lost_after && !is_plausible(chain.done) && stamp.hlc > *chain.lost_after &&
+      stamp.hlc <= chain.done) {
     chain.done = *std::exchange(chain.lost_after, std::nullopt);
   }
-  if (stamp.mark <= chain.done) {
+  if (stamp.hlc <= chain.done) {
     // The event was skipped without a gap and arrived too late.
-    if (stamp.mark <= chain.silent && !delivered_before(stamp)) {
-      deliver_gap(chain, stamp.before, Hlc{to_number(stamp.mark) + 1});
+    if (stamp.hlc <= chain.silent && !delivered_before(stamp)) {
+      deliver_gap(chain, stamp.before, Hlc{to_number(stamp.hlc) + 1});
     }
     return;
   }
@@ -222,7 +222,7 @@ bool HoldbackQueue::deliver_ready(Chain& chain) {
         return delivered;
       }
       if (wait.surely_sent) {
-        deliver_gap(chain, chain.done, stamp.mark);
+        deliver_gap(chain, chain.done, stamp.hlc);
       } else if (wait.any) {
         chain.silent = stamp.before;
       }
@@ -269,19 +269,19 @@ void HoldbackQueue::deliver_gap(const Chain& chain, Hlc after, Hlc before) {
 void HoldbackQueue::deliver(Chain& chain, const OrderedEvent& event) {
   Topic& topic = *chain.topic;
   const Stamp& stamp = event.stamp;
-  chain.done = std::max(chain.done, stamp.mark);
+  chain.done = std::max(chain.done, stamp.hlc);
   chain.lost_after.reset();
-  if (believes(stamp.mark)) topic.greatest = std::max(topic.greatest, stamp.mark);
+  if (is_plausible(stamp.hlc)) topic.greatest = std::max(topic.greatest, stamp.hlc);
   if (stamp.order == Order::causal) {
     for (const Dependency& named : stamp.dependencies()) {
-      if (!believes(stamp.mark)) break;  // too far ahead to be named, so it covers nothing
+      if (!is_plausible(stamp.hlc)) break;  // too far ahead to be named, so it covers nothing
       const auto known = topic.frontier.find(named.chain);
-      if (known != topic.frontier.end() && known->second <= named.mark) topic.frontier.erase(known);
+      if (known != topic.frontier.end() && known->second <= named.hlc) topic.frontier.erase(known);
     }
-    topic.frontier[chain.id] = stamp.mark;
+    topic.frontier[chain.id] = stamp.hlc;
   }
   if (delivered_before(stamp)) return;
-  topic.last = stamp.mark;
+  topic.last = stamp.hlc;
   ++topic.delivered;
   reader_.on_event(event);
 }
@@ -296,7 +296,7 @@ bool HoldbackQueue::delivered_before(const Stamp& stamp) {
   if (!recent_.insert(identity).second) return true;
   const Recent now{.identity = identity,
                    .chain = stamp.order == Order::time ? chain_of(stamp) : ChainId{},
-                   .mark = stamp.mark};
+                   .hlc = stamp.hlc};
   if (recent_ring_.size() < recent_max) {
     recent_ring_.push_back(now);
     return false;
@@ -306,7 +306,7 @@ bool HoldbackQueue::delivered_before(const Stamp& stamp) {
   recent_.erase(oldest.identity);
   if (oldest.chain == ChainId{}) return false;
   const auto chain = chains_.find(oldest.chain);
-  if (chain != chains_.end()) chain->second.old = std::max(chain->second.old, oldest.mark);
+  if (chain != chains_.end()) chain->second.old = std::max(chain->second.old, oldest.hlc);
   return false;
 }
 
@@ -314,7 +314,7 @@ bool HoldbackQueue::delivered_before(const Stamp& stamp) {
 
 // Forces delivery up to `up_to`, including held dependencies in other chains. Dependencies have
 // lower timestamps, so they are delivered first.
-void HoldbackQueue::go_on(ChainId first, Hlc up_to) {
+void HoldbackQueue::skip_to(ChainId first, Hlc up_to) {
   std::set<std::pair<Hlc, ChainId>> all;
   std::vector<Dependency> work{{first, up_to}};
   std::unordered_map<ChainId, Hlc> walked;  // so far, of each chain
@@ -325,16 +325,16 @@ void HoldbackQueue::go_on(ChainId first, Hlc up_to) {
     if (chain == chains_.end()) continue;
     const auto& held = chain->second.held;
     Hlc& begun = walked[part.chain];
-    for (auto at = held.upper_bound(begun); at != held.end() && at->first <= part.mark; ++at) {
+    for (auto at = held.upper_bound(begun); at != held.end() && at->first <= part.hlc; ++at) {
       all.insert({at->first, part.chain});
       const Stamp stamp = stamp_of(at->second.raw_stamp);
       work.insert(work.end(), stamp.dependencies().begin(), stamp.dependencies().end());
     }
-    begun = std::max(begun, part.mark);
+    begun = std::max(begun, part.hlc);
   }
-  for (const auto& [mark, id] : all) {
+  for (const auto& [hlc, id] : all) {
     Chain& chain = chains_.at(id);
-    const auto held = chain.held.find(mark);
+    const auto held = chain.held.find(hlc);
     if (held == chain.held.end()) continue;
     held->second.forced = true;
     advance(id);
@@ -344,34 +344,34 @@ void HoldbackQueue::go_on(ChainId first, Hlc up_to) {
 // Handles the first events of a total order topic. Predecessors sent since joining are fetched; if
 // there are none, the topic starts here.
 void HoldbackQueue::begin_topic(Chain& chain) {
-  const auto& [mark, held] = *chain.held.begin();
+  const auto& [hlc, held] = *chain.held.begin();
   const Hlc begin = std::max(chain.joined, forgotten_);
   if (chain.joined == Hlc{} || stamp_of(held.raw_stamp).before <= begin) {
-    return go_on(chain.id, mark);
+    return skip_to(chain.id, hlc);
   }
   chain.done = begin;
   update_missing(chain);
 }
 
-void HoldbackQueue::turn(Instant now, Hlc clock) {
+void HoldbackQueue::poll(Instant now, Hlc clock) {
   set_clock(now, clock);
   while (!dues_.empty() && dues_.begin()->at <= now) {
     const Due due = *dues_.begin();
     Chain& chain = chains_.at(due.chain);
     if (chain.order != Order::total) {
-      go_on(due.chain, due.mark);
+      skip_to(due.chain, due.hlc);
     } else if (chain.done == Hlc{}) {
       begin_topic(chain);
     } else {
       // Holes between the first events are fetched from the sequencer.
       dues_.erase(dues_.begin());
-      dues_.insert({chain.held.at(due.mark).due = Instant::max(), due.chain, due.mark});
+      dues_.insert({chain.held.at(due.hlc).due = Instant::max(), due.chain, due.hlc});
       update_missing(chain);
     }
   }
   while (!time_dues_.empty() && time_dues_.begin()->at <= now) {
     const TimeDue due = *time_dues_.begin();
-    deliver_by_time(*topic_numbers_.at(due.topic), due.place);
+    deliver_by_time(*topic_numbers_.at(due.topic), due.sort_key);
   }
 }
 
@@ -383,10 +383,10 @@ void HoldbackQueue::make_space() {
       release(chain, std::prev(chain.held.end()));
     } else if (!dues_.empty()) {
       const Due first = *dues_.begin();
-      go_on(first.chain, first.mark);
+      skip_to(first.chain, first.hlc);
     } else {
       const TimeDue first = *time_dues_.begin();
-      deliver_by_time(*topic_numbers_.at(first.topic), first.place);
+      deliver_by_time(*topic_numbers_.at(first.topic), first.sort_key);
     }
   }
 }
@@ -396,17 +396,17 @@ void HoldbackQueue::make_space() {
 void HoldbackQueue::take_by_time(Instant now, Hlc clock, Chain& chain, const OrderedEvent& event) {
   Topic& topic = *chain.topic;
   // A duplicate, or so late that its successors have left the deduplication window.
-  if (event.stamp.mark <= chain.old) return;
-  const std::pair<Hlc, std::string> place{event.stamp.mark, event.stamp.sender};
-  if (place == topic.last_by_time || topic.by_time.contains(place)) return;
-  if (place < topic.last_by_time) {
+  if (event.stamp.hlc <= chain.old) return;
+  const std::pair<Hlc, std::string> sort_key{event.stamp.hlc, event.stamp.sender};
+  if (sort_key == topic.last_by_time || topic.by_time.contains(sort_key)) return;
+  if (sort_key < topic.last_by_time) {
     OrderedEvent late = event;
     late.late = true;
     return deliver(chain, late);
   }
   // An event from a fast clock is held no longer than the delay.
   const std::uint64_t age =
-      to_number(clock) - std::min(to_number(clock), to_number(event.stamp.mark));
+      to_number(clock) - std::min(to_number(clock), to_number(event.stamp.hlc));
   const Duration gone = std::chrono::microseconds(
       static_cast<std::int64_t>(std::min<std::uint64_t>(age, hlc_lead_max * 1'000)));
   Held held{.raw_stamp = copy_of(event.raw_stamp),
@@ -416,8 +416,8 @@ void HoldbackQueue::take_by_time(Instant now, Hlc clock, Chain& chain, const Ord
             .already_delivered = event.already_delivered,
             .due = now + std::max<Duration>(limits_.time_delay - gone, Duration::zero())};
   held_bytes_ += held.bytes();
-  time_dues_.insert({held.due, topic.number, place});
-  topic.by_time.emplace(place, std::move(held));
+  time_dues_.insert({held.due, topic.number, sort_key});
+  topic.by_time.emplace(sort_key, std::move(held));
   make_space();
 }
 
@@ -427,7 +427,7 @@ void HoldbackQueue::deliver_by_time(Topic& topic, const std::pair<Hlc, std::stri
     const Held& held = node.mapped();
     held_bytes_ -= held.bytes();
     time_dues_.erase({held.due, topic.number, node.key()});
-    if (believes(node.key().first)) topic.last_by_time = node.key();
+    if (is_plausible(node.key().first)) topic.last_by_time = node.key();
     // The event's chain may have been evicted.
     Chain passing{.order = Order::time, .topic = &topic};
     deliver(passing, {.raw_stamp = held.raw_stamp,
@@ -450,10 +450,10 @@ std::vector<Dependency> HoldbackQueue::frontier(std::string_view topic, Hlc cloc
   if (found == topics_.end()) return {};
   std::vector<Dependency> all, old;
   const auto waits = static_cast<std::uint64_t>(limits_.gap_time / std::chrono::microseconds(1));
-  for (const auto& [chain, mark] : found->second.frontier) {
-    (to_number(mark) + waits >= to_number(clock) ? all : old).push_back({chain, mark});
+  for (const auto& [chain, hlc] : found->second.frontier) {
+    (to_number(hlc) + waits >= to_number(clock) ? all : old).push_back({chain, hlc});
   }
-  std::ranges::sort(old, std::greater(), &Dependency::mark);
+  std::ranges::sort(old, std::greater(), &Dependency::hlc);
   for (std::size_t i = 0; i < old.size() && all.size() < names_with_old_max; ++i) {
     all.push_back(old[i]);
   }
@@ -481,7 +481,7 @@ std::vector<HoldbackQueue::TopicState> HoldbackQueue::topics() const {
     state.held += chain.held.size();
     const Stamp first = stamp_of(chain.held.begin()->second.raw_stamp);
     const std::string source = chain.order == Order::total ? "the sequencer" : chain.sender;
-    state.waits_for = "events of " + source + " before " + std::to_string(to_number(first.mark));
+    state.waits_for = "events of " + source + " before " + std::to_string(to_number(first.hlc));
   }
   std::vector<TopicState> all;
   for (auto& [name, state] : states) all.push_back(std::move(state));

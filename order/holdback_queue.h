@@ -77,7 +77,7 @@ class HoldbackQueue {
   // Delivers the event and any that it unblocks, or holds it back.
   void take(Instant now, Hlc clock, const OrderedEvent& event);
   // Processes expired waits.
-  void turn(Instant now, Hlc clock);
+  void poll(Instant now, Hlc clock);
   Instant next_due() const {
     const Instant chains = dues_.empty() ? Instant::max() : dues_.begin()->at;
     return time_dues_.empty() ? chains : std::min(chains, time_dues_.begin()->at);
@@ -96,20 +96,20 @@ class HoldbackQueue {
   // Reports the topic's newest id. After resume(), events count as missing until this is called.
   void ends(std::string_view topic, Hlc last);
   // Schedules a fetch for a known topic in which events may have been missed.
-  void doubt(std::string_view topic);
+  void recheck(std::string_view topic);
   // Records unverified evidence of an event (a peer's head or an invalid token), and schedules a
   // fetch unless the event has arrived. At most 256 unknown topics are kept; one more clears them
   // all.
-  void heard_of(std::string_view topic, Hlc mark);
-  // Starts a topic known only from heard_of() at the join time, converted to the sequencer's clock
+  void hint_head(std::string_view topic, Hlc hlc);
+  // Starts a topic known only from hint_head() at the join time, converted to the sequencer's clock
   // `there` (microseconds since 1970). `last` is the topic's head, or 0 if the sequencer does not
   // know the topic. Other topics are unaffected.
   void begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last);
   // Stops waiting for the predecessors of the first held event, or for a topic known only from
-  // heard_of().
+  // hint_head().
   void skip(std::string_view topic);
   // Whether this event has been received, delivered or not.
-  bool has(std::string_view topic, Hlc mark) const;
+  bool has(std::string_view topic, Hlc hlc) const;
   // Whether an event was recently delivered, by its sender's timestamp.
   bool delivered(std::string_view topic, std::string_view sender, Hlc submitted) const;
   // Restores a topic's position after a restart.
@@ -170,7 +170,7 @@ class HoldbackQueue {
     std::string sender;
     Hlc done{};    // delivered up to here
     Hlc seen{};    // highest id received
-    Hlc begun{};   // initial `done` of a topic known from heard_of(); not an event id
+    Hlc begun{};   // initial `done` of a topic known from hint_head(); not an event id
     Hlc silent{};  // skipped up to here without a gap, as possibly sent before joining
     // The join time by this chain's clock, or earlier. 0: unknown.
     Hlc joined{};
@@ -184,19 +184,19 @@ class HoldbackQueue {
   struct Due {
     Instant at;
     ChainId chain;
-    Hlc mark;
+    Hlc hlc;
     auto operator<=>(const Due&) const = default;
   };
   struct TimeDue {
     Instant at;
     std::uint32_t topic;
-    std::pair<Hlc, std::string> place;
+    std::pair<Hlc, std::string> sort_key;
     auto operator<=>(const TimeDue&) const = default;
   };
   struct Recent {
     std::uint64_t identity = 0;
     ChainId chain{};  // timestamp order only
-    Hlc mark{};
+    Hlc hlc{};
   };
   // The reason an event is blocked: its predecessor, or an event of another chain.
   struct Wait {
@@ -212,12 +212,12 @@ class HoldbackQueue {
   void forget_chains();
   void forget_if_unused(Topic& topic);
   // Whether a timestamp is plausible. One wrong clock must not move all others.
-  bool believes(Hlc mark) const { return to_number(mark) <= to_number(clock_) + hlc_lead_max; }
+  bool is_plausible(Hlc hlc) const { return to_number(hlc) <= to_number(clock_) + hlc_lead_max; }
   void set_clock(Instant now, Hlc clock);
-  void compare_clocks(Chain& chain, Hlc mark) const;
+  void compare_clocks(Chain& chain, Hlc hlc) const;
   // Whether a predecessor named by this chain was sent before this member joined.
-  bool surely_before_us(const Chain& chain, Hlc mark) const;
-  bool maybe_before_us(const Chain& chain, Hlc mark) const;
+  bool surely_before_us(const Chain& chain, Hlc hlc) const;
+  bool maybe_before_us(const Chain& chain, Hlc hlc) const;
   Wait wait_of(const Chain& chain, const Stamp& stamp) const;
   void hold(Instant now, Chain& chain, const OrderedEvent& event, const Wait& wait);
   void wait_for(ChainId other, Chain& chain);
@@ -225,7 +225,7 @@ class HoldbackQueue {
   void release(Chain& chain, std::map<Hlc, Held>::iterator at);
   bool deliver_ready(Chain& chain);
   void advance(ChainId first);
-  void go_on(ChainId first, Hlc up_to);
+  void skip_to(ChainId first, Hlc up_to);
   void begin_topic(Chain& chain);
   void update_missing(const Chain& chain);
   void deliver_gap(const Chain& chain, Hlc after, Hlc before);

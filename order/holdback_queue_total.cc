@@ -24,7 +24,7 @@ std::vector<HoldbackQueue::Missing> HoldbackQueue::missing() const {
     }
   }
   if (hinted_topics_.empty()) return all;
-  for (const auto& [topic, mark] : hinted_topics_) {
+  for (const auto& [topic, hlc] : hinted_topics_) {
     if (total_chain(topic) == nullptr) all.push_back({.topic = topic, .after = clock_request_hlc});
   }
   std::ranges::sort(all, {}, &Missing::topic);
@@ -43,14 +43,14 @@ void HoldbackQueue::update_missing(const Chain& chain) {
 void HoldbackQueue::skip(std::string_view topic) {
   hinted_topics_.erase(std::string(topic));
   const Chain* const chain = total_chain(topic);
-  if (chain != nullptr && !chain->held.empty()) go_on(chain->id, chain->held.begin()->first);
+  if (chain != nullptr && !chain->held.empty()) skip_to(chain->id, chain->held.begin()->first);
 }
 
 void HoldbackQueue::lost(std::string_view topic, Hlc until) {
   Chain* const chain = total_chain(topic);
   while (chain != nullptr && chain->done < until) {
     if (!chain->held.empty() && chain->held.begin()->first <= until) {
-      go_on(chain->id, chain->held.begin()->first);
+      skip_to(chain->id, chain->held.begin()->first);
       continue;
     }
     deliver_gap(*chain, chain->done, Hlc{to_number(until) + 1});
@@ -67,7 +67,7 @@ void HoldbackQueue::ends(std::string_view topic, Hlc last) {
   update_missing(*chain);
 }
 
-void HoldbackQueue::doubt(std::string_view topic) {
+void HoldbackQueue::recheck(std::string_view topic) {
   Chain* const chain = total_chain(topic);
   if (chain == nullptr) return;
   chain->seen = std::max(chain->seen, Hlc{to_number(chain->done) + 1});
@@ -75,36 +75,36 @@ void HoldbackQueue::doubt(std::string_view topic) {
 }
 
 // The evidence is unverified, so it only triggers a fetch and never sets a position.
-void HoldbackQueue::heard_of(std::string_view topic, Hlc mark) {
+void HoldbackQueue::hint_head(std::string_view topic, Hlc hlc) {
   constexpr std::size_t hinted_topics_max = 256;
-  if (has(topic, mark)) return;
-  if (total_chain(topic) != nullptr) return doubt(topic);
-  if (!since_ || mark <= forgotten_) return;
+  if (has(topic, hlc)) return;
+  if (total_chain(topic) != nullptr) return recheck(topic);
+  if (!since_ || hlc <= forgotten_) return;
   // These topics may be bogus. Real ones are reported again.
   if (hinted_topics_.size() >= hinted_topics_max) hinted_topics_.clear();
-  hinted_topics_.insert_or_assign(std::string(topic), mark);
+  hinted_topics_.insert_or_assign(std::string(topic), hlc);
 }
 
 // A delayed response makes the topic start earlier, which loses nothing.
 void HoldbackQueue::begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last) {
-  const auto heard = hinted_topics_.find(topic);
-  if (heard == hinted_topics_.end()) return;
+  const auto hint = hinted_topics_.find(topic);
+  if (hint == hinted_topics_.end()) return;
   // Never start beyond the head, because the sequencer's clock may be set back. A deposed sequencer
   // does not know the last events.
-  const Hlc marked = std::max(last, heard->second);
-  hinted_topics_.erase(heard);
+  const Hlc newest = std::max(last, hint->second);
+  hinted_topics_.erase(hint);
   if (last == Hlc{} || total_chain(topic) != nullptr) return;
   set_clock(now, clock);
   const std::uint64_t age = to_number(clock) - std::min(to_number(clock), to_number(*since_));
   const Hlc joined{to_number(there) - std::min(to_number(there), age)};
-  const Hlc begin = std::max({std::min(joined, marked), forgotten_, Hlc{1}});
+  const Hlc begin = std::max({std::min(joined, newest), forgotten_, Hlc{1}});
   resume(topic, begin);
   if (begin != last) total_chain(topic)->begun = begin;
 }
 
-bool HoldbackQueue::has(std::string_view topic, Hlc mark) const {
+bool HoldbackQueue::has(std::string_view topic, Hlc hlc) const {
   const Chain* const chain = total_chain(topic);
-  return chain != nullptr && (mark <= chain->done || chain->held.contains(mark));
+  return chain != nullptr && (hlc <= chain->done || chain->held.contains(hlc));
 }
 
 void HoldbackQueue::resume(std::string_view topic, Hlc delivered) {
@@ -119,8 +119,8 @@ std::vector<std::pair<std::string, Hlc>> HoldbackQueue::positions() const {
   for (const auto& [name, topic] : topics_) {
     const Chain* const chain = total_chain(name);
     if (chain == nullptr || chain->done == Hlc{}) continue;
-    const bool doubtful = chain->lost_after && !believes(chain->done);
-    all.emplace_back(name, doubtful ? *chain->lost_after : chain->done);
+    const bool implausible = chain->lost_after && !is_plausible(chain->done);
+    all.emplace_back(name, implausible ? *chain->lost_after : chain->done);
   }
   return all;
 }

@@ -33,7 +33,7 @@ class MapFile {
   void merge_into(LwwMap& map, Hlc now, OnChanged&& on_change) const {
     const MapEntries all{.entries = entries()};
     all.for_each([&](const MapEntry& entry) {
-      if (map.merge(entry, now) == LwwMap::Merged::news) on_change(entry);
+      if (map.merge(entry, now) == LwwMap::Merged::stored) on_change(entry);
     });
   }
   void merge_into(LwwMap& map, Hlc now) const {

@@ -26,12 +26,12 @@ void put_short_text(std::string_view text, Writer& out) {
 
 KeyVersion take_key_version(Reader& in) {
   const KeyNumber number{in.u64()};
-  const Hlc mark{in.u64()};
-  return {number, mark, in.u32()};
+  const Hlc hlc{in.u64()};
+  return {number, hlc, in.u32()};
 }
 
 MapSums take_map_sums(bool flag, Reader& in) {
-  MapSums sums{.asks = flag, .total = in.u64(), .parts = {}};
+  MapSums sums{.is_request = flag, .total = in.u64(), .parts = {}};
   if (in.left() > 0) {
     in.set_field("parts");
     for (std::uint64_t& part : sums.parts.emplace()) part = in.u64();
@@ -53,10 +53,10 @@ void check_ranges(Reader& in) {
 }  // namespace
 
 std::size_t MapRange::size() const {
-  return marks.size() / key_version_bytes;
+  return versions.size() / key_version_bytes;
 }
 KeyVersion MapRange::operator[](std::size_t index) const {
-  Reader in(marks.subspan(index * key_version_bytes));
+  Reader in(versions.subspan(index * key_version_bytes));
   return take_key_version(in);
 }
 std::size_t KeyRequestMessage::size() const {
@@ -72,7 +72,7 @@ MapRange take_map_range(Reader& in) {
   const KeyNumber from{in.u64()};
   const KeyNumber to{in.u64()};
   const std::size_t count = in.u8();
-  const MapRange range{.keys = {from, to}, .marks = in.take(count * key_version_bytes)};
+  const MapRange range{.keys = {from, to}, .versions = in.take(count * key_version_bytes)};
   if (!in.ok()) return {};
   KeyNumber last = from;
   bool in_order = from <= to;
@@ -91,7 +91,7 @@ MapEntry take_map_entry(Reader& in) {
   entry.key = take_short_text(in, "key");
   entry.writer = take_short_text(in, "writer");
   in.set_field("mark");
-  entry.mark = Hlc{in.u64()};
+  entry.hlc = Hlc{in.u64()};
   in.set_field("value");
   const std::uint16_t length = in.u16();
   entry.deleted = length == deleted_length;
@@ -103,8 +103,7 @@ MapEntry take_map_entry(Reader& in) {
       bytes > map_entry_bytes_max) {
     in.fail_at(WireFault::too_large, start);
   }
-  if (entry.key.empty() || entry.mark > key_versions_max)
-    in.fail_at(WireFault::out_of_range, start);
+  if (entry.key.empty() || entry.hlc > key_versions_max) in.fail_at(WireFault::out_of_range, start);
   return entry;
 }
 
@@ -116,7 +115,7 @@ Decoded<KvMessage> decode_kv_message(Bytes message) {
   const Bytes rest = in.rest();
   KvMessage decoded;
   switch (kind) {
-    case DirectMessageKind::map_sums:
+    case DirectMessageKind::kv_checksums:
       decoded = take_map_sums(flag, in);
       break;
     case DirectMessageKind::key_versions:
@@ -128,9 +127,9 @@ Decoded<KvMessage> decode_kv_message(Bytes message) {
       if (in.left() % map_number_bytes != 0) in.fail(WireFault::truncated);
       decoded = KeyRequestMessage{.numbers = rest};
       break;
-    case DirectMessageKind::map_entries:
+    case DirectMessageKind::kv_entries:
       while (in.ok() && in.left() > 0) take_map_entry(in);
-      decoded = MapEntries{.news = flag, .entries = rest};
+      decoded = MapEntries{.is_update = flag, .entries = rest};
       break;
     default:
       in.fail_at(WireFault::unsupported, 0);
@@ -140,7 +139,7 @@ Decoded<KvMessage> decode_kv_message(Bytes message) {
 }
 
 void put_map_sums(const MapSums& sums, Writer& out) {
-  begin_kv_message(DirectMessageKind::map_sums, sums.asks, out);
+  begin_kv_message(DirectMessageKind::kv_checksums, sums.is_request, out);
   out.u64(sums.total);
   if (!sums.parts) return;
   for (const std::uint64_t part : *sums.parts) out.u64(part);
@@ -151,15 +150,15 @@ void begin_kv_message(DirectMessageKind kind, bool flag, Writer& out) {
   out.u8(flag ? map_flag : 0);
 }
 
-void put_map_range(KeyRange keys, std::span<const KeyVersion> marks, Writer& out) {
-  CHECK(marks.size() <= UINT8_MAX);
+void put_map_range(KeyRange keys, std::span<const KeyVersion> versions, Writer& out) {
+  CHECK(versions.size() <= UINT8_MAX);
   out.u64(to_number(keys.from));
   out.u64(to_number(keys.to));
-  out.u8(static_cast<std::uint8_t>(marks.size()));
-  for (const KeyVersion& mark : marks) {
-    out.u64(to_number(mark.number));
-    out.u64(to_number(mark.mark));
-    out.u32(mark.print);
+  out.u8(static_cast<std::uint8_t>(versions.size()));
+  for (const KeyVersion& version : versions) {
+    out.u64(to_number(version.number));
+    out.u64(to_number(version.hlc));
+    out.u32(version.print);
   }
 }
 
@@ -170,7 +169,7 @@ void put_key_request(KeyNumber number, Writer& out) {
 void put_map_entry(const MapEntry& entry, Writer& out) {
   put_short_text(entry.key, out);
   put_short_text(entry.writer, out);
-  out.u64(to_number(entry.mark));
+  out.u64(to_number(entry.hlc));
   out.u16(entry.deleted ? deleted_length : static_cast<std::uint16_t>(entry.value.size()));
   out.put(as_bytes(entry.value));
 }

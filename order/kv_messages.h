@@ -36,7 +36,7 @@ namespace starling::order {
 // The complete list of a replica's key versions in a range of key hashes.
 struct MapRange {
   KeyRange keys;
-  Bytes marks;  // sorted by key hash
+  Bytes versions;  // sorted by key hash
   std::size_t size() const;
   KeyVersion operator[](std::size_t index) const;
 };
@@ -46,7 +46,7 @@ MapRange take_map_range(Reader& in);
 MapEntry take_map_entry(Reader& in);
 
 struct MapSums {
-  bool asks = false;
+  bool is_request = false;
   std::uint64_t total = 0;
   std::optional<MapParts> parts;
 };
@@ -64,7 +64,7 @@ struct KeyRequestMessage {
   KeyNumber operator[](std::size_t index) const;
 };
 struct MapEntries {
-  bool news = false;
+  bool is_update = false;
   Bytes entries;
   template <class Visit>
   void for_each(Visit visit) const {
@@ -79,7 +79,7 @@ Decoded<KvMessage> decode_kv_message(Bytes message);
 void put_map_sums(const MapSums& sums, Writer& out);
 // Writes the header of any other kind; the functions below append to it. Check out.ok().
 void begin_kv_message(DirectMessageKind kind, bool flag, Writer& out);
-void put_map_range(KeyRange keys, std::span<const KeyVersion> marks, Writer& out);
+void put_map_range(KeyRange keys, std::span<const KeyVersion> versions, Writer& out);
 void put_key_request(KeyNumber number, Writer& out);
 void put_map_entry(const MapEntry& entry, Writer& out);
 

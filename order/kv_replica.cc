@@ -26,9 +26,10 @@ using KvMessageBytes = std::array<std::byte, direct_message_bytes_max>;
 }  // namespace
 
 // Packs items of one kind for one peer into as few messages as possible.
-class KvReplica::Answer {
+class KvReplica::ResponseWriter {
  public:
-  Answer(KvReplica& sync, const ReplyTo& to, Instant now, DirectMessageKind kind, bool flag = false)
+  ResponseWriter(KvReplica& sync, const ReplyTo& to, Instant now, DirectMessageKind kind,
+                 bool flag = false)
       : sync_(sync), to_(to), now_(now), kind_(kind), flag_(flag) {
     begin();
   }
@@ -47,7 +48,7 @@ class KvReplica::Answer {
     if (is_open_) add([&entry](Writer& out) { put_map_entry(entry, out); });
   }
   void flush() {
-    if (out_.size() > head_bytes_ && is_open_) is_open_ = sync_.answer(to_, out_.written(), now_);
+    if (out_.size() > head_bytes_ && is_open_) is_open_ = sync_.respond(to_, out_.written(), now_);
     begin();
   }
   std::size_t space() const { return out_.space(); }
@@ -113,13 +114,13 @@ void KvReplica::take(const ReplyTo& from, Bytes message, Time time) {
   std::visit([&](const auto& kind) { apply(from, kind, time); }, *decoded);
 }
 
-Instant KvReplica::turn(Time time) {
+Instant KvReplica::poll(Time time) {
   if (time.now >= forget_at_) {
     map_.forget_deleted(time.clock);
     forget_at_ = time.now + forget_deleted_interval;
   }
   if (!updates_.empty() && time.now >= push_at_) push_updates(time.now);
-  if (members_ > 1 && time.now >= ask_at_) ask(time.now);
+  if (members_ > 1 && time.now >= ask_at_) send_request(time.now);
   return next_deadline();
 }
 
@@ -142,7 +143,7 @@ void KvReplica::pass_on(const MapEntry& entry, Instant now) {
   if (members_ <= 1) return;
   ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // the replica may have been empty
   if (updates_.size() == kv_updates_max) updates_.pop_front();
-  updates_.push_back({.key = std::string(entry.key), .mark = entry.mark});
+  updates_.push_back({.key = std::string(entry.key), .hlc = entry.hlc});
 }
 
 // An isolated update is sent immediately. Those that follow shortly after are batched.
@@ -151,13 +152,13 @@ void KvReplica::push_updates(Instant now) {
   while (!updates_.empty()) {
     KvMessageBytes bytes;
     Writer out(bytes);
-    begin_kv_message(DirectMessageKind::map_entries, true, out);
+    begin_kv_message(DirectMessageKind::kv_entries, true, out);
     const std::size_t head_bytes = out.size();
     std::size_t packed = 0;
     for (; packed < updates_.size(); ++packed) {
       const auto entry = map_.find(updates_[packed].key);
       // A superseded entry is either later in the queue or need not be pushed.
-      if (!entry || entry->mark != updates_[packed].mark) continue;
+      if (!entry || entry->hlc != updates_[packed].hlc) continue;
       const std::size_t before = out.size();
       put_map_entry(*entry, out);
       if (out.ok()) continue;
@@ -178,13 +179,13 @@ void KvReplica::push_updates(Instant now) {
 
 // ---- anti-entropy -------------------------------------------------------------------------------
 
-void KvReplica::ask(Instant now) {
-  const Duration pause = pause_after_question();
+void KvReplica::send_request(Instant now) {
+  const Duration pause = pause_after_request();
   ask_at_ = now + std::chrono::duration_cast<Duration>(pause * (0.75 + rng_.uniform() / 2));
   differs_ = learnt_ = false;
   KvMessageBytes bytes;
   Writer out(bytes);
-  put_map_sums({.asks = true, .total = map_.total(), .parts = {}}, out);
+  put_map_sums({.is_request = true, .total = map_.total(), .parts = {}}, out);
   budget_.spend(out.size());
   post_.send_to_random_peer(out.written());
   ++counters_.direct_messages_sent;
@@ -192,7 +193,7 @@ void KvReplica::ask(Instant now) {
 }
 
 // The pause depends on the outcome of the last comparison.
-Duration KvReplica::pause_after_question() {
+Duration KvReplica::pause_after_request() {
   const bool is_new = others_.answers < responses_min;
   failed_requests_ = is_new || (differs_ && !learnt_) ? failed_requests_ + 1 : 0;
   if (is_new ? failed_requests_ <= failed_requests_free : differs_ && learnt_) {
@@ -204,10 +205,10 @@ Duration KvReplica::pause_after_question() {
          std::min(1 + failed_requests_ / failed_requests_free, pause_intervals_max);
 }
 
-bool KvReplica::answer(const ReplyTo& to, Bytes message, Instant now) {
+bool KvReplica::respond(const ReplyTo& to, Bytes message, Instant now) {
   if (budget_.allowance(now) < message.size()) return false;
   budget_.spend(message.size());
-  post_.answer(to, message);
+  post_.reply(to, message);
   ++counters_.direct_messages_sent;
   counters_.bytes_out += message.size();
   return true;
@@ -217,12 +218,12 @@ void KvReplica::send_sums(const ReplyTo& to, const MapSums& sums, Instant now) {
   KvMessageBytes bytes;
   Writer out(bytes);
   put_map_sums(sums, out);
-  answer(to, out.written(), now);
+  respond(to, out.written(), now);
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   // The response is as long as the request, so it may go to an unverified address.
-  if (sums.asks) return send_sums(from, {.total = map_.total(), .parts = {}}, time.now);
+  if (sums.is_request) return send_sums(from, {.total = map_.total(), .parts = {}}, time.now);
   if (!from.proven) return;
   if (sums.parts) return show_difference(from, *sums.parts, time.now);
   ++others_.answers;
@@ -233,9 +234,9 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
 }
 
 void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Instant now) {
-  Answer entries(*this, to, now, DirectMessageKind::map_entries);
-  Answer versions_out(*this, to, now, DirectMessageKind::key_versions, !map_.has_space());
-  std::vector<KeyVersion> marks;
+  ResponseWriter entries(*this, to, now, DirectMessageKind::kv_entries);
+  ResponseWriter versions_out(*this, to, now, DirectMessageKind::key_versions, !map_.has_space());
+  std::vector<KeyVersion> versions;
   // Start at a random part, so that the rate limit does not starve the same parts every time.
   const std::size_t first = rng_.below(map_parts);
   for (std::size_t i = 0; i < map_parts && versions_out.is_open(); ++i) {
@@ -249,9 +250,11 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
       continue;
     }
     const KeyNumber end = keys.to;
-    marks.clear();
-    map_.visit(keys, [&marks](const KeyVersion& mark, const MapEntry&) { marks.push_back(mark); });
-    std::span<const KeyVersion> left = marks;
+    versions.clear();
+    map_.visit(keys, [&versions](const KeyVersion& version, const MapEntry&) {
+      versions.push_back(version);
+    });
+    std::span<const KeyVersion> left = versions;
     while (true) {
       auto fit = key_versions_in(versions_out.space());
       if (!fit || (*fit == 0 && !left.empty())) {
@@ -272,15 +275,15 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
   entries.flush();
 }
 
-void KvReplica::apply(const ReplyTo& from, const KeyVersions& marks, Time time) {
+void KvReplica::apply(const ReplyTo& from, const KeyVersions& message, Time time) {
   if (!from.proven) return;
-  Answer entries(*this, from, time.now, DirectMessageKind::map_entries);
-  Answer wanted(*this, from, time.now, DirectMessageKind::key_request);
-  const auto want = [&](const KeyVersion& mark) {
-    wanted.add([&](Writer& out) { put_key_request(mark.number, out); });
+  ResponseWriter entries(*this, from, time.now, DirectMessageKind::kv_entries);
+  ResponseWriter key_requests(*this, from, time.now, DirectMessageKind::key_request);
+  const auto want = [&](const KeyVersion& version) {
+    key_requests.add([&](Writer& out) { put_key_request(version.number, out); });
   };
   const bool has_space = map_.has_space();
-  marks.for_each([&](const MapRange& theirs) {
+  message.for_each([&](const MapRange& theirs) {
     std::size_t next = 0;
     const auto want_unknown = [&](auto is_before) {
       for (; next < theirs.size() && is_before(theirs[next]); ++next) {
@@ -290,25 +293,25 @@ void KvReplica::apply(const ReplyTo& from, const KeyVersions& marks, Time time) 
     map_.visit(theirs.keys, [&](const KeyVersion& ours, const MapEntry& entry) {
       want_unknown([&](const KeyVersion& their) { return their.number < ours.number; });
       if (next == theirs.size() || theirs[next].number != ours.number) {
-        if (!marks.full) entries.add(entry);
+        if (!message.full) entries.add(entry);
         return;
       }
       const KeyVersion their = theirs[next++];
       if (their == ours) return;
-      if (ours.mark >= their.mark) entries.add(entry);
-      if (their.mark >= ours.mark) want(their);
+      if (ours.hlc >= their.hlc) entries.add(entry);
+      if (their.hlc >= ours.hlc) want(their);
     });
     want_unknown([](const KeyVersion&) { return true; });
   });
-  wanted.flush();
+  key_requests.flush();
   entries.flush();
 }
 
-void KvReplica::apply(const ReplyTo& from, const KeyRequestMessage& wanted, Time time) {
+void KvReplica::apply(const ReplyTo& from, const KeyRequestMessage& requested, Time time) {
   if (!from.proven) return;
-  Answer entries(*this, from, time.now, DirectMessageKind::map_entries);
-  for (std::size_t i = 0; i < wanted.size() && entries.is_open(); ++i) {
-    map_.visit({wanted[i], wanted[i]},
+  ResponseWriter entries(*this, from, time.now, DirectMessageKind::kv_entries);
+  for (std::size_t i = 0; i < requested.size() && entries.is_open(); ++i) {
+    map_.visit({requested[i], requested[i]},
                [&](const KeyVersion&, const MapEntry& entry) { entries.add(entry); });
   }
   entries.flush();
@@ -318,9 +321,9 @@ void KvReplica::apply(const ReplyTo&, const MapEntries& entries, Time time) {
   entries.for_each([&](const MapEntry& entry) {
     const LwwMap::Merged merged = map_.merge(entry, time.clock);
     if (merged == LwwMap::Merged::refused) ++counters_.entries_refused;
-    if (merged != LwwMap::Merged::news) return;
+    if (merged != LwwMap::Merged::stored) return;
     ++counters_.entries_in;
-    if (entries.news) {
+    if (entries.is_update) {
       pass_on(entry, time.now);
     } else {
       learnt_ = true;

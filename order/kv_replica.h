@@ -54,7 +54,7 @@ class KvReplica {
   void take(const ReplyTo& from, Bytes message, Time time);
   // Runs due work and returns the next deadline. A write can move the deadline forward, so query it
   // again afterwards.
-  Instant turn(Time time);
+  Instant poll(Time time);
   Instant next_deadline() const;
 
   // A joining member compares at a high rate until it has this many responses.
@@ -77,23 +77,23 @@ class KvReplica {
   const Counters& counters() const { return counters_; }
 
  private:
-  class Answer;
+  class ResponseWriter;
   struct Update {
     std::string key;
-    Hlc mark{};
+    Hlc hlc{};
   };
 
   void pass_on(const MapEntry& entry, Instant now);
   std::size_t copies() const;
   void push_updates(Instant now);
-  void ask(Instant now);
-  Duration pause_after_question();
-  bool answer(const ReplyTo& to, Bytes message, Instant now);
+  void send_request(Instant now);
+  Duration pause_after_request();
+  bool respond(const ReplyTo& to, Bytes message, Instant now);
   void send_sums(const ReplyTo& to, const MapSums& sums, Instant now);
 
   void apply(const ReplyTo& from, const MapSums& sums, Time time);
-  void apply(const ReplyTo& from, const KeyVersions& marks, Time time);
-  void apply(const ReplyTo& from, const KeyRequestMessage& wanted, Time time);
+  void apply(const ReplyTo& from, const KeyVersions& message, Time time);
+  void apply(const ReplyTo& from, const KeyRequestMessage& requested, Time time);
   void apply(const ReplyTo& from, const MapEntries& entries, Time time);
   void show_difference(const ReplyTo& to, const MapParts& theirs, Instant now);
 

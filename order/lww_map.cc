@@ -21,15 +21,15 @@ std::size_t text_bytes(const MapEntry& entry) {
 
 // A fingerprint over all fields of the entry.
 std::uint64_t print_of(const MapEntry& entry) {
-  const std::uint64_t mark = to_number(entry.mark) << 1 | (entry.deleted ? 1 : 0);
+  const std::uint64_t hlc = to_number(entry.hlc) << 1 | (entry.deleted ? 1 : 0);
   const std::uint64_t names =
-      hash_bytes(as_bytes(entry.writer), hash_bytes(as_bytes(entry.key), mark));
+      hash_bytes(as_bytes(entry.writer), hash_bytes(as_bytes(entry.key), hlc));
   return hash_bytes(as_bytes(entry.value), names);
 }
 
 // Whether the entry is an expired tombstone.
 bool is_forgotten(const MapEntry& entry, Hlc now) {
-  return entry.deleted && to_number(entry.mark) + map_deleted_us < to_number(now);
+  return entry.deleted && to_number(entry.hlc) + map_deleted_us < to_number(now);
 }
 
 std::string quoted(std::string_view key) {
@@ -59,8 +59,8 @@ std::string validate(const LwwMap::Write& write) {
 }  // namespace
 
 bool wins(const MapEntry& a, const MapEntry& b) {
-  return std::tie(a.mark, a.writer, a.deleted, a.value) >
-         std::tie(b.mark, b.writer, b.deleted, b.value);
+  return std::tie(a.hlc, a.writer, a.deleted, a.value) >
+         std::tie(b.hlc, b.writer, b.deleted, b.value);
 }
 
 KeyNumber number_of(std::string_view key) {
@@ -81,7 +81,7 @@ std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) 
   if (write.deletes && (!is_known || old->second.deleted)) {
     return std::unexpected("key not found: " + quoted(write.key));
   }
-  const std::uint64_t known = is_known ? to_number(old->second.mark) : 0;
+  const std::uint64_t known = is_known ? to_number(old->second.hlc) : 0;
   // Peers would drop the tombstone immediately, and a peer that missed it would resurrect the key.
   if (write.deletes && known > to_number(now) + map_deleted_us) {
     return std::unexpected("cannot delete " + quoted(write.key) +
@@ -91,9 +91,9 @@ std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) 
   const MapEntry entry{.key = write.key,
                        .value = write.deletes ? std::string_view() : write.value,
                        .writer = write.writer,
-                       .mark = Hlc{std::max(to_number(now), known + 1)},
+                       .hlc = Hlc{std::max(to_number(now), known + 1)},
                        .deleted = write.deletes};
-  if (entry.mark > key_versions_max) {
+  if (entry.hlc > key_versions_max) {
     return std::unexpected("timestamp overflow for key " + quoted(write.key));
   }
   // A write that does not grow the map is always allowed.
@@ -121,7 +121,7 @@ LwwMap::Merged LwwMap::merge(const MapEntry& entry, Hlc now) {
   const std::size_t after = bytes_ - before + text_bytes(entry);
   if (after > 2 * limits_.bytes_max && text_bytes(entry) > before) return Merged::refused;
   put(old, entry);
-  return Merged::news;
+  return Merged::stored;
 }
 
 std::optional<MapEntry> LwwMap::find(std::string_view key) const {
@@ -170,7 +170,7 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
   }
   old->second = {.value = std::string(entry.value),
                  .writer = std::string(entry.writer),
-                 .mark = entry.mark,
+                 .hlc = entry.hlc,
                  .deleted = entry.deleted,
                  .print = print_of(entry)};
   count_in(number, *old);

@@ -35,7 +35,7 @@ struct MapEntry {
   std::string_view key;
   std::string_view value;   // empty when deleted
   std::string_view writer;  // the member's name
-  Hlc mark{};
+  Hlc hlc{};
   bool deleted = false;
   friend bool operator==(const MapEntry&, const MapEntry&) = default;
 };
@@ -54,7 +54,7 @@ KeyNumber number_of(std::string_view key);
 // The summary of an entry.
 struct KeyVersion {
   KeyNumber number{};
-  Hlc mark{};
+  Hlc hlc{};
   std::uint32_t print = 0;  // fingerprint of the whole entry
   friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
 };
@@ -88,7 +88,7 @@ class LwwMap {
   std::expected<MapEntry, std::string> write(const Write& write, Hlc now);
 
   enum class Merged : std::uint8_t {
-    news,     // the entry was stored
+    stored,   // the entry was stored
     known,    // already present, superseded, or an expired tombstone
     refused,  // the map is full
   };
@@ -140,7 +140,7 @@ class LwwMap {
   struct Stored {
     std::string value;
     std::string writer;
-    Hlc mark{};
+    Hlc hlc{};
     bool deleted = false;
     std::uint64_t print = 0;
   };
@@ -150,11 +150,11 @@ class LwwMap {
     return {.key = stored.first,
             .value = stored.second.value,
             .writer = stored.second.writer,
-            .mark = stored.second.mark,
+            .hlc = stored.second.hlc,
             .deleted = stored.second.deleted};
   }
   static KeyVersion short_of(KeyNumber number, const Stored& stored) {
-    return {number, stored.mark, static_cast<std::uint32_t>(stored.print)};
+    return {number, stored.hlc, static_cast<std::uint32_t>(stored.print)};
   }
   MapEntry put(Entries::iterator old, const MapEntry& entry);
   void count_in(KeyNumber number, const Entries::value_type& stored);

@@ -43,9 +43,9 @@ std::string_view take_topic(Reader& in) {
 // Reads an assigned timestamp, which is never 0.
 Hlc take_given(Reader& in, const char* field) {
   in.set_field(field);
-  const Hlc mark{in.u64()};
-  if (in.ok() && mark == Hlc{}) in.fail(WireFault::out_of_range);
-  return mark;
+  const Hlc hlc{in.u64()};
+  if (in.ok() && hlc == Hlc{}) in.fail(WireFault::out_of_range);
+  return hlc;
 }
 
 // Reads an item's header. Returns false at the end of the list.
@@ -79,8 +79,8 @@ Submission read_submission(Reader& in) {
   in.set_field("mark");
   Hlc last{};
   for (const SubmittedEvent& event : message.events) {
-    if (in.ok() && event.mark <= last) in.fail(WireFault::out_of_range);
-    last = event.mark;
+    if (in.ok() && event.hlc <= last) in.fail(WireFault::out_of_range);
+    last = event.hlc;
   }
   return message;
 }
@@ -100,7 +100,7 @@ FetchRequest read_after(Reader& in) {
   FetchRequest message;
   message.topic = take_topic(in);
   in.set_field("mark");
-  message.mark = Hlc{in.u64()};
+  message.hlc = Hlc{in.u64()};
   return message;
 }
 
@@ -129,14 +129,14 @@ bool take_item(Reader& in, SubmittedEvent& item) {
   std::uint8_t head = 0;
   if (!take_head(in, item_head | coalesce_bit, head)) return false;
   item.coalesce = (head & coalesce_bit) != 0;
-  item.mark = take_given(in, "mark");
+  item.hlc = take_given(in, "mark");
   item.name = as_text(take_long(in, "name"));
   item.payload = take_long(in, "payload");
   return in.ok();
 }
 void put_item(const SubmittedEvent& item, Writer& out) {
   out.u8(item.coalesce ? item_head | coalesce_bit : item_head);
-  out.u64(to_number(item.mark));
+  out.u64(to_number(item.hlc));
   put_long(as_bytes(item.name), out);
   put_long(item.payload, out);
 }
@@ -145,22 +145,22 @@ bool take_item(Reader& in, AcceptedEvent& item) {
   std::uint8_t head = 0;
   if (!take_head(in, item_head, head)) return false;
   item.submitted = take_given(in, "submitted");
-  item.mark = take_given(in, "mark");
+  item.hlc = take_given(in, "mark");
   in.set_field("back");
   const std::uint64_t back = read_varint(in);
-  if (in.ok() && back >= to_number(item.mark)) in.fail(WireFault::out_of_range);
-  item.before = back == 0 ? Hlc{} : Hlc{to_number(item.mark) - back};
+  if (in.ok() && back >= to_number(item.hlc)) in.fail(WireFault::out_of_range);
+  item.before = back == 0 ? Hlc{} : Hlc{to_number(item.hlc) - back};
   in.set_field("key");
   item.key = in.u8();
   item.token = as_bytes(take_short(in, "token", token_bytes_max));
   return in.ok();
 }
 void put_item(const AcceptedEvent& item, Writer& out) {
-  CHECK(item.before < item.mark);
+  CHECK(item.before < item.hlc);
   out.u8(item_head);
   out.u64(to_number(item.submitted));
-  out.u64(to_number(item.mark));
-  put_varint(item.before == Hlc{} ? 0 : to_number(item.mark) - to_number(item.before), out);
+  out.u64(to_number(item.hlc));
+  put_varint(item.before == Hlc{} ? 0 : to_number(item.hlc) - to_number(item.before), out);
   out.u8(item.key);
   put_short(as_text(item.token), out);
 }
@@ -329,7 +329,7 @@ void put_refused(const Refused& message, Writer& out) {
 void put_after(const FetchRequest& message, Writer& out) {
   put_kind(DirectMessageKind::fetch_request, out);
   put_short(message.topic, out);
-  out.u64(to_number(message.mark));
+  out.u64(to_number(message.hlc));
   // Pad to the size of an empty response, whose cookie verifies the address for the next request.
   for (int i = 0; i < 2; ++i) out.u64(0);
 }

@@ -24,7 +24,7 @@ namespace starling::order {
 
 // An event submitted to the sequencer.
 struct SubmittedEvent {
-  Hlc mark{};  // the sender's timestamp, which identifies the submission
+  Hlc hlc{};  // the sender's timestamp, which identifies the submission
   std::string_view name;
   Bytes payload;
   bool coalesce = false;  // Serf's coalesce flag
@@ -33,7 +33,7 @@ struct SubmittedEvent {
 // The sequencer's acknowledgment of one event, from which the sender builds the stamp.
 struct AcceptedEvent {
   Hlc submitted{};  // the sender's timestamp
-  Hlc mark{};
+  Hlc hlc{};
   Hlc before{};  // the predecessor in the topic; 0: none
   std::uint8_t key = 0;
   Bytes token;
@@ -149,7 +149,7 @@ inline constexpr Hlc clock_request_hlc{UINT64_MAX};
 // Requests the events after an id.
 struct FetchRequest {
   std::string_view topic;
-  Hlc mark{};
+  Hlc hlc{};
 };
 // The response to a FetchRequest. It can span several messages, each of them self-contained.
 struct Events {

@@ -36,14 +36,14 @@ void OptimisticDelivery::publish(Instant now, std::string_view topic, const Subm
   for (int i = 0; i < 2; ++i) spread(now, out.written());
 }
 
-void OptimisticDelivery::withdraw(Instant now, std::string_view topic, Hlc mark) {
-  const auto at = all_.find({std::string(topic), options_.self, mark});
+void OptimisticDelivery::withdraw(Instant now, std::string_view topic, Hlc hlc) {
+  const auto at = all_.find({std::string(topic), options_.self, hlc});
   if (at == all_.end() || !at->second.open) return;
   annul(at->first, at->second);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   begin_optimistic({.withdrawn = true, .topic = topic, .sender = options_.self}, out);
-  if (put(SubmittedEvent{.mark = mark}, out)) spread(now, out.written());
+  if (put(SubmittedEvent{.hlc = hlc}, out)) spread(now, out.written());
 }
 
 void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& message, Bytes raw) {
@@ -52,15 +52,15 @@ void OptimisticDelivery::take(Instant now, Hlc clock, const OptimisticMessage& m
   for (const SubmittedEvent& event : message.events) {
     if (message.withdrawn) {
       const auto at =
-          all_.find({std::string(message.topic), std::string(message.sender), event.mark});
+          all_.find({std::string(message.topic), std::string(message.sender), event.hlc});
       if (at == all_.end() || !at->second.open) continue;
       annul(at->first, at->second);
       is_new = true;
       continue;
     }
     // Ignore replayed messages and timestamps from wrong clocks.
-    const bool timely = to_number(event.mark) <= to_number(clock) + hlc_lead_max &&
-                        to_number(event.mark) + timeout >= to_number(clock);
+    const bool timely = to_number(event.hlc) <= to_number(clock) + hlc_lead_max &&
+                        to_number(event.hlc) + timeout >= to_number(clock);
     is_new |= timely && show(now, message.topic, message.sender, event);
   }
   if (is_new) spread(now, raw);
@@ -71,10 +71,10 @@ bool OptimisticDelivery::show(Instant now, std::string_view topic, std::string_v
                               const SubmittedEvent& event) {
   const std::size_t bytes = size_of(topic, sender) + event.name.size() + event.payload.size();
   if (bytes_ + bytes > options_.bytes_max) return false;
-  if (delegate_.is_delivered(topic, sender, event.mark)) return false;
+  if (delegate_.is_delivered(topic, sender, event.hlc)) return false;
   const Instant until = now + options_.timeout;
   const auto [at, fresh] =
-      all_.try_emplace({std::string(topic), std::string(sender), event.mark},
+      all_.try_emplace({std::string(topic), std::string(sender), event.hlc},
                        Shown{.until = until,
                              .name = std::string(event.name),
                              .payload = {event.payload.begin(), event.payload.end()}});
@@ -83,16 +83,16 @@ bool OptimisticDelivery::show(Instant now, std::string_view topic, std::string_v
   next_due_ = std::min(next_due_, until);
   delegate_.on_tentative({.topic = topic,
                           .sender = sender,
-                          .mark = event.mark,
+                          .hlc = event.hlc,
                           .name = event.name,
                           .payload = event.payload});
   return true;
 }
 
-bool OptimisticDelivery::settle(std::string_view topic, std::string_view sender, Hlc mark,
+bool OptimisticDelivery::settle(std::string_view topic, std::string_view sender, Hlc hlc,
                                 bool ordered) {
   if (all_.empty()) return false;
-  const Key last{topic, sender, mark};
+  const Key last{topic, sender, hlc};
   for (auto at = all_.lower_bound({std::get<0>(last), std::get<1>(last), Hlc{}});
        ordered && at != all_.end() && at->first < last; ++at) {
     if (at->second.open) annul(at->first, at->second);
@@ -106,12 +106,12 @@ bool OptimisticDelivery::settle(std::string_view topic, std::string_view sender,
 }
 
 void OptimisticDelivery::annul(const Key& key, Shown& shown) {
-  const auto& [topic, sender, mark] = key;
+  const auto& [topic, sender, hlc] = key;
   // An event forwarded by a Serf peer may have been delivered without its stamp.
-  if (!delegate_.is_delivered(topic, sender, mark)) {
+  if (!delegate_.is_delivered(topic, sender, hlc)) {
     delegate_.on_void({.topic = topic,
                        .sender = sender,
-                       .mark = mark,
+                       .hlc = hlc,
                        .name = shown.name,
                        .payload = shown.payload});
   }
@@ -128,11 +128,11 @@ void OptimisticDelivery::spread(Instant now, Bytes message) {
   for (std::uint32_t i = 0; i < options_.copies; ++i) post_.send_to_random_peer(message);
 }
 
-void OptimisticDelivery::turn(Instant now) {
+void OptimisticDelivery::poll(Instant now) {
   if (now < next_due_) return;
   next_due_ = Instant::max();
   for (auto at = all_.begin(); at != all_.end();) {
-    const auto& [topic, sender, mark] = at->first;
+    const auto& [topic, sender, hlc] = at->first;
     if (at->second.until > now) {
       next_due_ = std::min(next_due_, at->second.until);
       ++at;

@@ -33,7 +33,7 @@ class OptimisticDelivery {
   // Holds views.
   struct Event {
     std::string_view topic, sender;
-    Hlc mark{};  // the sender's timestamp, as in SubmittedEvent
+    Hlc hlc{};  // the sender's timestamp, as in SubmittedEvent
     std::string_view name;
     Bytes payload;
   };
@@ -42,7 +42,7 @@ class OptimisticDelivery {
   class Delegate {
    public:
     virtual ~Delegate() = default;
-    virtual bool is_delivered(std::string_view topic, std::string_view sender, Hlc mark) = 0;
+    virtual bool is_delivered(std::string_view topic, std::string_view sender, Hlc hlc) = 0;
     virtual void on_tentative(const Event& event) = 0;
     virtual void on_void(const Event& event) = 0;
   };
@@ -62,14 +62,14 @@ class OptimisticDelivery {
   // Spreads a local event that has been submitted to the sequencer.
   void publish(Instant now, std::string_view topic, const SubmittedEvent& event);
   // Voids a local event that will never be sequenced.
-  void withdraw(Instant now, std::string_view topic, Hlc mark);
+  void withdraw(Instant now, std::string_view topic, Hlc hlc);
   // `clock`: microseconds since 1970.
   void take(Instant now, Hlc clock, const OptimisticMessage& message, Bytes raw);
   // Call on final delivery. Returns whether the event was tentative. `ordered` means that it was
   // sequenced, so no earlier submission of its sender will follow.
-  bool settle(std::string_view topic, std::string_view sender, Hlc mark, bool ordered = true);
+  bool settle(std::string_view topic, std::string_view sender, Hlc hlc, bool ordered = true);
 
-  void turn(Instant now);
+  void poll(Instant now);
   Instant next_due() const { return next_due_; }
   std::size_t bytes() const { return bytes_; }
 

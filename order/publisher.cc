@@ -39,10 +39,10 @@ std::expected<void, std::string_view> Publisher::publish(Instant now, const Publ
     found = lines_.emplace(event.topic, Line{}).first;
   }
   Line& line = found->second;
-  CHECK(event.mark > (line.events.empty() ? Hlc{} : line.events.back().mark));
+  CHECK(event.hlc > (line.events.empty() ? Hlc{} : line.events.back().hlc));
   const Waiting& waiting =
       line.events.emplace_back(Waiting{.token = event.token,
-                                       .mark = event.mark,
+                                       .hlc = event.hlc,
                                        .deadline = now + event.timeout,
                                        .coalesce = event.coalesce,
                                        .name = std::string(event.name),
@@ -72,9 +72,8 @@ void Publisher::on_accepted(Instant now, const Accepted& message) {
   if (found == lines_.end()) return;
   Line& line = found->second;
   for (const AcceptedEvent& accepted : message.events) {
-    const auto event =
-        std::ranges::lower_bound(line.events, accepted.submitted, {}, &Waiting::mark);
-    if (event == line.events.end() || event->mark != accepted.submitted) continue;
+    const auto event = std::ranges::lower_bound(line.events, accepted.submitted, {}, &Waiting::hlc);
+    if (event == line.events.end() || event->hlc != accepted.submitted) continue;
     outcomes_.push_back({.event = take(line, event), .topic = found->first, .accepted = accepted});
     line.redirections = 0;
   }
@@ -82,7 +81,7 @@ void Publisher::on_accepted(Instant now, const Accepted& message) {
   line.refusal.reset();
   if (line.events.empty()) {
     lines_.erase(found);
-  } else if (line.events.front().mark > line.in_flight) {
+  } else if (line.events.front().hlc > line.in_flight) {
     line.next_send = now;  // the last datagram is fully acknowledged
   }
 }
@@ -91,9 +90,9 @@ void Publisher::on_refused(Instant now, const Refused& message) {
   const auto found = lines_.find(message.topic);
   if (found == lines_.end()) return;
   Line& line = found->second;
-  const auto event = std::ranges::lower_bound(line.events, message.submitted, {}, &Waiting::mark);
+  const auto event = std::ranges::lower_bound(line.events, message.submitted, {}, &Waiting::hlc);
   // A stale response.
-  if (event == line.events.end() || event->mark != message.submitted) return;
+  if (event == line.events.end() || event->hlc != message.submitted) return;
   line.unanswered = 0;
   line.refusal = message.why;
   if (is_final(message.why)) {
@@ -114,7 +113,7 @@ void Publisher::on_refused(Instant now, const Refused& message) {
   if (line.redirections++ < redirections_max) line.next_send = now;
 }
 
-void Publisher::turn(Instant now) {
+void Publisher::poll(Instant now) {
   for (auto at = lines_.begin(); at != lines_.end();) {
     auto& [topic, line] = *at;
     if (line.next_deadline <= now) expire(now, topic, line);
@@ -153,7 +152,7 @@ void Publisher::send(Instant now, const std::string& topic, Line& line) {
   std::size_t answer = out.size();
   for (Waiting& event : line.events) {
     if (answer + accepted_bytes_max > direct_message_bytes_max ||
-        !put(SubmittedEvent{.mark = event.mark,
+        !put(SubmittedEvent{.hlc = event.hlc,
                             .name = event.name,
                             .payload = event.payload,
                             .coalesce = event.coalesce},
@@ -162,7 +161,7 @@ void Publisher::send(Instant now, const std::string& topic, Line& line) {
     }
     answer += accepted_bytes_max;
     event.sent = true;
-    line.in_flight = event.mark;
+    line.in_flight = event.hlc;
   }
   pad_to(answer, out);
   ++line.unanswered;
@@ -208,9 +207,9 @@ void Publisher::report_outcomes() {
     encode_stamp({.order = Order::total,
                   .topic = outcome.topic,
                   .sender = options_.self,
-                  .mark = outcome.accepted.mark,
+                  .hlc = outcome.accepted.hlc,
                   .before = outcome.accepted.before,
-                  .submitted = event.mark,
+                  .submitted = event.hlc,
                   .key = outcome.accepted.key,
                   .token = outcome.accepted.token},
                  stamp);

@@ -31,7 +31,7 @@ struct Publication {
   std::string_view name;
   Bytes payload;
   bool coalesce = false;
-  Hlc mark{};  // from HybridClock::next; increasing within a topic
+  Hlc hlc{};  // from HybridClock::next; increasing within a topic
   Duration timeout = std::chrono::seconds(5);
 };
 
@@ -69,7 +69,7 @@ class Publisher {
   // Returns false if the message is not for a publisher.
   bool on_direct_message(Instant now, Bytes message);
   // Sends, retries and expires events. Call at next_due() and after each on_direct_message().
-  void turn(Instant now);
+  void poll(Instant now);
   // Instant::max() if no event is pending.
   Instant next_due() const;
 
@@ -78,7 +78,7 @@ class Publisher {
  private:
   struct Waiting {
     std::uint64_t token = 0;
-    Hlc mark{};
+    Hlc hlc{};
     Instant deadline{};
     bool coalesce = false;
     bool sent = false;

@@ -25,7 +25,7 @@ StampedEvent stamped(const SequencedEvent& event, TokenKeys& keys, StampBytes& b
   Stamp stamp{.order = Order::total,
               .topic = event.topic,
               .sender = event.sender,
-              .mark = event.mark,
+              .hlc = event.hlc,
               .before = event.before,
               .submitted = event.submitted};
   const Token token = keys.make(stamp, event.name, event.payload);
@@ -54,19 +54,19 @@ class Draft {
   // Whether to sequence an event. Duplicates and events overtaken by later ones of their sender are
   // not. A timestamp far behind the sender's last one is accepted, because the sender has restarted
   // after its clock (or an impostor's) ran ahead.
-  bool is_new(std::string_view topic, std::string_view sender, Hlc mark) {
+  bool is_new(std::string_view topic, std::string_view sender, Hlc hlc) {
     const auto [slot, fresh] = submitted_.try_emplace({topic, sender});
     Hlc& last = slot->second;
     if (fresh) last = archive_->last_submitted(topic, sender);
-    if (last == Hlc{} || mark <= last) {
-      const bool late = last != Hlc{} && to_number(last) - to_number(mark) < hlc_lead_max;
-      if (late || mark <= archive_->forgotten() || archive_->find(topic, sender, mark) != nullptr ||
-          taken_.contains({topic, sender, mark})) {
+    if (last == Hlc{} || hlc <= last) {
+      const bool late = last != Hlc{} && to_number(last) - to_number(hlc) < hlc_lead_max;
+      if (late || hlc <= archive_->forgotten() || archive_->find(topic, sender, hlc) != nullptr ||
+          taken_.contains({topic, sender, hlc})) {
         return false;
       }
     }
-    last = std::max(last, mark);
-    taken_.emplace(topic, sender, mark);
+    last = std::max(last, hlc);
+    taken_.emplace(topic, sender, hlc);
     return true;
   }
   // The last id in this topic.
@@ -136,32 +136,33 @@ void Sequencer::on_appended(Journal::Result result, std::string_view why) {
 
 // ---- submissions --------------------------------------------------------------------------------
 
-bool Sequencer::on_direct_message(Instant now, const ReplyTo& asker, Bytes message) {
+bool Sequencer::on_direct_message(Instant now, const ReplyTo& requester, Bytes message) {
   const auto read = decode_order_message(message);
   if (!read) return false;
   if (const auto* const submission = std::get_if<Submission>(&*read)) {
-    take_submission(asker, *submission, message);
+    take_submission(requester, *submission, message);
   } else if (const auto* const after = std::get_if<FetchRequest>(&*read)) {
-    answer_after(now, asker, *after, message.size());
+    respond_to_fetch(now, requester, *after, message.size());
   } else if (const auto* const heads = std::get_if<Heads>(&*read)) {
     // Later responses belong to this member's anti-entropy (order/anti_entropy.h).
-    if (now <= heads_awaited_until_) take_heads(asker, *heads);
+    if (now <= heads_awaited_until_) take_heads(requester, *heads);
   } else {
     return false;
   }
   return true;
 }
 
-void Sequencer::take_submission(const ReplyTo& asker, const Submission& submission, Bytes message) {
+void Sequencer::take_submission(const ReplyTo& requester, const Submission& submission,
+                                Bytes message) {
   if (submission.events.empty()) return;
   const auto refuse_it = [&](Hlc event, Refusal why) {
-    refuse(asker, message.size(),
+    refuse(requester, message.size(),
            {.topic = submission.topic,
             .submitted = event,
             .why = why,
             .sequencer = why == Refusal::elsewhere ? std::string_view(writer_) : ""});
   };
-  const Hlc first = submission.events.begin()->mark;
+  const Hlc first = submission.events.begin()->hlc;
   if (!serves(submission.topic)) return refuse_it(first, Refusal::elsewhere);
   if (state_ != State::serving) return refuse_it(first, reason_);
 
@@ -169,13 +170,13 @@ void Sequencer::take_submission(const ReplyTo& asker, const Submission& submissi
   bool all_known = true;
   for (const SubmittedEvent& event : submission.events) {
     if (event.name.size() + event.payload.size() > space) {
-      return refuse_it(event.mark, Refusal::too_large);
+      return refuse_it(event.hlc, Refusal::too_large);
     }
     all_known =
-        all_known && archive_.find(submission.topic, submission.sender, event.mark) != nullptr;
+        all_known && archive_.find(submission.topic, submission.sender, event.hlc) != nullptr;
   }
-  Received received{.asker = asker, .message = {message.begin(), message.end()}};
-  if (all_known) return answer(received);
+  Received received{.requester = requester, .message = {message.begin(), message.end()}};
+  if (all_known) return respond(received);
   if (waiting_bytes_ + received.bytes() > options_.waiting_bytes_max) {
     return refuse_it(first, Refusal::busy);
   }
@@ -184,12 +185,12 @@ void Sequencer::take_submission(const ReplyTo& asker, const Submission& submissi
 }
 
 Hlc Sequencer::next_hlc(Hlc last, Hlc submitted) const {
-  std::uint64_t mark = std::max(to_number(clock_), to_number(last) + 1);
+  std::uint64_t hlc = std::max(to_number(clock_), to_number(last) + 1);
   // The id must exceed the sender's timestamp, unless the sender's clock is wrong.
   if (to_number(submitted) <= to_number(clock_) + hlc_lead_max) {
-    mark = std::max(mark, to_number(submitted) + 1);
+    hlc = std::max(hlc, to_number(submitted) + 1);
   }
-  return Hlc{mark};
+  return Hlc{hlc};
 }
 
 void Sequencer::append_next() {
@@ -207,30 +208,30 @@ void Sequencer::append_next() {
     const Submission submission = submission_of(received.message);
     Hlc& last_of_topic = draft.last_of(submission.topic);
     for (const SubmittedEvent& event : submission.events) {
-      if (!draft.is_new(submission.topic, submission.sender, event.mark)) continue;
-      const Hlc mark = next_hlc(draft.last(), event.mark);
+      if (!draft.is_new(submission.topic, submission.sender, event.hlc)) continue;
+      const Hlc hlc = next_hlc(draft.last(), event.hlc);
       StampBytes buffer;
       Writer stamp(buffer);
       encode_stamp({.order = Order::total,
                     .topic = submission.topic,
                     .sender = submission.sender,
-                    .mark = mark,
+                    .hlc = hlc,
                     .before = last_of_topic,
-                    .submitted = event.mark},
+                    .submitted = event.hlc},
                    stamp);
       put_item(StampedEvent{.name = event.name,
                             .payload = event.payload,
                             .stamp = stamp.written(),
                             .coalesce = event.coalesce},
                out);
-      if (first == Hlc{}) first = mark;
-      draft.last() = last_of_topic = mark;
+      if (first == Hlc{}) first = hlc;
+      draft.last() = last_of_topic = hlc;
       ++count;
     }
   }
   CHECK(out.ok());
   if (first == Hlc{}) {  // only duplicates
-    for (const Received& received : std::exchange(in_flight_, {})) answer(received);
+    for (const Received& received : std::exchange(in_flight_, {})) respond(received);
     return;
   }
   const Bytes written = out.written();
@@ -245,7 +246,7 @@ void Sequencer::finish_batch(Instant now, const Appended& appended) {
       const Hlc before = archive_.last();
       CHECK(archive_.add(std::exchange(batch_, nullptr)));
       behind_ = false;
-      for (const Received& received : std::exchange(in_flight_, {})) answer(received);
+      for (const Received& received : std::exchange(in_flight_, {})) respond(received);
       checks_.push_back(
           {.due = now + delegate_->spread_time(), .after = before, .until = archive_.last()});
       if (std::exchange(full_, false))
@@ -270,15 +271,15 @@ void Sequencer::finish_batch(Instant now, const Appended& appended) {
 
 // ---- responses ----------------------------------------------------------------------------------
 
-void Sequencer::answer(const Received& received) {
+void Sequencer::respond(const Received& received) {
   const Submission submission = submission_of(received.message);
-  std::size_t left = received.asker.proven ? SIZE_MAX : received.message.size();
+  std::size_t left = received.requester.proven ? SIZE_MAX : received.message.size();
   DirectMessageBytes buffer;
   Writer out(buffer);
   const auto send = [&](std::size_t head) {
     if (out.size() > head && out.size() <= left) {
-      post_->answer(received.asker, out.written());
-      left -= received.asker.proven ? 0 : out.size();
+      post_->reply(received.requester, out.written());
+      left -= received.requester.proven ? 0 : out.size();
     }
     out.rewind(head);
   };
@@ -286,23 +287,23 @@ void Sequencer::answer(const Received& received) {
   const std::size_t head = out.size();
   for (const SubmittedEvent& event : submission.events) {
     const SequencedEvent* const known =
-        archive_.find(submission.topic, submission.sender, event.mark);
+        archive_.find(submission.topic, submission.sender, event.hlc);
     if (known == nullptr) {
       const std::size_t sent =
-          refuse(received.asker, left,
-                 {.topic = submission.topic, .submitted = event.mark, .why = Refusal::forgotten});
-      if (!received.asker.proven) left -= sent;
+          refuse(received.requester, left,
+                 {.topic = submission.topic, .submitted = event.hlc, .why = Refusal::forgotten});
+      if (!received.requester.proven) left -= sent;
       continue;
     }
     const Token token = keys_->make({.order = Order::total,
                                      .topic = known->topic,
                                      .sender = known->sender,
-                                     .mark = known->mark,
+                                     .hlc = known->hlc,
                                      .before = known->before,
                                      .submitted = known->submitted},
                                     known->name, known->payload);
     const AcceptedEvent accepted{.submitted = known->submitted,
-                                 .mark = known->mark,
+                                 .hlc = known->hlc,
                                  .before = known->before,
                                  .key = token.key,
                                  .token = token.view()};
@@ -316,37 +317,37 @@ void Sequencer::answer(const Received& received) {
   send(head);
 }
 
-std::size_t Sequencer::refuse(const ReplyTo& asker, std::size_t request_bytes,
+std::size_t Sequencer::refuse(const ReplyTo& requester, std::size_t request_bytes,
                               const Refused& refused) {
   DirectMessageBytes buffer;
   Writer out(buffer);
   put_refused(refused, out);
-  if (!asker.proven && out.size() > request_bytes) {
+  if (!requester.proven && out.size() > request_bytes) {
     out.rewind(0);
     put_refused({.topic = refused.topic, .submitted = refused.submitted, .why = refused.why}, out);
   }
-  if (!asker.proven && out.size() > request_bytes) return 0;
-  post_->answer(asker, out.written());
+  if (!requester.proven && out.size() > request_bytes) return 0;
+  post_->reply(requester, out.written());
   return out.size();
 }
 
 void Sequencer::refuse_all(std::deque<Received>& all) {
   for (const Received& received : std::exchange(all, {})) {
     const Submission submission = submission_of(received.message);
-    refuse(received.asker, received.message.size(),
+    refuse(received.requester, received.message.size(),
            {.topic = submission.topic,
-            .submitted = submission.events.begin()->mark,
+            .submitted = submission.events.begin()->hlc,
             .why = reason_,
             .sequencer = reason_ == Refusal::elsewhere ? std::string_view(writer_) : ""});
   }
 }
 
-void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchRequest& request,
-                             std::size_t request_bytes) {
-  const bool wants_clock = request.mark == clock_request_hlc;
-  if (!wants_clock) record_reached(request.topic, request.mark);
+void Sequencer::respond_to_fetch(Instant now, const ReplyTo& requester, const FetchRequest& request,
+                                 std::size_t request_bytes) {
+  const bool wants_clock = request.hlc == clock_request_hlc;
+  if (!wants_clock) record_reached(request.topic, request.hlc);
   if (!serves(request.topic) || state_ != State::serving) {
-    refuse(asker, request_bytes,
+    refuse(requester, request_bytes,
            {.topic = request.topic,
             .why = state_ == State::serving ? Refusal::elsewhere : reason_,
             .sequencer = writer_});
@@ -355,12 +356,13 @@ void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchReque
   static const Archive::Topic nothing{};
   const Archive::Topic* const known = archive_.topic(request.topic);
   const Archive::Topic& topic = known == nullptr ? nothing : *known;
-  if (wants_clock) return send_clock(now, asker, {.topic = request.topic, .last = topic.last});
-  auto next = std::ranges::upper_bound(topic.events, request.mark, {}, &SequencedEvent::mark);
-  const std::size_t space_needed =
-      asker.proven ? direct_message_bytes_max : std::min(request_bytes, direct_message_bytes_max);
-  Events events{.topic = request.topic, .after = request.mark, .last = topic.last};
-  for (std::uint32_t i = 0; i < (asker.proven ? response_messages_max : 1); ++i) {
+  if (wants_clock) return send_clock(now, requester, {.topic = request.topic, .last = topic.last});
+  auto next = std::ranges::upper_bound(topic.events, request.hlc, {}, &SequencedEvent::hlc);
+  const std::size_t space_needed = requester.proven
+                                       ? direct_message_bytes_max
+                                       : std::min(request_bytes, direct_message_bytes_max);
+  Events events{.topic = request.topic, .after = request.hlc, .last = topic.last};
+  for (std::uint32_t i = 0; i < (requester.proven ? response_messages_max : 1); ++i) {
     if (answers_.allowance(now) < space_needed) return;  // the member will retry
     DirectMessageBytes buffer;
     Writer out(MutableBytes(buffer).first(space_needed));
@@ -370,7 +372,7 @@ void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchReque
     while (next != topic.events.end()) {
       StampBytes stamp;
       if (!put(stamped(**next, *keys_, stamp), out)) break;
-      events.until = (*next)->mark;
+      events.until = (*next)->hlc;
       ++next;
     }
     // These are all retained events. Others were evicted or sequenced by another member.
@@ -382,20 +384,21 @@ void Sequencer::answer_after(Instant now, const ReplyTo& asker, const FetchReque
     begin_events(events, out);  // rewrite the header with the final range
     const Bytes message = Bytes(buffer).first(size);
     answers_.spend(size);
-    post_->answer(asker, message);
+    post_->reply(requester, message);
     if (next == topic.events.end() || events.until == events.after) return;
     events.after = events.until;
   }
 }
 
 // The response is never longer than a request.
-void Sequencer::send_clock(Instant now, const ReplyTo& asker, Events answer) {
-  const auto since_turn = std::max<std::int64_t>((now - turned_) / std::chrono::microseconds(1), 0);
-  answer.after = answer.until = Hlc{to_number(clock_) + static_cast<std::uint64_t>(since_turn)};
+void Sequencer::send_clock(Instant now, const ReplyTo& requester, Events answer) {
+  const auto since_poll =
+      std::max<std::int64_t>((now - polled_at_) / std::chrono::microseconds(1), 0);
+  answer.after = answer.until = Hlc{to_number(clock_) + static_cast<std::uint64_t>(since_poll)};
   DirectMessageBytes buffer;
   Writer out(buffer);
   begin_events(answer, out);
-  post_->answer(asker, out.written());
+  post_->reply(requester, out.written());
 }
 
 std::vector<std::pair<std::string, Hlc>> Sequencer::with_journal(
@@ -408,9 +411,9 @@ std::vector<std::pair<std::string, Hlc>> Sequencer::with_journal(
 
 // ---- time ---------------------------------------------------------------------------------------
 
-void Sequencer::turn(Instant now, Hlc clock) {
+void Sequencer::poll(Instant now, Hlc clock) {
   clock_ = clock;
-  turned_ = now;
+  polled_at_ = now;
   if (started_ == Hlc{}) started_ = clock;
   if (const auto appended = std::exchange(appended_, std::nullopt)) finish_batch(now, *appended);
   if (std::exchange(waiting_changed_, false) && state_ == State::waiting) {
@@ -423,7 +426,7 @@ void Sequencer::turn(Instant now, Hlc clock) {
       (now >= recovery_ends_ || recovered_by_.size() >= options_.asked)) {
     serve(now);
   }
-  if (now >= asks_again()) ask_for_heads(now);
+  if (now >= next_heads_request()) request_heads(now);
   if (now >= competitor_.ask_next) query_competitor(now);
   if (now >= competitor_.silent_until) competitor_.silent_until = {};
   const bool sequences = state_ == State::serving && competitor_.silent_until == Instant{};
@@ -432,12 +435,12 @@ void Sequencer::turn(Instant now, Hlc clock) {
 }
 
 Instant Sequencer::next_due() const {
-  if (state_ == State::recovering) return std::min(recovery_ends_, asks_again());
+  if (state_ == State::recovering) return std::min(recovery_ends_, next_heads_request());
   Instant due = competitor_.ask_next;
   if (!waiting_.empty() && competitor_.silent_until != Instant{}) {
     due = std::min(due, competitor_.silent_until);
   }
-  return checks_.empty() ? due : std::min({due, checks_.front().due, asks_again()});
+  return checks_.empty() ? due : std::min({due, checks_.front().due, next_heads_request()});
 }
 
 void Sequencer::check_spread(Instant now) {
@@ -445,7 +448,7 @@ void Sequencer::check_spread(Instant now) {
     const Check check = checks_.front();
     checks_.pop_front();
     archive_.visit(check.after, check.until, [&](const SequencedEvent& event) {
-      if (delegate_->has(event.topic, event.mark) || others_have(event)) return;
+      if (delegate_->has(event.topic, event.hlc) || others_have(event)) return;
       StampBytes buffer;
       delegate_->gossip(stamped(event, *keys_, buffer));
     });

@@ -48,7 +48,7 @@ class Sequencer final : private Journal::User {
     // The time that gossip needs to reach all members.
     virtual Duration spread_time() = 0;
     // Whether this member has received the event, delivered or not.
-    virtual bool has(std::string_view topic, Hlc mark) = 0;
+    virtual bool has(std::string_view topic, Hlc hlc) = 0;
     // Gossips an event that its publisher apparently did not. The views are valid only during the
     // call.
     virtual void gossip(const StampedEvent& event) = 0;
@@ -80,9 +80,9 @@ class Sequencer final : private Journal::User {
   // and sequences nothing during the first second.
   void recover_from(std::string_view member, Instant now);
   // Returns false if the message is not for a sequencer.
-  bool on_direct_message(Instant now, const ReplyTo& asker, Bytes message);
+  bool on_direct_message(Instant now, const ReplyTo& requester, Bytes message);
   // `clock`: microseconds since 1970.
-  void turn(Instant now, Hlc clock);
+  void poll(Instant now, Hlc clock);
   // Instant::max() if no timer is pending.
   Instant next_due() const;
 
@@ -96,7 +96,7 @@ class Sequencer final : private Journal::User {
  private:
   // A submission, as received.
   struct Received {
-    ReplyTo asker;
+    ReplyTo requester;
     std::vector<std::byte> message;
     std::size_t bytes() const { return sizeof(Received) + message.size(); }
   };
@@ -116,28 +116,28 @@ class Sequencer final : private Journal::User {
 
   void open(Instant now, const std::vector<Journal::Content>& kept);
   void close(Refusal reason, std::string_view why);
-  void ask_for_heads(Instant now);
+  void request_heads(Instant now);
   void query_competitor(Instant now);
-  void take_heads(const ReplyTo& asker, const Heads& heads);
+  void take_heads(const ReplyTo& requester, const Heads& heads);
   // Records a peer's position in a topic.
   void record_reached(std::string_view name, Hlc last);
   Hlc surely_gossiped() const;
   bool others_have(const SequencedEvent& event) const;
-  Instant asks_again() const;
+  Instant next_heads_request() const;
   void serve(Instant now);
 
-  void take_submission(const ReplyTo& asker, const Submission& submission, Bytes message);
+  void take_submission(const ReplyTo& requester, const Submission& submission, Bytes message);
   void append_next();
   void finish_batch(Instant now, const Appended& appended);
   Hlc next_hlc(Hlc last, Hlc submitted) const;
 
-  void answer(const Received& received);
+  void respond(const Received& received);
   // Returns the bytes sent. An unverified address receives at most the size of its request.
-  std::size_t refuse(const ReplyTo& asker, std::size_t request_bytes, const Refused& refused);
+  std::size_t refuse(const ReplyTo& requester, std::size_t request_bytes, const Refused& refused);
   void refuse_all(std::deque<Received>& all);
-  void answer_after(Instant now, const ReplyTo& asker, const FetchRequest& after,
-                    std::size_t request_bytes);
-  void send_clock(Instant now, const ReplyTo& asker, Events answer);
+  void respond_to_fetch(Instant now, const ReplyTo& requester, const FetchRequest& after,
+                        std::size_t request_bytes);
+  void send_clock(Instant now, const ReplyTo& requester, Events answer);
   void check_spread(Instant now);
 
   Options options_;
@@ -180,7 +180,7 @@ class Sequencer final : private Journal::User {
   std::deque<Check> checks_;  // by deadline
   TokenBucket answers_;       // limits fetch responses
   Hlc clock_{}, started_{};
-  Instant turned_{};  // when clock_ was read
+  Instant polled_at_{};  // when clock_ was read
 };
 
 std::string_view to_text(Sequencer::State state);

@@ -11,7 +11,7 @@ namespace starling::order {
 namespace {
 
 constexpr Duration ask_again = std::chrono::milliseconds(200);
-constexpr Duration heads_answer_time = std::chrono::seconds(5);
+constexpr Duration heads_response_time = std::chrono::seconds(5);
 // How long a competing sequencer may continue before it learns of this one.
 constexpr Duration competitor_time = std::chrono::seconds(3);
 // The previous writer's events of this final period (microseconds) may never have been gossiped.
@@ -37,7 +37,7 @@ void Sequencer::open(Instant now, const std::vector<Journal::Content>& kept) {
   reason_ = Refusal::starting;
   recovery_ends_ = now + options_.recovering;
   recovered_by_.clear();
-  ask_for_heads(now);
+  request_heads(now);
   delegate_->on_state(state_, "");
 }
 
@@ -68,12 +68,12 @@ void Sequencer::query_competitor(Instant now) {
   begin_heads(DirectMessageKind::heads_request, out);
   pad_to(direct_message_bytes_max, out);
   post_->send(competitor_.name, out.written());
-  heads_awaited_until_ = now + heads_answer_time;
+  heads_awaited_until_ = now + heads_response_time;
   competitor_.ask_next = now + ask_again < competitor_.ask_until ? now + ask_again : Instant::max();
 }
 
 // If the disk is a stale copy, peers have seen ids that it lacks. They must not be reassigned.
-void Sequencer::ask_for_heads(Instant now) {
+void Sequencer::request_heads(Instant now) {
   std::vector<TopicHead> heads;
   for (const auto& [name, topic] : archive_.topics()) heads.push_back({name, topic.last});
   std::ranges::sort(heads, std::greater(), &TopicHead::last);
@@ -91,10 +91,10 @@ void Sequencer::ask_for_heads(Instant now) {
     post_->send_to_random_peer(out.written());
   }
   ask_next_ = now + ask_again;
-  heads_awaited_until_ = now + heads_answer_time;
+  heads_awaited_until_ = now + heads_response_time;
 }
 
-void Sequencer::take_heads(const ReplyTo& asker, const Heads& heads) {
+void Sequencer::take_heads(const ReplyTo& requester, const Heads& heads) {
   if (state_ == State::waiting) return;
   for (const TopicHead& head : heads.heads) {
     const bool sane = to_number(head.last) <= to_number(clock_) + head_lead_max;
@@ -105,8 +105,9 @@ void Sequencer::take_heads(const ReplyTo& asker, const Heads& heads) {
     behind_ |= more && competitor_.name.empty();
     record_reached(head.topic, head.last);
   }
-  if (recovered_by_.size() < options_.asked && std::ranges::count(recovered_by_, asker.at) == 0) {
-    recovered_by_.push_back(asker.at);
+  if (recovered_by_.size() < options_.asked &&
+      std::ranges::count(recovered_by_, requester.at) == 0) {
+    recovered_by_.push_back(requester.at);
   }
 }
 
@@ -130,12 +131,12 @@ Hlc Sequencer::surely_gossiped() const {
 // deliver a repeated event twice. Starling peers fetch any event that they still lack.
 bool Sequencer::others_have(const SequencedEvent& event) const {
   const auto reached = reached_.find(event.topic);
-  return event.mark < started_ && reached != reached_.end() && event.mark <= reached->second;
+  return event.hlc < started_ && reached != reached_.end() && event.hlc <= reached->second;
 }
 
 // A member that has just joined may not know any starling peer yet, so it keeps asking until the
 // gossip check is due.
-Instant Sequencer::asks_again() const {
+Instant Sequencer::next_heads_request() const {
   const bool asks = state_ == State::serving && recovered_by_.empty() && ask_next_ < recovery_ends_;
   return asks || state_ == State::recovering ? ask_next_ : Instant::max();
 }

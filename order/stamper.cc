@@ -17,7 +17,7 @@ Stamper::Chain& Stamper::chain_for(Order order, std::string_view topic) {
   return chains_[key];
 }
 
-Hlc Stamper::mark(std::string_view topic, Hlc clock, const HoldbackQueue& holdback) {
+Hlc Stamper::next_hlc(std::string_view topic, Hlc clock, const HoldbackQueue& holdback) {
   clock_.witness(holdback.greatest(topic), clock);
   return clock_.next(clock);
 }
@@ -29,15 +29,15 @@ std::expected<Stamp, std::string> Stamper::stamp(Order order, std::string_view t
     return std::unexpected("topic must be at most " + std::to_string(topic_bytes_max) + " bytes");
   }
   Stamp stamp{.order = order, .topic = topic, .sender = sender_};
-  stamp.mark = mark(topic, clock, holdback);
+  stamp.hlc = next_hlc(topic, clock, holdback);
   Chain& chain = chain_for(order, topic);
   stamp.before = chain.last;
-  stamp.first = chain.last == Hlc{} ? stamp.mark : chain.first;
+  stamp.first = chain.last == Hlc{} ? stamp.hlc : chain.first;
   if (order == Order::causal) {
     const ChainId own = chain_of(stamp);
     for (const Dependency& seen : holdback.frontier(topic, clock)) {
       // Only lower timestamps can be named. A higher one comes from a clock that is far ahead.
-      if (seen.chain == own || seen.mark >= stamp.mark) continue;
+      if (seen.chain == own || seen.hlc >= stamp.hlc) continue;
       if (stamp.named_count == dependencies_max) {
         return std::unexpected(
             "too many concurrent senders in this topic for causal order; total order has no such "
@@ -46,23 +46,23 @@ std::expected<Stamp, std::string> Stamper::stamp(Order order, std::string_view t
       stamp.named[stamp.named_count++] = seen;
     }
   }
-  chain = {.first = stamp.first, .last = stamp.mark, .before = stamp.before};
+  chain = {.first = stamp.first, .last = stamp.hlc, .before = stamp.before};
   return stamp;
 }
 
-Stamp Stamper::unordered(std::string_view topic, Hlc mark) {
+Stamp Stamper::unordered(std::string_view topic, Hlc hlc) {
   Chain& chain = chain_for(Order::total, topic);
-  if (chain.last >= mark) chain = {};
-  Stamp stamp{.order = Order::fifo, .topic = topic, .sender = sender_, .mark = mark};
+  if (chain.last >= hlc) chain = {};
+  Stamp stamp{.order = Order::fifo, .topic = topic, .sender = sender_, .hlc = hlc};
   stamp.before = chain.last;
-  stamp.first = chain.last == Hlc{} ? mark : chain.first;
-  chain = {.first = stamp.first, .last = mark, .before = stamp.before};
+  stamp.first = chain.last == Hlc{} ? hlc : chain.first;
+  chain = {.first = stamp.first, .last = hlc, .before = stamp.before};
   return stamp;
 }
 
-void Stamper::take_back(Order order, std::string_view topic, Hlc mark) {
+void Stamper::take_back(Order order, std::string_view topic, Hlc hlc) {
   const auto found = chains_.find(std::pair(order, std::string(topic)));
-  if (found == chains_.end() || found->second.last != mark) return;
+  if (found == chains_.end() || found->second.last != hlc) return;
   if (found->second.before == Hlc{}) {
     chains_.erase(found);
   } else {

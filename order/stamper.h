@@ -25,12 +25,12 @@ class Stamper {
                                           const HoldbackQueue& holdback);
   // Stamps an unsequenced event for FIFO fallback. It keeps its timestamp, so that it is
   // deduplicated if it is sequenced later.
-  Stamp unordered(std::string_view topic, Hlc mark);
+  Stamp unordered(std::string_view topic, Hlc hlc);
   // Rolls back the stamp of an event that was not sent. Has no effect if another event has
   // followed; receivers then wait and report a gap.
-  void take_back(Order order, std::string_view topic, Hlc mark);
+  void take_back(Order order, std::string_view topic, Hlc hlc);
   // Returns the timestamp for an event to be submitted to a sequencer.
-  Hlc mark(std::string_view topic, Hlc clock, const HoldbackQueue& holdback);
+  Hlc next_hlc(std::string_view topic, Hlc clock, const HoldbackQueue& holdback);
 
  private:
   struct Chain {

@@ -77,7 +77,7 @@ class TokenMessage {
       put_varint(text.size(), out_);
       out_.put(as_bytes(text));
     }
-    for (const Hlc mark : {stamp.mark, stamp.before, stamp.submitted}) out_.u64(to_number(mark));
+    for (const Hlc hlc : {stamp.hlc, stamp.before, stamp.submitted}) out_.u64(to_number(hlc));
     out_.put(payload);
   }
   bool fits() const { return out_.ok(); }
@@ -118,16 +118,16 @@ void TokenKeys::FreeKey::operator()(evp_pkey_st* key) const {
   EVP_PKEY_free(key);
 }
 
-SigningKey SigningKey::draw() {
+SigningKey SigningKey::generate() {
   EVP_PKEY* const key = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
   CHECK(key != nullptr);
-  SigningKey drawn;
-  std::size_t size = drawn.secret.size();
-  CHECK(EVP_PKEY_get_raw_private_key(key, reinterpret_cast<unsigned char*>(drawn.secret.data()),
+  SigningKey generated;
+  std::size_t size = generated.secret.size();
+  CHECK(EVP_PKEY_get_raw_private_key(key, reinterpret_cast<unsigned char*>(generated.secret.data()),
                                      &size) == 1);
-  drawn.open = open_half(key);
+  generated.open = open_half(key);
   EVP_PKEY_free(key);
-  return drawn;
+  return generated;
 }
 
 TokenKeys::TokenKeys(const Keyring& keyring) {

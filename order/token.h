@@ -39,7 +39,7 @@ struct SigningKey {
   static constexpr std::size_t half_bytes = 32;
   std::array<std::byte, half_bytes> secret{};
   std::array<std::byte, half_bytes> open{};  // the public key
-  static SigningKey draw();
+  static SigningKey generate();
   ~SigningKey() { wipe(secret); }
 };
 

@@ -19,7 +19,10 @@ order::ReplyTo reply_to_of(const events::DirectMessage& message) {
 }
 
 ApplicationSender::ApplicationSender(World& world, NodeId node, std::function<void()> on_wake)
-    : world_(world), node_(node), generation_(world.life(node)), on_wake_(std::move(on_wake)) {}
+    : world_(world),
+      node_(node),
+      generation_(world.generation(node)),
+      on_wake_(std::move(on_wake)) {}
 
 void ApplicationSender::wake_at(Instant when) {
   when = std::max(when, world_.now());
@@ -50,8 +53,9 @@ void ApplicationSender::send_to_random_peer(Bytes message) {
   send_message({.to = {}, .at = {}, .content = message});
 }
 
-void ApplicationSender::answer(const order::ReplyTo& asker, Bytes message) {
-  send_message({.to = {}, .at = asker.at, .shown = asker.cookie, .content = message});
+void ApplicationSender::reply(const order::ReplyTo& requester, Bytes message) {
+  send_message(
+      {.to = {}, .at = requester.at, .echoed_cookie = requester.cookie, .content = message});
 }
 
 }  // namespace starling::sim

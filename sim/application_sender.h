@@ -29,14 +29,14 @@ class ApplicationSender final : public order::DirectSender {
   ApplicationSender(const ApplicationSender&) = delete;
   ApplicationSender& operator=(const ApplicationSender&) = delete;
 
-  bool running() const { return world_.running(node_) && world_.life(node_) == generation_; }
+  bool running() const { return world_.running(node_) && world_.generation(node_) == generation_; }
   // Schedules the callback for `when` at the latest, or for the end of a pause. The callback must
   // schedule its next call.
   void wake_at(Instant when);
 
   void send(std::string_view member, Bytes message) override;
   void send_to_random_peer(Bytes message) override;
-  void answer(const order::ReplyTo& asker, Bytes message) override;
+  void reply(const order::ReplyTo& requester, Bytes message) override;
 
  private:
   void send_message(const commands::DirectMessage& message);

@@ -181,9 +181,9 @@ class Run {
     if (chaos.sent_events().empty()) return;
     world_.run_until(world_.now() + delivery(swim(), members()));
     for (const SentEvent& event : chaos.sent_events()) {
-      if (world_.life(event.sender) != event.lives[index_of(event.sender)]) continue;
+      if (world_.generation(event.sender) != event.generations[index_of(event.sender)]) continue;
       for (const NodeId node : world_.all_nodes()) {
-        if (world_.life(node) != event.lives[index_of(node)]) continue;
+        if (world_.generation(node) != event.generations[index_of(node)]) continue;
         if (world_.checkers().serf().deliveries(node, event.name) == 1) continue;
         fail(Rule::event_lost,
              name_of(node) + " never received " + event.name + " from " + name_of(event.sender));
@@ -219,13 +219,13 @@ class Run {
     const std::string name = "quiet-query";
     const NodeId sender = pick_node();
     const auto relays = static_cast<std::uint8_t>(random_.below(3));
-    if (!queries_.ask(sender, {.name = name,
-                               .payload = std::string(100, 'q'),
-                               .nodes = {},
-                               .tagged = {},
-                               .timeout = {},
-                               .want_acks = true,
-                               .relay_factor = relays})) {
+    if (!queries_.send_query(sender, {.name = name,
+                                      .payload = std::string(100, 'q'),
+                                      .nodes = {},
+                                      .tagged = {},
+                                      .timeout = {},
+                                      .want_acks = true,
+                                      .relay_factor = relays})) {
       return fail(Rule::over_bound, "command ring full: query");
     }
     world_.report().add(Count::queries_started);
@@ -302,7 +302,7 @@ class Run {
       if (world_.checkers().queries().unfinished(world_.now(), node, seconds(10)) > 0) {
         fail(Rule::query_end, name_of(node) + " has an unfinished query");
       }
-      const std::size_t missing = world_.checkers().owner().incomplete(node, last);
+      const std::size_t missing = world_.checkers().api().incomplete(node, last);
       if (missing == 0) continue;
       fail(Rule::completion_missing, name_of(node) + ": " + std::to_string(missing));
     }

@@ -20,9 +20,9 @@ constexpr Duration holdback_interval = std::chrono::milliseconds(500);
 struct CausalOrderWorkload::Sent {
   std::string name;
   NodeId sender{};
-  std::uint32_t life = 0;
+  std::uint32_t generation = 0;
   Order order{};
-  Hlc mark{};
+  Hlc hlc{};
   Instant at{};
   std::set<std::size_t> seen;  // causal events that the sender had delivered
 };
@@ -31,27 +31,27 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
  public:
   Delegate(CausalOrderWorkload& workload, NodeId at)
       : node(at),
-        life(workload.world_.life(at)),
+        generation(workload.world_.generation(at)),
         started(workload.world_.now()),
         holdback({}, *this),
-        stamper(name_of(at), static_cast<std::uint16_t>(life)),
+        stamper(name_of(at), static_cast<std::uint16_t>(generation)),
         workload_(workload) {
     holdback.joined(clock_of(started));
   }
 
   void on_event(const order::OrderedEvent& event) override {
     const auto found = std::ranges::find(workload_.sent_, event.name, &Sent::name);
-    if (found == workload_.sent_.end() || found->mark != event.stamp.mark) {
+    if (found == workload_.sent_.end() || found->hlc != event.stamp.hlc) {
       return fault(Rule::unexpected_event, "invalid stamp on " + std::string(event.name));
     }
-    Hlc& last = last_of_[{found->sender, found->life, found->order}];
-    if (found->mark <= last)
+    Hlc& last = last_of_[{found->sender, found->generation, found->order}];
+    if (found->hlc <= last)
       fault(Rule::out_of_order, found->name + " delivered after a later event");
-    last = found->mark;
+    last = found->hlc;
     for (const std::size_t earlier : found->seen) {
       // A gap is reported for the chain that waited, regardless of which sender's event was
       // missing.
-      if (!misses(earlier) || workload_.sent_[earlier].mark < last_gap_end_) continue;
+      if (!misses(earlier) || workload_.sent_[earlier].hlc < last_gap_end_) continue;
       fault(Rule::out_of_order, found->name + " delivered before " + workload_.sent_[earlier].name);
     }
     delivered.insert(static_cast<std::size_t>(found - workload_.sent_.begin()));
@@ -66,8 +66,8 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
   bool misses(std::size_t number) const {
     const Sent& sent = workload_.sent_[number];
     const auto covers = [&](const ReportedGap& gap) {
-      return (gap.sender.empty() || gap.sender == name_of(sent.sender)) && gap.after < sent.mark &&
-             sent.mark <= gap.before;
+      return (gap.sender.empty() || gap.sender == name_of(sent.sender)) && gap.after < sent.hlc &&
+             sent.hlc <= gap.before;
     };
     return sent.at >= started + holdback_startup_grace && !delivered.contains(number) &&
            !delivered_unstamped.contains(sent.name) && std::ranges::none_of(gaps_, covers);
@@ -78,7 +78,7 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
   }
 
   const NodeId node;
-  const std::uint32_t life;
+  const std::uint32_t generation;
   const Instant started;
   order::HoldbackQueue holdback;
   order::Stamper stamper;
@@ -109,7 +109,7 @@ CausalOrderWorkload::~CausalOrderWorkload() = default;
 CausalOrderWorkload::Delegate* CausalOrderWorkload::delegate_of(NodeId node) {
   if (!world_.running(node) || is_serf_peer(world_.options(), node)) return nullptr;
   std::unique_ptr<Delegate>& delegate = delegates_[index_of(node)];
-  if (!delegate || delegate->life != world_.life(node))
+  if (!delegate || delegate->generation != world_.generation(node))
     delegate = std::make_unique<Delegate>(*this, node);
   return delegate.get();
 }
@@ -134,13 +134,13 @@ void CausalOrderWorkload::publish(NodeId node) {
   encode_stamp(*stamp, out);
   Sent sent{.name = "ordered-" + std::to_string(sent_.size()),
             .sender = node,
-            .life = delegate->life,
+            .generation = delegate->generation,
             .order = order,
-            .mark = stamp->mark,
+            .hlc = stamp->hlc,
             .at = world_.now(),
             .seen = {}};
   if (!world_.send_user_event(node, sent.name, "", {}, out.written())) {
-    return delegate->stamper.take_back(order, "web", stamp->mark);
+    return delegate->stamper.take_back(order, "web", stamp->hlc);
   }
   for (const std::size_t seen : delegate->delivered) {
     if (order == Order::causal && sent_[seen].order == order) sent.seen.insert(seen);
@@ -172,7 +172,7 @@ void CausalOrderWorkload::tick() {
   for (const NodeId node : world_.all_nodes()) {
     Delegate* const delegate = delegate_of(node);
     if (delegate == nullptr || world_.paused(node)) continue;
-    delegate->holdback.turn(world_.now(), clock_of(world_.now()));
+    delegate->holdback.poll(world_.now(), clock_of(world_.now()));
   }
   world_.at_instant(world_.now() + holdback_interval, [this] { tick(); });
 }
@@ -180,7 +180,8 @@ void CausalOrderWorkload::tick() {
 void CausalOrderWorkload::expect_all() {
   const auto missed = [&](const Delegate* delegate, std::size_t number) {
     const Sent& sent = sent_[number];
-    return delegate != nullptr && world_.life(sent.sender) == sent.life && delegate->misses(number);
+    return delegate != nullptr && world_.generation(sent.sender) == sent.generation &&
+           delegate->misses(number);
   };
   const auto first_missed = [&]() -> std::optional<std::pair<Delegate*, std::size_t>> {
     for (const NodeId node : world_.all_nodes()) {

@@ -102,16 +102,17 @@ void Chaos::begin(std::uint32_t number) {
       world_.force_leave(fault.node, fault.other);
       break;
     case FaultKind::user_event: {
-      SentEvent event{.name = "chaos-" + std::to_string(number), .sender = fault.node, .lives = {}};
+      SentEvent event{
+          .name = "chaos-" + std::to_string(number), .sender = fault.node, .generations = {}};
       for (const NodeId node : world_.all_nodes()) {
-        event.lives.push_back(world_.running(node) ? world_.life(node) : 0);
+        event.generations.push_back(world_.running(node) ? world_.generation(node) : 0);
       }
       const StopRule rule = pick_stop_rule(Random(world_.options().seed).fork("rule", number));
       if (world_.send_user_event(fault.node, event.name, "payload", rule)) sent_.push_back(event);
       break;
     }
     case FaultKind::query:
-      if (queries_.ask(fault.node, query_of(fault, number))) {
+      if (queries_.send_query(fault.node, query_of(fault, number))) {
         report.add(Count::queries_started);
       }
       break;
@@ -168,7 +169,7 @@ void Chaos::end(std::uint32_t number) {
       world_.resume(fault.node);
       break;
     case FaultKind::stall:
-      world_.go_on(fault.node);
+      world_.unstall(fault.node);
       break;
     case FaultKind::leave:
       if (!world_.leaving(fault.node)) break;  // already restarted
@@ -237,7 +238,7 @@ void Chaos::end_faults() {
   for (const NodeId node : world_.all_nodes()) {
     while (world_.paused(node)) world_.resume(node);
     world_.set_application_slow(node, false);
-    while (world_.stalled(node)) world_.go_on(node);
+    while (world_.stalled(node)) world_.unstall(node);
     if (world_.leaving(node)) world_.stop(node, false);
     world_.start(node);
   }

@@ -16,7 +16,7 @@ namespace starling::sim {
 struct SentEvent {
   std::string name;
   NodeId sender{};
-  std::vector<std::uint32_t> lives;  // process generation by node; 0 if the node was down
+  std::vector<std::uint32_t> generations;  // process generation by node; 0 if the node was down
 };
 
 // Returns the query that a fault of kind `query` sends.

@@ -33,7 +33,7 @@ class Checkers {
   const SwimChecker& swim() const { return swim_; }
   SerfChecker& serf() { return serf_; }
   const SerfChecker& serf() const { return serf_; }
-  ApiChecker& owner() { return api_; }
+  ApiChecker& api() { return api_; }
   QueryChecker& queries() { return queries_; }
   Violations& violations() { return violations_; }
   const Violations& violations() const { return violations_; }

@@ -57,9 +57,10 @@ void KeyRotation::send_step(NodeId node) {
     pending.request_id = world_.last_request_id();
     return;
   }
-  world_.at_instant(world_.now() + step_retry_delay, [this, node, life = world_.life(node)] {
-    if (world_.life(node) == life) send_step(node);
-  });
+  world_.at_instant(world_.now() + step_retry_delay,
+                    [this, node, generation = world_.generation(node)] {
+                      if (world_.generation(node) == generation) send_step(node);
+                    });
 }
 
 void KeyRotation::on_done(NodeId node, std::uint64_t request_id, CommandResult result) {
@@ -69,9 +70,10 @@ void KeyRotation::on_done(NodeId node, std::uint64_t request_id, CommandResult r
     pending.steps.pop_front();
     return send_step(node);
   }
-  world_.at_instant(world_.now() + step_retry_delay, [this, node, life = world_.life(node)] {
-    if (world_.life(node) == life) send_step(node);
-  });
+  world_.at_instant(world_.now() + step_retry_delay,
+                    [this, node, generation = world_.generation(node)] {
+                      if (world_.generation(node) == generation) send_step(node);
+                    });
 }
 
 }  // namespace starling::sim

@@ -18,11 +18,11 @@ constexpr Duration kv_check_interval = std::chrono::milliseconds(500);
 struct KvWorkload::Written {
   std::string key, value, writer;
   bool deletes = false;
-  Hlc mark{};  // 0 while the write is in progress
+  Hlc hlc{};  // 0 while the write is in progress
 
   bool is(const order::MapEntry& entry) const {
     return entry.key == key && entry.value == value && entry.writer == writer &&
-           entry.deleted == deletes && (mark == Hlc{} || entry.mark == mark);
+           entry.deleted == deletes && (hlc == Hlc{} || entry.hlc == hlc);
   }
 };
 
@@ -30,7 +30,7 @@ class KvWorkload::Replica {
  public:
   Replica(KvWorkload& workload, NodeId at)
       : node(at),
-        sender(workload.world_, at, [this] { sender.wake_at(sync.turn(time())); }),
+        sender(workload.world_, at, [this] { sender.wake_at(sync.poll(time())); }),
         map({}),
         sync(
             map, sender, {.seed = workload.random_.next()},
@@ -92,7 +92,7 @@ KvWorkload::KvWorkload(World& world, Random random)
     if (replica == nullptr) return;
     if (message == nullptr) return replica->count_members();
     if (!message->content.empty() &&
-        static_cast<DirectMessageKind>(message->content[0]) >= DirectMessageKind::map_sums) {
+        static_cast<DirectMessageKind>(message->content[0]) >= DirectMessageKind::kv_checksums) {
       replica->take(*message);
     }
   });
@@ -139,7 +139,7 @@ void KvWorkload::write(NodeId node) {
       {.key = write.key, .value = write.value, .writer = write.writer, .deletes = deletes},
       replica->time());
   if (!entry) return written_.pop_back();
-  write.mark = entry->mark;
+  write.hlc = entry->hlc;
   world_.trace().note(world_.now(), "kv write " + write.writer + " " + write.key);
   world_.report().add(Count::kv_store_writes);
   replica->sender.wake_at(replica->sync.next_deadline());

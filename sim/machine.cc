@@ -66,7 +66,7 @@ void Machine::stall() {
   if (running()) ++stalled_;
 }
 
-void Machine::go_on() {
+void Machine::unstall() {
   if (stalled_ == 0 || --stalled_ > 0) return;
   for (const auto& [to, bytes] : std::exchange(unsent_, {})) output_.on_packet(id_, to, bytes);
 }

@@ -40,7 +40,7 @@ class Machine {
   // A stall holds back incoming and outgoing datagrams while the timers keep running. Calls nest.
   // The held datagrams are sent when the stall ends.
   void stall();
-  void go_on();
+  void unstall();
   bool stalled() const { return stalled_ > 0; }
 
   bool send(const Command& command);

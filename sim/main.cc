@@ -133,7 +133,7 @@ int measure_stalls(const CommandLine& line) {
     current_seed = options.seed;
     const StallReports reports = run_stalls(options);
     std::printf("%7zu %5.1f s  %6.3f s  %18llu  %6llu\n", options.stalled,
-                seconds_of(options.stall), seconds_of(options.go_on),
+                seconds_of(options.stall), seconds_of(options.run_time),
                 static_cast<unsigned long long>(reports.at_healthy),
                 static_cast<unsigned long long>(reports.at_all));
     std::fflush(stdout);

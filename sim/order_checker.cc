@@ -29,7 +29,7 @@ void OrderChecker::published(OrderedCall call) {
 void OrderChecker::ordered(const OrderedDelivery& delivery) {
   ++deliveries_;
   const Member& member = members_[delivery.member];
-  topics_[delivery.topic].delivered[delivery.member].push_back({.life = member.life,
+  topics_[delivery.topic].delivered[delivery.member].push_back({.generation = member.generation,
                                                                 .resets = member.resets,
                                                                 .id = delivery.id,
                                                                 .after = {},
@@ -40,7 +40,7 @@ void OrderChecker::ordered(const OrderedDelivery& delivery) {
 void OrderChecker::gap(const OrderedGap& gap) {
   ++gaps_;
   const Member& member = members_[gap.member];
-  topics_[gap.topic].delivered[gap.member].push_back({.life = member.life,
+  topics_[gap.topic].delivered[gap.member].push_back({.generation = member.generation,
                                                       .resets = member.resets,
                                                       .id = gap.before,
                                                       .after = gap.after,
@@ -48,10 +48,10 @@ void OrderChecker::gap(const OrderedGap& gap) {
                                                       .payload = {}});
 }
 
-void OrderChecker::lives(const std::string& name, std::uint64_t since_us) {
+void OrderChecker::running_since(const std::string& name, std::uint64_t since_us) {
   Member& member = members_[name];
   if (std::exchange(member.since, since_us)) {
-    ++member.life;
+    ++member.generation;
     ++member.resets;
   }
 }
@@ -147,11 +147,11 @@ class OrderChecker::TopicCheck {
 
   // Checks that ids increase within each run of the member.
   void order(const std::string& name, const std::vector<Delivery>& all) {
-    std::uint32_t life = 0;
+    std::uint32_t generation = 0;
     std::uint64_t last = 0;
     std::set<std::uint64_t> delivered_in_run;
     for (const Delivery& delivered : all) {
-      if (std::exchange(life, delivered.life) != delivered.life) {
+      if (std::exchange(generation, delivered.generation) != delivered.generation) {
         last = 0;
         delivered_in_run.clear();
       }

@@ -58,9 +58,9 @@ class OrderChecker {
   // Requires the member to deliver everything published from `since_us` on, by the clock of the
   // calls. Members not registered here may start late or stop early. A second call records a
   // restart without saved state.
-  void lives(const std::string& member, std::uint64_t since_us);
+  void running_since(const std::string& member, std::uint64_t since_us);
   // Records a restart with saved state. The member's most recent deliveries may be repeated.
-  void restarted(const std::string& member) { ++members_[member].life; }
+  void restarted(const std::string& member) { ++members_[member].generation; }
 
   // Returns one message for each violation.
   std::vector<std::string> broken() const;
@@ -71,13 +71,13 @@ class OrderChecker {
 
  private:
   struct Member {
-    std::uint32_t life = 0;                   // number of restarts
+    std::uint32_t generation = 0;             // number of restarts
     std::uint32_t resets = 0;                 // number of restarts without saved state
     std::optional<std::uint64_t> since = {};  // since_us of the latest start without saved state
   };
   // A delivered event, or the gap between `after` and `id`.
   struct Delivery {
-    std::uint32_t life = 0, resets = 0;
+    std::uint32_t generation = 0, resets = 0;
     std::uint64_t id = 0;
     std::optional<std::uint64_t> after;
     std::string sender, payload;

@@ -91,7 +91,7 @@ std::expected<void, std::string> read_order_line(std::string_view line, OrderChe
   } else if (event == "lives") {
     const std::string member = fields.text("member");
     const std::uint64_t since = fields.number("since");
-    if (fields.error().empty()) checker.lives(member, since);
+    if (fields.error().empty()) checker.running_since(member, since);
   } else if (event == "restarted") {
     const std::string member = fields.text("member");
     if (fields.error().empty()) checker.restarted(member);

@@ -2,7 +2,7 @@
 //
 //   {"event":"published","member":"a","topic":"web","payload":"1","begin":100,"end":250,
 //    "outcome":"acknowledged","id":7}             or refused, or unknown: without id
-//   {"event":"lives","member":"a","since":90}     OrderChecker::lives
+//   {"event":"lives","member":"a","since":90}     OrderChecker::running_since
 //   {"event":"restarted","member":"a"}            OrderChecker::restarted
 //
 // Times are microseconds on a shared clock. All other lines are output of `starling follow

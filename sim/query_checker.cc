@@ -19,9 +19,9 @@ const QueryChecker::SentQuery* QueryChecker::find(const std::string& name) const
   return at == sent_.end() ? nullptr : &at->second;
 }
 
-const QuerySpec* QueryChecker::question(const std::string& name) const {
+const QuerySpec* QueryChecker::spec_of(const std::string& name) const {
   const SentQuery* const sent = find(name);
-  return sent == nullptr ? nullptr : &sent->question;
+  return sent == nullptr ? nullptr : &sent->spec;
 }
 
 bool QueryChecker::is_over(const std::string& name) const {
@@ -33,7 +33,7 @@ std::size_t QueryChecker::received_by(const std::string& name) const {
   const SentQuery* const sent = find(name);
   if (sent == nullptr) return 0;
   return static_cast<std::size_t>(std::ranges::count_if(
-      sent->parts, [](const auto& part) { return !part.second.lives.empty(); }));
+      sent->parts, [](const auto& part) { return !part.second.generations.empty(); }));
 }
 
 std::size_t QueryChecker::responses(const std::string& name) const {
@@ -44,10 +44,10 @@ std::size_t QueryChecker::responses(const std::string& name) const {
 }
 
 void QueryChecker::on_sent(Instant now, NodeId sender, std::uint64_t request_id,
-                           const QuerySpec& question) {
-  names_[request_id] = question.name;
-  sent_[question.name] = {
-      .question = question, .sender = sender, .life = generations_[index_of(sender)], .at = now};
+                           const QuerySpec& spec) {
+  names_[request_id] = spec.name;
+  sent_[spec.name] = {
+      .spec = spec, .sender = sender, .generation = generations_[index_of(sender)], .at = now};
 }
 
 void QueryChecker::on_command_done(Instant now, NodeId observer, const events::Done& event) {
@@ -77,21 +77,21 @@ void QueryChecker::on_acknowledged(Instant now, NodeId node, const std::string& 
 void QueryChecker::on_query(Instant now, NodeId observer, const events::Query& event) {
   const std::string name(event.name);
   SentQuery* const sent = find(name);
-  if (sent == nullptr || sent->question.payload != as_text(event.payload) ||
+  if (sent == nullptr || sent->spec.payload != as_text(event.payload) ||
       event.from != name_of(sent->sender)) {
     return violations_.add(Rule::unexpected_query, now, observer, name);
   }
   // A query with a tag filter goes to every application, which evaluates the filter itself.
   const bool by_name_only = event.filter_count == 0;
-  if (by_name_only != !sent->question.tagged.has_value() ||
-      (by_name_only && !sent->question.is_for(observer))) {
+  if (by_name_only != !sent->spec.tagged.has_value() ||
+      (by_name_only && !sent->spec.is_for(observer))) {
     violations_.add(Rule::unexpected_query, now, observer, name + " does not match its filters");
   }
   Part& part = sent->parts[observer];
-  if (!part.lives.insert(generations_[index_of(observer)]).second) {
+  if (!part.generations.insert(generations_[index_of(observer)]).second) {
     violations_.add(Rule::query_twice, now, observer, name);
   }
-  if (by_name_only && sent->question.want_acks && !part.acked_at) part.acked_at = now;
+  if (by_name_only && sent->spec.want_acks && !part.acked_at) part.acked_at = now;
 }
 
 QueryChecker::SentQuery* QueryChecker::open_at(Instant now, NodeId observer,
@@ -99,8 +99,8 @@ QueryChecker::SentQuery* QueryChecker::open_at(Instant now, NodeId observer,
   const auto name = names_.find(request_id);
   SentQuery* const sent = name == names_.end() ? nullptr : find(name->second);
   if (sent != nullptr && sent->sender == observer &&
-      sent->life == generations_[index_of(observer)] && !sent->over) {
-    const Duration timeout = sent->question.timeout;
+      sent->generation == generations_[index_of(observer)] && !sent->over) {
+    const Duration timeout = sent->spec.timeout;
     const bool past = timeout > Duration::zero() && sent->begun && now > *sent->begun + timeout;
     if (past && what != "end" && !slow_.contains(observer)) {
       violations_.add(Rule::query_end, now, observer,
@@ -116,9 +116,9 @@ QueryChecker::SentQuery* QueryChecker::open_at(Instant now, NodeId observer,
 
 QueryChecker::Part* QueryChecker::part_of(Instant now, NodeId observer, SentQuery& sent,
                                           std::optional<NodeId> from, std::string_view what) {
-  if (from && sent.question.is_for(*from)) return &sent.parts[*from];
+  if (from && sent.spec.is_for(*from)) return &sent.parts[*from];
   violations_.add(Rule::unexpected_reply, now, observer,
-                  std::string(what) + " to " + sent.question.name + " from " +
+                  std::string(what) + " to " + sent.spec.name + " from " +
                       (from ? name_of(*from) : "an unknown member"));
   return nullptr;
 }
@@ -138,9 +138,9 @@ void QueryChecker::on_ack(Instant now, NodeId observer, std::optional<NodeId> fr
   if (sent == nullptr) return;
   Part* const part = part_of(now, observer, *sent, from, "ack");
   if (part == nullptr) return;
-  if (!sent->question.want_acks || !may_have_acked(*sent, *from)) {
+  if (!sent->spec.want_acks || !may_have_acked(*sent, *from)) {
     violations_.add(Rule::unexpected_reply, now, observer,
-                    "ack to " + sent->question.name + " that " + name_of(*from) + " never sent");
+                    "ack to " + sent->spec.name + " that " + name_of(*from) + " never sent");
   }
   if (part->ack_received) {
     violations_.add(Rule::reply_twice, now, observer, "ack from " + name_of(*from));
@@ -155,9 +155,8 @@ void QueryChecker::on_response(Instant now, NodeId observer, std::optional<NodeI
   Part* const part = part_of(now, observer, *sent, from, "response");
   if (part == nullptr) return;
   if (!part->payloads.contains(std::string(as_text(event.payload)))) {
-    violations_.add(
-        Rule::unexpected_reply, now, observer,
-        "response to " + sent->question.name + " that " + name_of(*from) + " never sent");
+    violations_.add(Rule::unexpected_reply, now, observer,
+                    "response to " + sent->spec.name + " that " + name_of(*from) + " never sent");
   }
   if (part->response_received) {
     violations_.add(Rule::reply_twice, now, observer, "response from " + name_of(*from));
@@ -169,8 +168,8 @@ void QueryChecker::on_done(Instant now, NodeId observer, const events::QueryDone
   SentQuery* const sent = open_at(now, observer, event.request_id, "end");
   if (sent == nullptr) return;
   sent->over = now;
-  if (!slow_.contains(observer) && now < sent->begun.value_or(sent->at) + sent->question.timeout) {
-    violations_.add(Rule::query_end, now, observer, sent->question.name + " ended early");
+  if (!slow_.contains(observer) && now < sent->begun.value_or(sent->at) + sent->spec.timeout) {
+    violations_.add(Rule::query_end, now, observer, sent->spec.name + " ended early");
   }
 }
 
@@ -178,10 +177,10 @@ void QueryChecker::expect_replies(Instant now, const std::string& name, Duration
   const SentQuery* const sent = find(name);
   if (sent == nullptr || !sent->over) return;
   // The end is reported at the next tick. Replies between the deadline and that tick are too late.
-  const Instant deadline = sent->begun.value_or(sent->at) + sent->question.timeout;
+  const Instant deadline = sent->begun.value_or(sent->at) + sent->spec.timeout;
   const Instant last = std::min(*sent->over, deadline) - before_the_end;
   for (const auto& [node, part] : sent->parts) {
-    if (!sent->question.is_for(node)) continue;
+    if (!sent->spec.is_for(node)) continue;
     if (part.acked_at && *part.acked_at <= last && !part.ack_received) {
       violations_.add(Rule::reply_lost, now, sent->sender,
                       "ack from " + name_of(node) + " to " + name);
@@ -196,8 +195,8 @@ void QueryChecker::expect_replies(Instant now, const std::string& name, Duration
 std::size_t QueryChecker::unfinished(Instant now, NodeId node, Duration late) const {
   return static_cast<std::size_t>(std::ranges::count_if(sent_, [&](const auto& each) {
     const SentQuery& sent = each.second;
-    return sent.sender == node && sent.life == generations_[index_of(node)] && !sent.over &&
-           now > sent.at + sent.question.timeout + late;
+    return sent.sender == node && sent.generation == generations_[index_of(node)] && !sent.over &&
+           now > sent.at + sent.spec.timeout + late;
   }));
 }
 

@@ -42,7 +42,7 @@ class QueryChecker {
   }
   // The node's application drains events late, so their timing cannot be checked.
   void on_slow_application(NodeId node) { slow_.insert(node); }
-  void on_sent(Instant now, NodeId sender, std::uint64_t request_id, const QuerySpec& question);
+  void on_sent(Instant now, NodeId sender, std::uint64_t request_id, const QuerySpec& spec);
   // Records that command `request_id` is a late, duplicate or oversized response.
   void on_invalid_response(std::uint64_t request_id, const std::string& name) {
     invalid_responses_[request_id] = name;
@@ -62,7 +62,7 @@ class QueryChecker {
   void on_done(Instant now, NodeId observer, const events::QueryDone& event);
 
   // Returns nullptr if no query with this name was sent.
-  const QuerySpec* question(const std::string& name) const;
+  const QuerySpec* spec_of(const std::string& name) const;
   bool is_over(const std::string& name) const;
   std::size_t received_by(const std::string& name) const;
   std::size_t responses(const std::string& name) const;
@@ -74,16 +74,16 @@ class QueryChecker {
   std::size_t unfinished(Instant now, NodeId node, Duration late) const;
 
  private:
-  struct Part {                      // one node's part in one query
-    std::set<std::uint32_t> lives;   // generations of the processes that received the query
-    std::set<std::string> payloads;  // valid response payloads, from any process
+  struct Part {                           // one node's part in one query
+    std::set<std::uint32_t> generations;  // generations of the processes that received the query
+    std::set<std::string> payloads;       // valid response payloads, from any process
     std::optional<Instant> acked_at, responded_at;  // time of the first ack and the first response
     bool ack_received = false, response_received = false;
   };
   struct SentQuery {
-    QuerySpec question;
+    QuerySpec spec;
     NodeId sender{};
-    std::uint32_t life = 0;
+    std::uint32_t generation = 0;
     std::optional<Instant> begun, over;
     Instant at{};
     std::map<NodeId, Part> parts;

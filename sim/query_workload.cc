@@ -30,28 +30,28 @@ QueryWorkload::QueryWorkload(World& world, Random random) : world_(world), rando
   });
 }
 
-bool QueryWorkload::ask(NodeId sender, const QuerySpec& question) {
+bool QueryWorkload::send_query(NodeId sender, const QuerySpec& spec) {
   std::vector<std::string> names;
-  for (const NodeId node : question.nodes) names.push_back(name_of(node));
+  for (const NodeId node : spec.nodes) names.push_back(name_of(node));
   const std::vector<std::string_view> views(names.begin(), names.end());
   std::vector<TagFilter> tags;
-  const std::string tagged = question.tagged ? name_of(*question.tagged) : "";
-  if (question.tagged) tags.push_back({.tag = tag_of_name, .expression = tagged});
+  const std::string tagged = spec.tagged ? name_of(*spec.tagged) : "";
+  if (spec.tagged) tags.push_back({.tag = tag_of_name, .expression = tagged});
   std::array<std::byte, 1024> buffer, scratch;
   Writer filters(buffer);
   const auto count = write_filters(views, tags, filters, scratch);
   CHECK(count.has_value());
 
-  const commands::Query query{.name = question.name,
-                              .payload = as_bytes(question.payload),
+  const commands::Query query{.name = spec.name,
+                              .payload = as_bytes(spec.payload),
                               .filters = filters.written(),
                               .filter_count = *count,
-                              .timeout = question.timeout,
-                              .want_acks = question.want_acks,
-                              .relay_factor = question.relay_factor};
+                              .timeout = spec.timeout,
+                              .want_acks = spec.want_acks,
+                              .relay_factor = spec.relay_factor};
   if (!world_.command(sender, query)) return false;
-  world_.trace().note(world_.now(), "query " + name_of(sender) + " " + question.name);
-  world_.checkers().queries().on_sent(world_.now(), sender, world_.last_request_id(), question);
+  world_.trace().note(world_.now(), "query " + name_of(sender) + " " + spec.name);
+  world_.checkers().queries().on_sent(world_.now(), sender, world_.last_request_id(), spec);
   return true;
 }
 
@@ -64,15 +64,16 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
   const std::size_t small_size = random_.between(100, short_response_max);
 
   const std::string name(event.name);
-  if (world_.checkers().queries().question(name) == nullptr) return;
-  const std::uint32_t life = world_.life(node);
+  if (world_.checkers().queries().spec_of(name) == nullptr) return;
+  const std::uint32_t generation = world_.generation(node);
   const std::uint64_t number = event.number;
-  const std::string words = name + " by " + name_of(node) + " in life " + std::to_string(life);
+  const std::string words =
+      name + " by " + name_of(node) + " in life " + std::to_string(generation);
   if (event.filter_count > 0) {
     if (!matches_tag_filters(node, event)) return;
     if ((event.flags & Query::flag_ack) != 0) {
-      world_.at_instant(world_.now(), [this, node, life, number, name] {
-        if (world_.life(node) != life) return;
+      world_.at_instant(world_.now(), [this, node, generation, number, name] {
+        if (world_.generation(node) != generation) return;
         const std::string member = name_of(node);
         if (world_.command(node, commands::Acknowledge{.query = number, .name = member})) {
           world_.checkers().queries().on_acknowledged(world_.now(), node, name);
@@ -87,7 +88,7 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
   for (const bool again : {false, true}) {
     if (again && !twice) break;
     PendingResponse response{.node = node,
-                             .life = life,
+                             .generation = generation,
                              .query = number,
                              .deadline = event.deadline,
                              .name = name,
@@ -99,7 +100,7 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
 }
 
 void QueryWorkload::send_response(const PendingResponse& response) {
-  if (world_.life(response.node) != response.life) return;
+  if (world_.generation(response.node) != response.generation) return;
   const commands::Respond respond{
       .query = response.query, .name = {}, .payload = as_bytes(response.payload)};
   if (!world_.command(response.node, respond)) return;

@@ -17,13 +17,13 @@ class QueryWorkload {
 
   // Sends a query, whose name must be unique. Returns false if the node is not running or its
   // command ring is full.
-  bool ask(NodeId sender, const QuerySpec& question);
+  bool send_query(NodeId sender, const QuerySpec& spec);
 
  private:
   void on_query(NodeId node, const events::Query& event);
   struct PendingResponse {
     NodeId node{};
-    std::uint32_t life = 0;
+    std::uint32_t generation = 0;
     std::uint64_t query = 0;  // the engine's number for the query
     Instant deadline{};
     std::string name, payload;

@@ -19,8 +19,8 @@ void stall_repeatedly(World& world, const std::vector<NodeId>& nodes, const Stal
   if (world.now() >= end) return;
   for (const NodeId node : nodes) world.stall(node);
   world.at_instant(std::min(world.now() + options.stall, end), [&world, nodes, options, end] {
-    for (const NodeId node : nodes) world.go_on(node);
-    world.at_instant(world.now() + options.go_on, [&world, nodes, options, end] {
+    for (const NodeId node : nodes) world.unstall(node);
+    world.at_instant(world.now() + options.run_time, [&world, nodes, options, end] {
       stall_repeatedly(world, nodes, options, end);
     });
   });
@@ -65,11 +65,11 @@ std::vector<StallOptions> stall_grid(const StallOptions& common) {
   std::vector<StallOptions> grid;
   for (const std::size_t stalled : {1, 4, 8, 16, 32}) {
     for (const int stall : {500, 2'000, 8'000, 33'000}) {
-      for (const int go_on : {1, 16, 256, 4'096}) {
+      for (const int run_time : {1, 16, 256, 4'096}) {
         StallOptions options = common;
         options.stalled = stalled;
         options.stall = milliseconds(stall);
-        options.go_on = milliseconds(go_on);
+        options.run_time = milliseconds(run_time);
         grid.push_back(options);
       }
     }

@@ -19,7 +19,7 @@ struct StallOptions {
   std::uint32_t shards = 1;  // shards per node
   std::size_t stalled = 4;   // number of members that stall, all at the same time
   Duration stall = std::chrono::seconds(2);
-  Duration go_on = std::chrono::milliseconds(16);
+  Duration run_time = std::chrono::milliseconds(16);
   Duration length = std::chrono::minutes(2);
   std::uint64_t seed = 1;
   DetectTime within;  // detection time of all members

@@ -31,7 +31,7 @@ class Subscriber final : private order::HoldbackQueue::Reader {
     holdback_.emplace(order::HoldbackLimits{}, reader);
     holdback_->joined(clock);
     fetches_ = {};
-    for (const auto& [topic, mark] : saved_) holdback_->resume(topic, mark);
+    for (const auto& [topic, hlc] : saved_) holdback_->resume(topic, hlc);
   }
   // Call when the member finds its first peer, some time after start().
   void joined(Hlc clock) { holdback_->joined(clock); }
@@ -43,7 +43,7 @@ class Subscriber final : private order::HoldbackQueue::Reader {
     if (!stamp) return;
     // The token may have been made with a key that has been removed.
     if (!keys_->check(*stamp, event.name, event.payload))
-      return holdback_->heard_of(stamp->topic, stamp->mark);
+      return holdback_->hint_head(stamp->topic, stamp->hlc);
     holdback_->take(
         now, clock,
         {.raw_stamp = event.stamp, .stamp = *stamp, .name = event.name, .payload = event.payload});
@@ -54,26 +54,26 @@ class Subscriber final : private order::HoldbackQueue::Reader {
       holdback_->begins(now, clock, response.topic, response.after, response.last);
     const Hlc lost_until = order::FetchScheduler::lost_until(response, holdback_->missing());
     for (const order::StampedEvent& event : response.events) take(now, clock, event);
-    const auto has = [&](std::string_view topic, Hlc mark) { return holdback_->has(topic, mark); };
+    const auto has = [&](std::string_view topic, Hlc hlc) { return holdback_->has(topic, hlc); };
     if (!fetches_.counts(now, response, lost_until, has)) return;
     holdback_->lost(response.topic, hasty_ ? response.until : lost_until);
     holdback_->ends(response.topic, response.last);
     fetches_.answered(now, response);
   }
-  void heard_of(std::string_view topic, Hlc mark) { holdback_->heard_of(topic, mark); }
+  void hint_head(std::string_view topic, Hlc hlc) { holdback_->hint_head(topic, hlc); }
   // Runs the timers and calls `send(attempt, request)` for each fetch that is due.
   template <class Send>
-  void turn(Instant now, Hlc clock, Send&& send) {
-    holdback_->turn(now, clock);
+  void poll(Instant now, Hlc clock, Send&& send) {
+    holdback_->poll(now, clock);
     const auto ask = [&](const order::HoldbackQueue::Missing& missing, std::uint32_t attempt) {
-      send(attempt, order::FetchRequest{.topic = missing.topic, .mark = missing.after});
+      send(attempt, order::FetchRequest{.topic = missing.topic, .hlc = missing.after});
     };
-    fetches_.turn(now, holdback_->missing(), ask);
+    fetches_.poll(now, holdback_->missing(), ask);
   }
   // Rechecks all topics. Call when a sequencer returns, since the newest events may have been
   // missed.
-  void doubt() {
-    for (const auto& [topic, last] : holdback_->positions()) holdback_->doubt(topic);
+  void recheck() {
+    for (const auto& [topic, last] : holdback_->positions()) holdback_->recheck(topic);
   }
 
   // Returns the number of gaps after the first event. Earlier gaps do not count, because a new
@@ -85,10 +85,10 @@ class Subscriber final : private order::HoldbackQueue::Reader {
 
  private:
   void on_event(const order::OrderedEvent& event) override {
-    if (first_ == Hlc{}) first_ = event.stamp.mark;
+    if (first_ == Hlc{}) first_ = event.stamp.hlc;
     checker_->ordered({.member = name_,
                        .topic = std::string(event.stamp.topic),
-                       .id = to_number(event.stamp.mark),
+                       .id = to_number(event.stamp.hlc),
                        .sender = std::string(event.stamp.sender),
                        .payload = std::string(as_text(event.payload))});
   }

@@ -49,11 +49,11 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
         subscriber_(workload.saved_states_[index_of(node)]->subscriber),
         sequencer_name_(name_of(workload.starlings_[0])),
         sender_(world_, node, [this] { poll(); }),
-        stamper_(name_of(node), static_cast<std::uint16_t>(world_.life(node))),
+        stamper_(name_of(node), static_cast<std::uint16_t>(world_.generation(node))),
         publisher_({.self = name_of(node)}, sender_, *this),
         anti_entropy_(sender_, workload.random_.next()) {
     if (!resumes)
-      workload_.checker_.lives(name_of(node), UINT64_MAX);  // no events are required yet
+      workload_.checker_.running_since(name_of(node), UINT64_MAX);  // no events are required yet
     subscriber_.start(clock());
     if (node == workload.starlings_[0]) opens_ = world_.now() + sequencer_isolated_start_delay;
     on_members();
@@ -71,11 +71,12 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
       has_peers_ = true;
       subscriber_.joined(clock());
       if (!resumes_)
-        workload_.checker_.lives(name_of(node_), call_time(world_.now() + holdback_startup_grace));
+        workload_.checker_.running_since(name_of(node_),
+                                         call_time(world_.now() + holdback_startup_grace));
       if (opens_ != Instant::max()) opens_ = world_.now() + sequencer_peers_settle_time;
     }
     const bool sees = sees_alive(workload_.starlings_[0]);
-    if (!std::exchange(sees_sequencer_, sees) && sees) subscriber_.doubt();
+    if (!std::exchange(sees_sequencer_, sees) && sees) subscriber_.recheck();
     sender_.wake_at(world_.now());
   }
 
@@ -112,7 +113,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
           MutableBytes(buffer).first(message.proven ? buffer.size() : message.content.size()));
       const auto heads = subscriber_.holdback().heads();
       order::put_heads(*heads_request, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
-      sender_.answer(reply_to_of(message), out.written());
+      sender_.reply(reply_to_of(message), out.written());
     } else if (!publisher_.on_direct_message(world_.now(), message.content) && sequencer_) {
       sequencer_->on_direct_message(world_.now(), reply_to_of(message), message.content);
     }
@@ -126,7 +127,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
                        .topic = total_topic,
                        .name = name,
                        .payload = as_bytes(workload_.calls_[number].payload),
-                       .mark = stamper_.mark(total_topic, clock(), subscriber_.holdback()),
+                       .hlc = stamper_.next_hlc(total_topic, clock(), subscriber_.holdback()),
                        .timeout = timeout});
     CHECK(taken.has_value());
     poll();
@@ -149,13 +150,13 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
   void poll() {
     const Instant now = world_.now();
     rekey();
-    publisher_.turn(now);
+    publisher_.poll(now);
     if (now >= opens_) open_journal();
     if (sequencer_) poll_sequencer();
     const auto heads = [&] { return subscriber_.holdback().heads(); };
-    for (const auto& [topic, last] : anti_entropy_.turn(now, heads))
-      subscriber_.heard_of(topic, last);
-    subscriber_.turn(now, clock(), [&](std::uint32_t attempt, const order::FetchRequest& after) {
+    for (const auto& [topic, last] : anti_entropy_.poll(now, heads))
+      subscriber_.hint_head(topic, last);
+    subscriber_.poll(now, clock(), [&](std::uint32_t attempt, const order::FetchRequest& after) {
       std::array<std::byte, direct_message_bytes_max> buffer;
       Writer out(buffer);
       order::put_after(after, out);
@@ -181,7 +182,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
       appended_ = Instant::max();
       handle_->finish(order::Journal::Result::durable);
     }
-    sequencer_->turn(world_.now(), clock());
+    sequencer_->poll(world_.now(), clock());
     if (handle_->appending() && appended_ == Instant::max()) {
       appended_ = world_.now() + workload_.random_.between(Duration::zero(), append_time_max);
     }
@@ -196,7 +197,7 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
     OrderedCall& call = workload_.calls_[token];
     call.outcome = OrderedCall::Outcome::acknowledged;
     call.end_us = call_time(world_.now());
-    call.id = to_number(stamp->mark);
+    call.id = to_number(stamp->hlc);
     world_.report().add(Count::total_acknowledged);
     gossip(event);
   }
@@ -208,8 +209,8 @@ class TotalOrderWorkload::Member final : order::Publisher::Delegate, order::Sequ
     world_.report().add(Count::total_failed);
   }
   Duration spread_time() override { return 2 * world_.options().swim.probe_interval; }
-  bool has(std::string_view topic, Hlc mark) override {
-    return subscriber_.holdback().has(topic, mark);
+  bool has(std::string_view topic, Hlc hlc) override {
+    return subscriber_.holdback().has(topic, hlc);
   }
   void gossip(const order::StampedEvent& event) override {
     world_.send_user_event(node_, event.name, as_text(event.payload), {}, event.stamp);

@@ -78,7 +78,7 @@ struct EventText {
   }
   std::string operator()(const events::DeliveryReport& event) const {
     return "delivery-report " + std::to_string(event.request_id) +
-           (event.has ? ": received" : ": not received");
+           (event.received ? ": received" : ": not received");
   }
   std::string operator()(const events::DirectMessage& event) const {
     return "direct-message of " + std::to_string(event.content.size()) + " bytes";

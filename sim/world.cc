@@ -75,7 +75,8 @@ EngineOptions World::engine_options(NodeId node) const {
   options.name = name_of(node);
   options.advertise = links_.endpoint(node);
   options.meta = meta_of(node);
-  options.seed = Random(options_.seed).fork("engine", index_of(node) * 65536 + life(node)).next();
+  options.seed =
+      Random(options_.seed).fork("engine", index_of(node) * 65536 + generation(node)).next();
   Rng(options.seed).fill(options.entropy);
   options.keyring = keys_.keyring();
   if (options_.remember_incarnations) {
@@ -222,16 +223,16 @@ void World::stall(NodeId node) {
   streams_.set_paused(now_, node, true);
 }
 
-void World::go_on(NodeId node) {
+void World::unstall(NodeId node) {
   if (!stalled(node)) return;
-  machines_[index_of(node)]->go_on();
+  machines_[index_of(node)]->unstall();
   streams_.set_paused(now_, node, stalled(node) || paused(node));
 }
 
 bool World::command(NodeId node, const commands::Any& what) {
   const Command command{++request_ids_, what};
   if (!machines_[index_of(node)]->send(command)) return false;
-  checkers_.owner().on_command(node, command.request_id);
+  checkers_.api().on_command(node, command.request_id);
   return true;
 }
 
@@ -279,9 +280,9 @@ bool World::send_user_event(NodeId node, std::string_view name, std::string_view
   return true;
 }
 
-void World::try_join(NodeId node, std::uint32_t life) {
+void World::try_join(NodeId node, std::uint32_t node_generation) {
   NodeRecord& of = records_[index_of(node)];
-  if (!running(node) || of.number != life || of.joined || of.leaving) return;
+  if (!running(node) || of.number != node_generation || of.joined || of.leaving) return;
   // The first contact is random. Later attempts go round-robin.
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
   if (of.join_attempts == 0) of.join_attempts = joining_.below(contacts);
@@ -305,7 +306,7 @@ void World::on_join_done(NodeId node, CommandResult result) {
   of.joined = result == CommandResult::ok && contact_stays;
   if (of.joined) return;
   at_instant(now_ + options_.join_retry_delay,
-             [this, node, life = of.number] { try_join(node, life); });
+             [this, node, node_generation = of.number] { try_join(node, node_generation); });
 }
 
 // Rejoins a node that has no live peers left, as an operator would. Peers that left will not
@@ -316,11 +317,11 @@ void World::on_members_changed(NodeId node) {
   if (!of.joined || of.leaving || !isolated(node)) return;
   const bool some_failed = checkers_.serf().rows(node, MemberStatus::failed) > 0;
   at_instant(now_ + (some_failed ? options_.isolated_timeout : options_.join_retry_delay),
-             [this, node, life = of.number] {
+             [this, node, node_generation = of.number] {
                NodeRecord& later = records_[index_of(node)];
-               if (!running(node) || later.number != life || !isolated(node)) return;
+               if (!running(node) || later.number != node_generation || !isolated(node)) return;
                later.joined = false;
-               try_join(node, life);
+               try_join(node, node_generation);
              });
 }
 
@@ -333,11 +334,11 @@ bool World::isolated(NodeId node) const {
 // Nodes that moved may form their own cluster while the others try their old addresses. So each
 // node periodically joins a contact at whose address it knows no live member, as agents do
 // (agent/cluster/auto_rejoin.h).
-void World::check_partition(NodeId node, std::uint32_t life) {
+void World::check_partition(NodeId node, std::uint32_t node_generation) {
   NodeRecord& of = records_[index_of(node)];
-  if (!running(node) || of.number != life) return;
+  if (!running(node) || of.number != node_generation) return;
   at_instant(now_ + options_.partition_check_interval,
-             [this, node, life] { check_partition(node, life); });
+             [this, node, node_generation] { check_partition(node, node_generation); });
   if (!of.joined || of.leaving) return;
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
   for (std::size_t i = 0; i < contacts; ++i) {
@@ -352,20 +353,21 @@ void World::check_partition(NodeId node, std::uint32_t life) {
 bool World::has_live_member_at(NodeId node, const Endpoint& address) const {
   return std::ranges::any_of(all_members(), [&](NodeId member) {
     const MemberRow& row = checkers_.serf().row(node, member);
-    const bool lives = row.status == MemberStatus::alive || row.status == MemberStatus::leaving;
-    return lives && row.endpoint == address;
+    const bool is_live = row.status == MemberStatus::alive || row.status == MemberStatus::leaving;
+    return is_live && row.endpoint == address;
   });
 }
 
-void World::request_stats(NodeId node, std::uint32_t life) {
-  if (!running(node) || records_[index_of(node)].number != life) return;
+void World::request_stats(NodeId node, std::uint32_t node_generation) {
+  if (!running(node) || records_[index_of(node)].number != node_generation) return;
   // Requests would pile up during a pause, and their results would crowd traces out of the ring.
   if (!paused(node)) command(node, commands::Stats{});
-  at_instant(now_ + options_.stats_interval, [this, node, life] { request_stats(node, life); });
+  at_instant(now_ + options_.stats_interval,
+             [this, node, node_generation] { request_stats(node, node_generation); });
 }
 
 void World::on_packet(NodeId from, const Endpoint& to, Bytes bytes) {
-  checkers_.owner().on_packet(now_, from, bytes.size());
+  checkers_.api().on_packet(now_, from, bytes.size());
   if (packet_hook_) packet_hook_(from, to, bytes);
   trace_.sent(now_, from, to, bytes, network_.send(now_, from, to, bytes));
 }
@@ -378,9 +380,9 @@ void World::on_event(NodeId from, const Event& event) {
   const std::size_t before = checkers_.violations().count();
   trace_.event(now_, from, event);
   checkers_.on_event(now_, from, event);
-  NodeRecord& life = records_[index_of(from)];
+  NodeRecord& record = records_[index_of(from)];
   if (const auto* done = event.as<events::Done>()) {
-    if (done->request_id == life.join_request_id) on_join_done(from, done->result);
+    if (done->request_id == record.join_request_id) on_join_done(from, done->result);
     keys_.on_done(from, done->request_id, done->result);
     hosted_members_.on_done(from, done->request_id, done->result);
   }
@@ -388,7 +390,7 @@ void World::on_event(NodeId from, const Event& event) {
     ++views_changed_;
     // Compare with the event's time: a slow application may only now drain events from before the
     // pause.
-    if (trace->kind == TraceKind::suspect_timed_out && life.resumed == event.at &&
+    if (trace->kind == TraceKind::suspect_timed_out && record.resumed == event.at &&
         machines_[index_of(from)]->unread() > 0) {
       checkers_.violations().add(Rule::dead_with_unread_input, now_, from,
                                  std::string(trace->name));
@@ -399,7 +401,7 @@ void World::on_event(NodeId from, const Event& event) {
     on_members_changed(from);
   }
   if (const auto* stats = event.as<events::Stats>()) {
-    life.incarnation = std::max(life.incarnation, stats->stats.incarnation_max);
+    record.incarnation = std::max(record.incarnation, stats->stats.incarnation_max);
   }
   if (hook_) hook_(now_, from, event);
   for (const EventHook& listener : listeners_) listener(now_, from, event);
@@ -469,7 +471,7 @@ void World::poll_ready() {
   for (const NodeId node : ready_) {
     const std::uint32_t polls =
         machines_[index_of(node)]->poll(now_, polling_, network_, polls_max);
-    checkers_.owner().on_polls(now_, node, polls);
+    checkers_.api().on_polls(now_, node, polls);
     // A shard that never idles would stop the clock forever.
     if (polls > polls_max) stop(node, false);
   }

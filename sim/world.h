@@ -80,7 +80,7 @@ class World : private MachineOutput {
   // Makes the node's application stop or resume draining events.
   void set_application_slow(NodeId node, bool slow);
   void stall(NodeId node);  // holds back messages while timers run; nests
-  void go_on(NodeId node);
+  void unstall(NodeId node);
 
   bool running(NodeId node) const { return machines_[index_of(node)]->running(); }
   bool paused(NodeId node) const { return machines_[index_of(node)]->paused(); }
@@ -94,7 +94,7 @@ class World : private MachineOutput {
   bool waits_for_host(NodeId member) const {
     return is_hosted_member(member) && hosted_members_.waits(member);
   }
-  std::uint32_t life(NodeId node) const { return records_[index_of(node)].number; }
+  std::uint32_t generation(NodeId node) const { return records_[index_of(node)].number; }
 
   // User operations. They return false if the node is not running or its command ring is full.
   bool leave(NodeId node);
@@ -169,13 +169,13 @@ class World : private MachineOutput {
   void run_due_actions();
   void deliver();
   void poll_ready();
-  void try_join(NodeId node, std::uint32_t life);
+  void try_join(NodeId node, std::uint32_t generation);
   void on_join_done(NodeId node, CommandResult result);
   void on_members_changed(NodeId node);
   bool isolated(NodeId node) const;
-  void check_partition(NodeId node, std::uint32_t life);
+  void check_partition(NodeId node, std::uint32_t generation);
   bool has_live_member_at(NodeId node, const Endpoint& address) const;
-  void request_stats(NodeId node, std::uint32_t life);
+  void request_stats(NodeId node, std::uint32_t generation);
 
   WorldOptions options_;
   Instant start_;

@@ -25,9 +25,9 @@ enum class DirectMessageKind : std::uint8_t {
   failed_request = 10,  // a sequencer candidate asks which sequencers have failed
   failed = 11,
   // The KV store.
-  map_sums = 16,      // checksums of the store
+  kv_checksums = 16,  // checksums of the store
   key_versions = 17,  // the key versions in a part of the store
-  map_entries = 18,   // key-value entries
+  kv_entries = 18,    // key-value entries
   key_request = 19,   // requests entries
 };
 

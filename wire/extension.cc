@@ -66,13 +66,13 @@ TraceResponse read_trace_response(Reader& in) {
   message.id = EventId{in.u64()};
   message.echo = in.u64();
   message.age = in.u64();
-  message.has = read_flag(in, "has");
+  message.received = read_flag(in, "has");
   DeliveryStats& delivery_stats = message.delivery_stats;
   delivery_stats.source = EventSource{in.u8()};
   delivery_stats.hops = in.u8();
   delivery_stats.copies = in.u8();
   delivery_stats.ids = in.u8();
-  delivery_stats.answers = in.u8();
+  delivery_stats.served = in.u8();
   delivery_stats.sent = in.u8();
   return message;
 }
@@ -174,8 +174,9 @@ Decoded<ExtensionMessage> decode_extension(Bytes body) {
       break;
     case 7: {
       in.set_field("echoed_cookie");
-      const SyncCookie shown{in.u32()};
-      message.body = DirectMessageFrame{.shown = shown, .content = in.take(in.left())};
+      const SyncCookie echoed_cookie{in.u32()};
+      message.body =
+          DirectMessageFrame{.echoed_cookie = echoed_cookie, .content = in.take(in.left())};
       break;
     }
     case 8:
@@ -185,7 +186,7 @@ Decoded<ExtensionMessage> decode_extension(Bytes body) {
       message.body = MemberIWant{read_member_ids(in)};
       break;
     case 10:
-      message.body = ClockSync{.asks = read_flag(in, "request"),
+      message.body = ClockSync{.is_request = read_flag(in, "request"),
                                .members = LamportTime{in.u64()},
                                .events = LamportTime{in.u64()},
                                .queries = LamportTime{in.u64()}};
@@ -234,18 +235,18 @@ void encode(SyncCookie cookie, const TraceResponse& message, Writer& out) {
   out.u64(to_number(message.id));
   out.u64(message.echo);
   out.u64(message.age);
-  out.u8(message.has ? 1 : 0);
+  out.u8(message.received ? 1 : 0);
   const DeliveryStats& delivery_stats = message.delivery_stats;
   for (const std::uint8_t number :
        {static_cast<std::uint8_t>(delivery_stats.source), delivery_stats.hops,
-        delivery_stats.copies, delivery_stats.ids, delivery_stats.answers, delivery_stats.sent}) {
+        delivery_stats.copies, delivery_stats.ids, delivery_stats.served, delivery_stats.sent}) {
     out.u8(number);
   }
 }
 
 void encode(SyncCookie cookie, const DirectMessageFrame& message, Writer& out) {
   put_head<DirectMessageFrame>(cookie, out);
-  out.u32(to_number(message.shown));
+  out.u32(to_number(message.echoed_cookie));
   out.put(message.content);
 }
 
@@ -259,7 +260,7 @@ void encode(SyncCookie cookie, const MemberIWant& message, Writer& out) {
 }
 void encode(SyncCookie cookie, const ClockSync& message, Writer& out) {
   put_head<ClockSync>(cookie, out);
-  out.u8(message.asks ? 1 : 0);
+  out.u8(message.is_request ? 1 : 0);
   out.u64(to_number(message.members));
   out.u64(to_number(message.events));
   out.u64(to_number(message.queries));

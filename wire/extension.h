@@ -173,11 +173,11 @@ enum class EventSource : std::uint8_t {  // append only
 // One member's statistics for one event. The counts saturate at 255.
 struct DeliveryStats {
   EventSource source = EventSource::gossip;
-  std::uint8_t hops = 0;     // hop count on arrival, if the stop rule counts hops
-  std::uint8_t copies = 0;   // times the full event was received
-  std::uint8_t ids = 0;      // times the event's id was received
-  std::uint8_t answers = 0;  // times the event was sent on request
-  std::uint8_t sent = 0;     // unsolicited messages sent about the event
+  std::uint8_t hops = 0;    // hop count on arrival, if the stop rule counts hops
+  std::uint8_t copies = 0;  // times the full event was received
+  std::uint8_t ids = 0;     // times the event's id was received
+  std::uint8_t served = 0;  // times the event was sent on request
+  std::uint8_t sent = 0;    // unsolicited messages sent about the event
   friend bool operator==(const DeliveryStats&, const DeliveryStats&) = default;
 };
 struct TraceRequest {
@@ -188,12 +188,12 @@ struct TraceResponse {
   EventId id{};
   std::uint64_t echo = 0;
   std::uint64_t age = 0;  // microseconds
-  bool has = false;       // false if the event was never received or was evicted
+  bool received = false;  // false if the event was never received or was evicted
   DeliveryStats delivery_stats;
 };
 // A message between two applications. The engines do not interpret the content.
 struct DirectMessageFrame {
-  SyncCookie shown{};  // the cookie that the recipient issued to the sender; 0: none yet
+  SyncCookie echoed_cookie{};  // the cookie that the recipient issued to the sender; 0: none yet
   Bytes content;
 };
 struct MemberIHave {
@@ -203,7 +203,7 @@ struct MemberIWant {
   MemberIds ids;
 };
 struct ClockSync {
-  bool asks = false;
+  bool is_request = false;
   LamportTime members{}, events{}, queries{};
 };
 // Append only: the variant index is the kind on the wire.

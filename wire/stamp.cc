@@ -25,16 +25,16 @@ void put_text(std::string_view text, Writer& out) {
 }
 
 // Reads a timestamp that is encoded as its distance below the event's timestamp.
-Hlc take_relative_hlc(Reader& in, const char* field, Hlc mark) {
+Hlc take_relative_hlc(Reader& in, const char* field, Hlc hlc) {
   in.set_field(field);
   const std::size_t start = in.offset();
   const std::uint64_t back = read_varint(in);
-  if (in.ok() && back > to_number(mark)) in.fail_at(WireFault::out_of_range, start);
-  return in.ok() ? Hlc{to_number(mark) - back} : Hlc{};
+  if (in.ok() && back > to_number(hlc)) in.fail_at(WireFault::out_of_range, start);
+  return in.ok() ? Hlc{to_number(hlc) - back} : Hlc{};
 }
-void put_relative_hlc(Hlc earlier, Hlc mark, Writer& out) {
-  CHECK(earlier <= mark);
-  put_varint(to_number(mark) - to_number(earlier), out);
+void put_relative_hlc(Hlc earlier, Hlc hlc, Writer& out) {
+  CHECK(earlier <= hlc);
+  put_varint(to_number(hlc) - to_number(earlier), out);
 }
 
 void take_dependencies(Reader& in, Stamp& stamp) {
@@ -45,7 +45,7 @@ void take_dependencies(Reader& in, Stamp& stamp) {
     const std::uint64_t high = in.u16();
     const ChainId chain{high << 32 | in.u32()};
     if (in.ok() && i > 0 && chain <= stamp.named[i - 1].chain) in.fail(WireFault::malformed);
-    stamp.named[i] = {chain, take_relative_hlc(in, "dependencies", stamp.mark)};
+    stamp.named[i] = {chain, take_relative_hlc(in, "dependencies", stamp.hlc)};
   }
   stamp.named_count = in.ok() ? count : std::uint8_t{0};
 }
@@ -74,9 +74,9 @@ Decoded<Stamp> decode_stamp(Bytes part) {
   stamp.topic = take_text(in, "topic", topic_bytes_max);
   stamp.sender = take_text(in, "sender", UINT8_MAX);
   in.set_field("hlc");
-  stamp.mark = Hlc{in.u64()};
-  const Hlc before = take_relative_hlc(in, "back", stamp.mark);
-  if (before != stamp.mark) {
+  stamp.hlc = Hlc{in.u64()};
+  const Hlc before = take_relative_hlc(in, "back", stamp.hlc);
+  if (before != stamp.hlc) {
     if (in.ok() && before == Hlc{}) in.fail(WireFault::out_of_range);
     stamp.before = before;
   }
@@ -87,9 +87,9 @@ Decoded<Stamp> decode_stamp(Bytes part) {
     stamp.key = in.u8();
     stamp.token = as_bytes(take_text(in, "token", token_bytes_max));
   } else {
-    stamp.first = take_relative_hlc(in, "first", stamp.mark);
+    stamp.first = take_relative_hlc(in, "first", stamp.hlc);
     const bool first = stamp.before == Hlc{};
-    if (in.ok() && (first ? stamp.first != stamp.mark : stamp.first > stamp.before)) {
+    if (in.ok() && (first ? stamp.first != stamp.hlc : stamp.first > stamp.before)) {
       in.fail(WireFault::malformed);
     }
     if (stamp.order == Order::causal) take_dependencies(in, stamp);
@@ -105,22 +105,22 @@ void encode_stamp(const Stamp& stamp, Writer& out) {
   out.u8(static_cast<std::uint8_t>(stamp.order));
   put_text(stamp.topic, out);
   put_text(stamp.sender, out);
-  out.u64(to_number(stamp.mark));
-  put_relative_hlc(stamp.before == Hlc{} ? stamp.mark : stamp.before, stamp.mark, out);
+  out.u64(to_number(stamp.hlc));
+  put_relative_hlc(stamp.before == Hlc{} ? stamp.hlc : stamp.before, stamp.hlc, out);
   if (stamp.order == Order::total) {
     out.u64(to_number(stamp.submitted));
     out.u8(stamp.key);
     put_text(as_text(stamp.token), out);
     return;
   }
-  put_relative_hlc(stamp.first, stamp.mark, out);
+  put_relative_hlc(stamp.first, stamp.hlc, out);
   if (stamp.order != Order::causal) return;
   out.u8(stamp.named_count);
   for (const Dependency& dependency : stamp.dependencies()) {
     const std::uint64_t chain = to_number(dependency.chain);
     out.u16(static_cast<std::uint16_t>(chain >> 32));
     out.u32(static_cast<std::uint32_t>(chain));
-    put_relative_hlc(dependency.mark, stamp.mark, out);
+    put_relative_hlc(dependency.hlc, stamp.hlc, out);
   }
 }
 

@@ -41,8 +41,8 @@ std::optional<Order> parse_order(std::string_view text);
 // A hybrid logical clock timestamp (Kulkarni et al. 2014): microseconds since 1970, made unique. It
 // increases along a chain and is the event id that users see.
 enum class Hlc : std::uint64_t {};
-constexpr std::uint64_t to_number(Hlc mark) {
-  return static_cast<std::uint64_t>(mark);
+constexpr std::uint64_t to_number(Hlc hlc) {
+  return static_cast<std::uint64_t>(hlc);
 }
 
 // A 48-bit chain identifier, computed in order/hlc.h.
@@ -61,7 +61,7 @@ inline constexpr std::size_t stamp_bytes_max = 950;
 // An event of another chain that must be delivered first, along with its predecessors.
 struct Dependency {
   ChainId chain{};
-  Hlc mark{};
+  Hlc hlc{};
   friend bool operator==(const Dependency&, const Dependency&) = default;
 };
 
@@ -69,7 +69,7 @@ struct Stamp {
   Order order = Order::fifo;
   std::string_view topic;
   std::string_view sender;
-  Hlc mark{};
+  Hlc hlc{};
   Hlc before{};  // the predecessor in the chain; 0 for the first event
   // The first event of the chain; a restarted sender begins a new chain. Unused in total order.
   Hlc first{};

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/cli/colour.h"
+#include "agent/cli/color.h"
 
 namespace starling::agent::cli {
 

@@ -13,7 +13,7 @@ struct EventFlags {
   std::string gossip;
   std::string order, topic;
   Duration timeout = std::chrono::seconds(5);
-  bool fallback = false, early = false;
+  bool fallback = false, optimistic = false;
   FlagSet flags() {
     FlagSet set;
     set.text({"order", "order", "Delivery order: fifo, causal, time or total (see above)."}, order);
@@ -23,7 +23,7 @@ struct EventFlags {
     set.boolean({"optimistic", "",
                  "Deliver the event as tentative to optimistic subscribers\n"
                  "before the sequencer has confirmed it."},
-                early);
+                optimistic);
     set.text({"gossip", "rule",
               "Stop rule for gossip (see above). Defaults to the agent's\n"
               "event_gossip."},
@@ -68,7 +68,7 @@ int publish(RpcClient& client, const EventRequest& event, const EventFlags& opti
                                          .gossip = options.gossip,
                                          .timeout_ns = options.timeout.count(),
                                          .fallback = options.fallback,
-                                         .early = options.early});
+                                         .optimistic = options.optimistic});
   if (!published) return console.fail("Error sending event: " + published.error());
   if (options.format.json()) {
     print_json(console.out, {{"event", event.name},
@@ -111,7 +111,7 @@ int run_event(std::span<const std::string> arguments, Console& console) {
     warn_if_option(positional->back(), flags, console);
   }
 
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   // Validated in the client, because a Serf agent would silently ignore the field.
   if (!options.gossip.empty()) {
     if (const auto rule = parse_gossip(options.gossip); !rule) return console.fail(rule.error());

@@ -14,7 +14,7 @@ struct FollowFlags {
   FormatFlag format;
   std::string after;
   std::optional<int> count;
-  bool early = false;
+  bool optimistic = false;
   FlagSet flags() {
     FlagSet set;
     set.text({"after", "id",
@@ -25,7 +25,7 @@ struct FollowFlags {
     set.boolean({"optimistic", "",
                  "Also show events that are not yet sequenced. Each line\n"
                  "then begins with tentative, confirmed or void."},
-                early);
+                optimistic);
     format.define(set);
     rpc.define(set);
     return set;
@@ -42,7 +42,7 @@ Help follow_help() {
       options.flags());
 }
 
-void show_line(const nlohmann::ordered_json& event, bool all_topics, bool early,
+void show_line(const nlohmann::ordered_json& event, bool all_topics, bool optimistic,
                std::ostream& out) {
   // An empty payload is encoded as nil.
   const auto text = [&](const char* key) {
@@ -58,10 +58,10 @@ void show_line(const nlohmann::ordered_json& event, bool all_topics, bool early,
         << text("after") << " and before " << text("before") << " are lost\n";
     return;
   }
-  if (early) out << (text("event") == "ordered" ? "confirmed" : text("event")) << "  ";
+  if (optimistic) out << (text("event") == "ordered" ? "confirmed" : text("event")) << "  ";
   out << topic << text("id") << "  " << text("sender") << "  " << text("name");
   if (const std::string payload = text("payload"); !payload.empty()) out << "  " << payload;
-  if (early && !text("tentative_id").empty()) out << "  (was " << text("tentative_id") << ")";
+  if (optimistic && !text("tentative_id").empty()) out << "  (was " << text("tentative_id") << ")";
   if (text("late") == "true") out << "  (late)";
   out << "\n";
 }
@@ -83,9 +83,9 @@ int run_follow(std::span<const std::string> arguments, Console& console) {
   if (positional->size() > 1)
     return refuse("At most one topic can be given, and options must precede it.", follow_help(),
                   console);
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   FollowRequest request{.topic = positional->empty() ? "" : positional->front(),
-                        .early = options.early};
+                        .optimistic = options.optimistic};
   if (!options.after.empty()) {
     const auto [end, error] = std::from_chars(
         options.after.data(), options.after.data() + options.after.size(), request.after);
@@ -109,7 +109,7 @@ int run_follow(std::span<const std::string> arguments, Console& console) {
     if (options.format.json()) {
       print_json(console.out, event);
     } else {
-      show_line(event, request.topic.empty(), options.early, console.out);
+      show_line(event, request.topic.empty(), options.optimistic, console.out);
     }
     console.out.flush();
     if (options.count) ++line;

@@ -12,7 +12,7 @@ namespace starling::agent::cli {
 namespace {
 
 int print_pair(const FormatFlag& format, Console& console) {
-  const order::SigningKey pair = order::SigningKey::draw();
+  const order::SigningKey pair = order::SigningKey::generate();
   const auto text = [](Bytes half) { return base64_encode(as_text(half)); };
   if (format.json()) {
     print_json(console.out,

@@ -131,7 +131,7 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
                               given < operation->arguments_min ? "few" : "many", operation->name),
                   kv_help(), console);
   }
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   const KvRequest request{.operation = words->front(),
                           .key = given > 0 ? rest->at(0) : "",
                           .value = given > 1 ? rest->at(1) : ""};

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "agent/cli/colour.h"
+#include "agent/cli/color.h"
 #include "agent/cli/command.h"
 
 namespace {

@@ -1,7 +1,7 @@
 #include "agent/cli/member_printer.h"
 
 #include "agent/base/go_text.h"
-#include "agent/cli/colour.h"
+#include "agent/cli/color.h"
 #include "agent/dns/addresses.h"
 
 namespace starling::agent::cli {

@@ -1,6 +1,6 @@
 cli_sources = files(
   'agent.cc',
-  'colour.cc',
+  'color.cc',
   'columns.cc',
   'config.cc',
   'command.cc',

@@ -1,5 +1,5 @@
 #include "agent/base/go_text.h"
-#include "agent/cli/colour.h"
+#include "agent/cli/color.h"
 #include "agent/cli/command.h"
 #include "agent/cli/go_value.h"
 #include "agent/cli/interrupt.h"

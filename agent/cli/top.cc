@@ -55,7 +55,7 @@ Help top_help() {
 // Switches to the terminal's alternate screen and hides the cursor. The destructor restores both.
 class AlternateScreen {
  public:
-  AlternateScreen(std::ostream& out, bool colored) : out_(out), coloured_(colored) {
+  AlternateScreen(std::ostream& out, bool colored) : out_(out), colored_(colored) {
     out_ << "\x1b[?1049h\x1b[?25l\x1b[2J";
   }
   ~AlternateScreen() { out_ << "\x1b[?1049l\x1b[?25h" << std::flush; }
@@ -68,7 +68,7 @@ class AlternateScreen {
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0) {
       size = {.columns = window.ws_col, .rows = window.ws_row};
     }
-    const std::vector<std::string> lines = top_frame(top, size, coloured_);
+    const std::vector<std::string> lines = top_frame(top, size, colored_);
     std::string page = "\x1b[H";
     for (std::size_t i = 0; i < lines.size(); ++i) {
       page += lines[i] + "\x1b[K";
@@ -80,7 +80,7 @@ class AlternateScreen {
 
  private:
   std::ostream& out_;
-  bool coloured_;
+  bool colored_;
 };
 
 int run_top(std::span<const std::string> arguments, Console& console) {

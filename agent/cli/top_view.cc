@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/humanize.h"
-#include "agent/cli/colour.h"
+#include "agent/cli/color.h"
 
 namespace starling::agent::cli {
 namespace {

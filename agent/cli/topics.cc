@@ -39,7 +39,7 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, topics_help(), console);
   if (!positional) return positional.error();
   if (!positional->empty()) return refuse("topics takes no arguments", topics_help(), console);
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const auto topics = client->topics({.skip = options.skip});

@@ -105,10 +105,10 @@ class Summary {
 
  private:
   void add(const MemberDelivery& delivery_report) {
-    if (!delivery_report.has) return unaware_.push_back(named(delivery_report));
+    if (!delivery_report.received) return unaware_.push_back(named(delivery_report));
     ++received_;
     sent_.add(delivery_report.sent);
-    served_.add(delivery_report.answers);
+    served_.add(delivery_report.served);
     uncertainty_ = std::max(uncertainty_, std::chrono::microseconds(delivery_report.within_us));
     if (delivery_report.source == "sent") {
       sender_ = &delivery_report;
@@ -165,8 +165,8 @@ void print_recent(const EventTrace& trace, const Console& console) {
 
 nlohmann::ordered_json report_json(const MemberDelivery& delivery_report) {
   nlohmann::ordered_json shown{{"member", delivery_report.member},
-                               {"received", delivery_report.has}};
-  if (!delivery_report.has) return shown;
+                               {"received", delivery_report.received}};
+  if (!delivery_report.received) return shown;
   shown.update({{"age_us", delivery_report.age_us},
                 {"uncertainty_us", delivery_report.within_us},
                 {"source", delivery_report.source},
@@ -174,7 +174,7 @@ nlohmann::ordered_json report_json(const MemberDelivery& delivery_report) {
                 {"copies", delivery_report.copies},
                 {"ids", delivery_report.ids},
                 {"sent", delivery_report.sent},
-                {"served", delivery_report.answers}});
+                {"served", delivery_report.served}});
   return shown;
 }
 
@@ -204,7 +204,7 @@ int run_trace(std::span<const std::string> arguments, Console& console) {
   if (options.sample < 1 || options.sample > trace_sample_max) {
     return refuse("-sample must be between 1 and 250.", trace_help(), console);
   }
-  if (const auto problem = options.format.validate()) return console.fail(*problem);
+  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const std::string name = positional->empty() ? "" : positional->front();

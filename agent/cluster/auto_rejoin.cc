@@ -61,7 +61,7 @@ void AutoRejoin::tick(Instant now, std::size_t others) {
   const bool alone = others == 0;
   if (alone != std::exchange(alone_, alone)) set_pause(now, options_.pause_min);
   if (!alone && std::exchange(tried_alone_, false)) {
-    log_.told("auto-rejoin").info("agent: No longer isolated: {} live peers", others);
+    log_.routine("auto-rejoin").info("agent: No longer isolated: {} live peers", others);
     found_();
   }
   had_peers_ = had_peers_ || !alone;
@@ -105,7 +105,7 @@ void AutoRejoin::begin(std::size_t others) {
   if (configured + remembered == 0) return;
   if (others == 0) {
     if (!std::exchange(tried_alone_, true)) {
-      log_.told("auto-rejoin")
+      log_.routine("auto-rejoin")
           .info("agent: No live peers, trying to rejoin: addresses={}",
                 configured_.size() + remembered_.size());
     }
@@ -131,7 +131,7 @@ void AutoRejoin::resolve_and_dial(const std::string& target, std::size_t dials_m
         lookups_.erase(target);
         if (stopped_) return;
         if (!answer) {
-          return log_.told("auto-rejoin")
+          return log_.routine("auto-rejoin")
               .debug("agent: Failed to rejoin through {}: {}", target, answer.error());
         }
         std::vector<Endpoint> endpoints = without_live_members(answer->endpoints);
@@ -148,7 +148,7 @@ void AutoRejoin::dial(const Endpoint& endpoint) {
   const commands::Join join{.at = endpoint, .ignore_old = !had_peers_ && !options_.replay};
   engine_.send(join, [this, endpoint](const events::Done& answer) {
     --dials_;
-    log_.told("auto-rejoin")
+    log_.routine("auto-rejoin")
         .debug("agent: Partition check of {}: {}", format_endpoint(endpoint),
                to_text(answer.result));
   });

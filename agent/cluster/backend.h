@@ -58,7 +58,8 @@ class Backend {
   virtual void list_keys(KeysDone done) = 0;
 
   // Queries. `callbacks` are called only after `done` has reported success.
-  virtual QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) = 0;
+  virtual QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
+                                 Done done) = 0;
   virtual void forget_query(QueryTicket ticket) = 0;  // cancels the query's callbacks
   // `query` is HandlerEvent::query.
   virtual void respond_to_query(std::uint64_t query, std::string payload, Done done) = 0;

@@ -11,8 +11,8 @@ namespace starling::agent {
 namespace {
 
 std::size_t bytes_of(const HandlerEvent& event) {
-  return sizeof event + event.name.size() + event.payload.size() + event.place->topic.size() +
-         event.place->sender.size();
+  return sizeof event + event.name.size() + event.payload.size() + event.position->topic.size() +
+         event.position->sender.size();
 }
 
 // How long timestamp order waits for gossip and anti-entropy: 1.4 s on a LAN.
@@ -42,7 +42,7 @@ Ordering::~Ordering() {
 }
 
 void Ordering::joined() {
-  holdback_.turn(EventLoop::now(), wall_clock());  // lets the queue detect later clock steps
+  holdback_.poll(EventLoop::now(), wall_clock());  // lets the queue detect later clock steps
   holdback_.joined(wall_clock());
 }
 
@@ -77,23 +77,23 @@ void Ordering::publish(const PublishRequest& request, StopRule gossip, Backend::
 }
 
 void Ordering::warn_of_clock_skew(const Stamp& stamp) const {
-  Hlc ahead = stamp.mark;
-  for (const Dependency& seen : holdback_.frontier(stamp.topic, stamp.mark)) {
-    ahead = std::max(ahead, seen.mark);
+  Hlc ahead = stamp.hlc;
+  for (const Dependency& seen : holdback_.frontier(stamp.topic, stamp.hlc)) {
+    ahead = std::max(ahead, seen.hlc);
   }
-  if (ahead == stamp.mark) return;
+  if (ahead == stamp.hlc) return;
   parts_.log.refused("order-clocks")
       .warn(
           "agent: Clock skew may violate causal order: ahead_id={} topic={} skew={}s sent_id={}; "
           "keep clocks within {} s of each other",
           to_number(ahead), go_quote(stamp.topic),
-          (to_number(ahead) - to_number(stamp.mark)) / 1'000'000, to_number(stamp.mark),
+          (to_number(ahead) - to_number(stamp.hlc)) / 1'000'000, to_number(stamp.hlc),
           order::hlc_lead_max / 1'000'000);
 }
 
-void Ordering::publish_unordered(Hlc mark, const PublishRequest& request, StopRule gossip,
+void Ordering::publish_unordered(Hlc hlc, const PublishRequest& request, StopRule gossip,
                                  Backend::PublishDone done) {
-  send(stamper_.unordered(request.topic, mark), Order::total, request, gossip, std::move(done));
+  send(stamper_.unordered(request.topic, hlc), Order::total, request, gossip, std::move(done));
 }
 
 void Ordering::send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
@@ -104,8 +104,7 @@ void Ordering::send(const Stamp& stamp, Order chain, const PublishRequest& reque
   encode_stamp(stamp, out);
   const commands::UserEvent command{
       .name = request.name, .payload = as_bytes(payload), .gossip = gossip, .stamp = out.written()};
-  const Published published{.id = to_number(stamp.mark),
-                            .order = std::string(to_text(stamp.order))};
+  const Published published{.id = to_number(stamp.hlc), .order = std::string(to_text(stamp.order))};
   parts_.engine.send(command, [this, published, topic = request.topic, chain,
                                done = std::move(done)](const events::Done& answer) {
     // Roll back the stamp, so that no member waits for an event that was never sent.
@@ -135,7 +134,7 @@ bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
   const bool total = stamp.order == Order::total;
   const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);
   if (proven || (!total && !only_verified(stamp.topic))) return true;
-  if (total) holdback_.heard_of(stamp.topic, stamp.mark);
+  if (total) holdback_.hint_head(stamp.topic, stamp.hlc);
   parts_.log.refused("order-token")
       .warn("agent: Dropped ordered event: name={} topic={} reason={}", go_quote(event.name),
             go_quote(stamp.topic), total ? "invalid token" : "not sequenced");
@@ -166,7 +165,7 @@ void Ordering::arm() {
   if (due == Instant::max()) return;
   timer_ = loop.at(due, [this] {
     timer_ = 0;
-    holdback_.turn(EventLoop::now(), wall_clock());
+    holdback_.poll(EventLoop::now(), wall_clock());
     arm();
     if (total_.on_missing && !holdback_.missing().empty()) total_.on_missing();
   });
@@ -179,15 +178,15 @@ void Ordering::on_event(const order::OrderedEvent& event) {
   delivery.name = event.name;
   delivery.time = event.time;
   delivery.payload = as_text(event.payload);
-  delivery.place =
-      EventPosition{.topic = std::string(event.stamp.topic),
-                    .order = std::string(to_text(event.stamp.order)),
-                    .sender = std::string(event.stamp.sender),
-                    .id = to_number(event.stamp.mark),
-                    .early = was_tentative ? to_number(order::submitted_hlc(event.stamp)) : 0,
-                    .late = event.late,
-                    .already_delivered = event.already_delivered,
-                    .verified = event.stamp.order == Order::total};
+  delivery.position = EventPosition{
+      .topic = std::string(event.stamp.topic),
+      .order = std::string(to_text(event.stamp.order)),
+      .sender = std::string(event.stamp.sender),
+      .id = to_number(event.stamp.hlc),
+      .tentative_id = was_tentative ? to_number(order::submitted_hlc(event.stamp)) : 0,
+      .late = event.late,
+      .already_delivered = event.already_delivered,
+      .verified = event.stamp.order == Order::total};
   deliver(std::move(delivery));
 }
 
@@ -198,11 +197,11 @@ void Ordering::on_gap(const order::Gap& gap) {
             to_number(gap.after), to_number(gap.before));
   HandlerEvent delivery;
   delivery.kind = HandlerEvent::Kind::gap;
-  delivery.place = EventPosition{.topic = std::string(gap.topic),
-                                 .order = std::string(to_text(gap.order)),
-                                 .sender = std::string(gap.sender),
-                                 .id = to_number(gap.before),
-                                 .after = to_number(gap.after)};
+  delivery.position = EventPosition{.topic = std::string(gap.topic),
+                                    .order = std::string(to_text(gap.order)),
+                                    .sender = std::string(gap.sender),
+                                    .id = to_number(gap.before),
+                                    .after = to_number(gap.after)};
   deliver(std::move(delivery));
 }
 
@@ -211,7 +210,7 @@ void Ordering::deliver(HandlerEvent event) {
   delivered_log_.push_back(event);
   while (delivered_log_bytes_ > log_bytes_max) {
     delivered_log_bytes_ -= bytes_of(delivered_log_.front());
-    const std::uint64_t id = delivered_log_.front().place->id;
+    const std::uint64_t id = delivered_log_.front().position->id;
     if (id <= to_number(wall_clock())) forgotten_ = std::max(forgotten_, id);
     delivered_log_.pop_front();
   }
@@ -224,7 +223,7 @@ std::vector<HandlerEvent> Ordering::lately(const FollowRequest& request) const {
   if (request.after == 0) return {};
   const auto last =
       std::ranges::find_if(delivered_log_.rbegin(), delivered_log_.rend(),
-                           [&](const auto& event) { return event.place->id == request.after; });
+                           [&](const auto& event) { return event.position->id == request.after; });
   std::vector<HandlerEvent> all;
   const auto resumed = resumed_.find(request.topic);
   const std::uint64_t begin =
@@ -233,13 +232,13 @@ std::vector<HandlerEvent> Ordering::lately(const FollowRequest& request) const {
       request.after < begin) {
     HandlerEvent gap;
     gap.kind = HandlerEvent::Kind::gap;
-    gap.place = EventPosition{.topic = request.topic, .id = begin + 1, .after = request.after};
+    gap.position = EventPosition{.topic = request.topic, .id = begin + 1, .after = request.after};
     all.push_back(std::move(gap));
   }
   for (auto event = last == delivered_log_.rend() ? delivered_log_.begin() : last.base();
        event != delivered_log_.end(); ++event) {
-    const bool matches = request.topic.empty() || event->place->topic == request.topic;
-    if (matches && (last != delivered_log_.rend() || event->place->id > request.after)) {
+    const bool matches = request.topic.empty() || event->position->topic == request.topic;
+    if (matches && (last != delivered_log_.rend() || event->position->id > request.after)) {
       all.push_back(*event);
     }
   }

@@ -56,11 +56,13 @@ class Ordering : private order::HoldbackQueue::Reader {
     std::function<std::string_view(std::string_view topic)> sequencer_of;
   };
   void set_total_order_hooks(TotalOrderHooks side) { total_ = std::move(side); }
-  Hlc next_hlc(const std::string& topic) { return stamper_.mark(topic, wall_clock(), holdback_); }
+  Hlc next_hlc(const std::string& topic) {
+    return stamper_.next_hlc(topic, wall_clock(), holdback_);
+  }
   std::vector<order::HoldbackQueue::Missing> missing() const { return holdback_.missing(); }
   std::vector<std::pair<std::string, Hlc>> positions() const { return holdback_.positions(); }
   std::vector<std::pair<std::string, Hlc>> heads() const { return holdback_.heads(); }
-  bool has(std::string_view topic, Hlc mark) const { return holdback_.has(topic, mark); }
+  bool has(std::string_view topic, Hlc hlc) const { return holdback_.has(topic, hlc); }
   bool delivered(std::string_view topic, std::string_view sender, Hlc submitted) const {
     return holdback_.delivered(topic, sender, submitted);
   }
@@ -78,12 +80,12 @@ class Ordering : private order::HoldbackQueue::Reader {
     resumed_[std::string(topic)] = to_number(last);
   }
   // Schedules a fetch from the topic's sequencer, because events may have been missed.
-  void doubt(std::string_view topic) { holdback_.doubt(topic); }
+  void recheck(std::string_view topic) { holdback_.recheck(topic); }
   // See order::HoldbackQueue.
-  void heard_of(std::string_view topic, Hlc mark) { holdback_.heard_of(topic, mark); }
+  void hint_head(std::string_view topic, Hlc hlc) { holdback_.hint_head(topic, hlc); }
   void begins(std::string_view topic, Hlc there, Hlc last);
   // Fallback for when no sequencer has responded: publishes in FIFO order.
-  void publish_unordered(Hlc mark, const PublishRequest& request, StopRule gossip,
+  void publish_unordered(Hlc hlc, const PublishRequest& request, StopRule gossip,
                          Backend::PublishDone done);
 
   std::vector<HandlerEvent> lately(const FollowRequest& request) const;

@@ -25,9 +25,9 @@ void DirectDispatcher::send_to_random_peer(Bytes message) {
   engine_.send_best_effort(commands::DirectMessage{.to = {}, .at = {}, .content = message});
 }
 
-void DirectDispatcher::answer(const order::ReplyTo& asker, Bytes message) {
-  engine_.send_best_effort(
-      commands::DirectMessage{.to = {}, .at = asker.at, .shown = asker.cookie, .content = message});
+void DirectDispatcher::reply(const order::ReplyTo& requester, Bytes message) {
+  engine_.send_best_effort(commands::DirectMessage{
+      .to = {}, .at = requester.at, .echoed_cookie = requester.cookie, .content = message});
 }
 
 }  // namespace starling::agent

@@ -30,7 +30,7 @@ class DirectDispatcher final : public order::DirectSender {
 
   void send(std::string_view member, Bytes message) override;
   void send_to_random_peer(Bytes message) override;
-  void answer(const order::ReplyTo& asker, Bytes message) override;
+  void reply(const order::ReplyTo& requester, Bytes message) override;
 
  private:
   EngineRunner& engine_;

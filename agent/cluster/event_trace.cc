@@ -44,14 +44,15 @@ struct Gathered {
     const DeliveryStats& delivery_stats = delivery_report.delivery_stats;
     MemberDelivery delivery{
         .member = own ? own_name : "",
-        .has = delivery_report.has,
-        .age_us = delivery_report.has ? whole_microseconds(asked - delivery_report.came) : 0,
-        .within_us = static_cast<std::uint64_t>(whole_microseconds(delivery_report.within)),
-        .source = delivery_report.has ? std::string(source_name(delivery_stats.source)) : "",
+        .received = delivery_report.received,
+        .age_us =
+            delivery_report.received ? whole_microseconds(asked - delivery_report.received_at) : 0,
+        .within_us = static_cast<std::uint64_t>(whole_microseconds(delivery_report.uncertainty)),
+        .source = delivery_report.received ? std::string(source_name(delivery_stats.source)) : "",
         .hops = delivery_stats.hops,
         .copies = delivery_stats.copies,
         .ids = delivery_stats.ids,
-        .answers = delivery_stats.answers,
+        .served = delivery_stats.served,
         .sent = delivery_stats.sent};
     if (!own) {
       delivery_report_of.emplace(delivery_report.at, trace.reports.size());

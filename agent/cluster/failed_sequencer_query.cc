@@ -11,7 +11,7 @@ constexpr int failed_query_fanout = 5;
 
 }  // namespace
 
-void FailedSequencerQuery::ask(Instant now) {
+void FailedSequencerQuery::send_request(Instant now) {
   listens_until_ = now + 10 * response_timeout;
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
@@ -30,9 +30,9 @@ void FailedSequencerQuery::take(const order::Failed& failed, Instant now) {
   }
 }
 
-void FailedSequencerQuery::answer(const order::ReplyTo& from,
-                                  const order::FailedSequencersRequest& request,
-                                  std::size_t request_bytes, Instant now) const {
+void FailedSequencerQuery::respond(const order::ReplyTo& from,
+                                   const order::FailedSequencersRequest& request,
+                                   std::size_t request_bytes, Instant now) const {
   const auto failed = sequencers_.failed(topics_of_sequencer(request.topics), now);
   if (failed.empty()) return;
   std::array<std::byte, direct_message_bytes_max> buffer;
@@ -44,7 +44,7 @@ void FailedSequencerQuery::answer(const order::ReplyTo& from,
         .name = other.name, .topics = other.topics, .since = Hlc{other.since}};
     if (!order::put(item, out)) break;
   }
-  if (out.ok()) sender_.answer(from, out.written());
+  if (out.ok()) sender_.reply(from, out.written());
 }
 
 }  // namespace starling::agent

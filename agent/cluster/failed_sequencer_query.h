@@ -24,12 +24,12 @@ class FailedSequencerQuery {
   // How long to wait for responses.
   static constexpr Duration response_timeout = std::chrono::milliseconds(500);
   // Queries some random peers. Pass responses to take(), which ignores unsolicited ones.
-  void ask(Instant now);
+  void send_request(Instant now);
   void take(const order::Failed& failed, Instant now);
 
   // Responds to a peer's request of `request_bytes` bytes.
-  void answer(const order::ReplyTo& from, const order::FailedSequencersRequest& request,
-              std::size_t request_bytes, Instant now) const;
+  void respond(const order::ReplyTo& from, const order::FailedSequencersRequest& request,
+               std::size_t request_bytes, Instant now) const;
 
  private:
   const std::string topics_;

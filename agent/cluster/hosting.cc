@@ -58,7 +58,7 @@ Hosting::Hosting(EngineRunner& engine, Log& log, Options options, std::vector<Ho
 }
 
 void Hosting::host(const HostMemberRequest& request, Done done) {
-  log_.told("hosting").info("agent: hosting member: {}", request.name);
+  log_.routine("hosting").info("agent: hosting member: {}", request.name);
   if (request.name.size() > name_bytes_max) return done("name is too long");
   if (request.name == options_.own_name) {
     return done(go_quote(request.name) + " is the local member");
@@ -96,7 +96,7 @@ void Hosting::add_member(const HostMemberRequest& request, Done done) {
 }
 
 void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
-  log_.told("hosting").info("agent: Removing hosted member: {}", request.name);
+  log_.routine("hosting").info("agent: Removing hosted member: {}", request.name);
   if (request.name == options_.own_name) {
     return done(go_quote(request.name) + " is the local member; use `leave` instead");
   }
@@ -128,7 +128,7 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
 
 void Hosting::started(const std::string& name) {
   const HostedSpec& application = applications_.at(name);
-  log_.told("hosting").info("agent: Process started, hosting member: {}", name);
+  log_.routine("hosting").info("agent: Process started, hosting member: {}", name);
   add_member({.name = name, .tags = application.tags, .advertise = application.advertise},
              [this, name](const std::string& error) {
                if (error.empty()) {
@@ -145,7 +145,7 @@ void Hosting::started(const std::string& name) {
 }
 
 void Hosting::ended(const std::string& name) {
-  log_.told("hosting").warn("agent: Process exited, marking hosted member as failed: {}", name);
+  log_.routine("hosting").warn("agent: Process exited, marking hosted member as failed: {}", name);
   fail(name);
 }
 
@@ -167,7 +167,7 @@ void Hosting::fail(const std::string& name) {
 void Hosting::abandon(const std::string& name) {
   const auto member = members_.find(name);
   if (member == members_.end() || member->second.leaving) return;
-  log_.told("hosting").warn("agent: Removing hosted member {}: lost name conflict", name);
+  log_.routine("hosting").warn("agent: Removing hosted member {}: lost name conflict", name);
   processes_.forget(name);
   applications_.erase(name);
   member->second.leaving = true;

@@ -56,7 +56,7 @@ std::string join_errors(const std::vector<std::string>& errors) {
 }
 
 void Joiner::join(std::vector<std::string> targets, bool replay, Done done) {
-  log_.told("join").info("agent: joining: [{}] replay: {}", fmt::join(targets, " "), replay);
+  log_.routine("join").info("agent: joining: [{}] replay: {}", fmt::join(targets, " "), replay);
   Attempt attempt;
   attempt.targets = std::move(targets);
   attempt.replay = replay;
@@ -79,7 +79,7 @@ void Joiner::advance() {
       current.node_name = answer->node_name;
     } else {
       current.errors.push_back("Failed to resolve " + target + ": " + answer.error());
-      log_.told("join-failed").warn("memberlist: {}", current.errors.back());
+      log_.routine("join-failed").warn("memberlist: {}", current.errors.back());
     }
     advance();
   });
@@ -89,8 +89,8 @@ void Joiner::try_endpoint() {
   Attempt& attempt = attempts_.current();
   const Endpoint endpoint = attempt.endpoints[attempt.next_endpoint++];
   const commands::Join join{.at = endpoint, .ignore_old = !attempt.replay};
-  log_.told("join").debug("memberlist: Initiating push/pull sync with: {} {}", attempt.node_name,
-                          format_endpoint(endpoint));
+  log_.routine("join").debug("memberlist: Initiating push/pull sync with: {} {}", attempt.node_name,
+                             format_endpoint(endpoint));
   engine_.send(join, [this, endpoint](const events::Done& answer) {
     Attempt& current = attempts_.current();
     if (answer.result == CommandResult::ok) {
@@ -101,9 +101,9 @@ void Joiner::try_endpoint() {
       current.errors.assign(1, "Serf can't Join after Leave or Shutdown");
     } else {
       current.errors.push_back(failure_text(endpoint, answer));
-      log_.told("join-failed").debug("memberlist: {}", current.errors.back());
+      log_.routine("join-failed").debug("memberlist: {}", current.errors.back());
       if (current.errors.back().ends_with(": EOF")) {
-        log_.told("join-failed")
+        log_.routine("join-failed")
             .warn(
                 "memberlist: Stream closed without a response: {} has a different cluster label or "
                 "is not a cluster member",
@@ -123,8 +123,9 @@ void Joiner::finish() {
       } else if (attempt.reached == 0) {
         error = join_errors(attempt.errors);
       }
-      if (attempt.reached > 0) log_.told("join").info("agent: joined: {} nodes", attempt.reached);
-      if (!error.empty()) log_.told("join-failed").warn("agent: error joining: {}", error);
+      if (attempt.reached > 0)
+        log_.routine("join").info("agent: joined: {} nodes", attempt.reached);
+      if (!error.empty()) log_.routine("join-failed").warn("agent: error joining: {}", error);
       attempt.done(attempt.reached, error);
     });
   };

@@ -103,7 +103,7 @@ void KeyManager::begin_change() {
     log_.refused("key-request").err("serf: Failed to decode key request");
     return end_change("");  // Serf's response has no message either
   }
-  log_.told("key-query").info("serf: Received {} query", to_text(own.change));
+  log_.routine("key-query").info("serf: Received {} query", to_text(own.change));
   const std::optional<AesKey> key = AesKey::from(as_bytes(*raw));
   std::string reason;
   if (options_.keyring.empty()) {
@@ -146,7 +146,7 @@ void KeyManager::end_change(const std::string& error) {
 }
 
 void KeyManager::respond_with_keys(const QueryManager::Responder& respond) const {
-  log_.told("key-query").info("serf: Received list-keys query");
+  log_.routine("key-query").info("serf: Received list-keys query");
   if (options_.keyring.empty()) {
     return respond.for_all_members(
         encoded({.message = "Keyring is empty (encryption not enabled)"}));
@@ -198,7 +198,7 @@ void KeyManager::ask(const ClusterRequest& cluster_request) {
   outcome_ = {};
   if (cluster_request.lists) outcome_.keys.emplace();
   ticket_ = 0;
-  const QueryTicket ticket = query_manager_.ask(
+  const QueryTicket ticket = query_manager_.send_query(
       {.name = cluster_request.name, .payload = cluster_request.payload},
       {.on_ack = {},
        .on_response = [this](std::string_view from,

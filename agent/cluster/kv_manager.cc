@@ -20,14 +20,14 @@ KvEntry entry_of(const order::MapEntry& entry) {
   return {.key = std::string(entry.key),
           .value = std::string(entry.value),
           .writer = std::string(entry.writer),
-          .id = to_number(entry.mark)};
+          .id = to_number(entry.hlc)};
 }
 
 KvChange change_of(const order::MapEntry& entry) {
   return {.key = std::string(entry.key),
           .value = std::string(entry.value),
           .writer = std::string(entry.writer),
-          .id = to_number(entry.mark),
+          .id = to_number(entry.hlc),
           .deleted = entry.deleted};
 }
 
@@ -71,10 +71,10 @@ void KvManager::take(const order::ReplyTo& from, Bytes message) {
   wait();
 }
 
-void KvManager::turn() {
+void KvManager::tick() {
   tick_timer_ = 0;
   decide_on_old_file();
-  sync_.turn(map_time());
+  sync_.poll(map_time());
   wait();
 }
 
@@ -84,12 +84,12 @@ void KvManager::wait() {
   if (tick_timer_ != 0 && tick_at_ <= next) return;
   parts_.loop.cancel(tick_timer_);
   tick_at_ = next;
-  tick_timer_ = parts_.loop.at(next, [this] { turn(); });
+  tick_timer_ = parts_.loop.at(next, [this] { tick(); });
 }
 
 // ---- clients ------------------------------------------------------------------------------------
 
-std::expected<KvResponse, std::string> KvManager::answer(const KvRequest& request) {
+std::expected<KvResponse, std::string> KvManager::handle(const KvRequest& request) {
   const std::string& what = request.operation;
   if (what == "set" || what == "delete") return write(request);
   KvResponse answer;

@@ -48,7 +48,7 @@ class KvManager {
   void set_members(std::size_t living);  // including the local member
   void take(const order::ReplyTo& from, Bytes message);
   // Executes a client request. The error is meant for the client.
-  std::expected<KvResponse, std::string> answer(const KvRequest& request);
+  std::expected<KvResponse, std::string> handle(const KvRequest& request);
   // Adds statistics for `starling info`.
   void add_stats(Tags& numbers) const;
 
@@ -57,7 +57,7 @@ class KvManager {
 
  private:
   std::expected<KvResponse, std::string> write(const KvRequest& request);
-  void turn();
+  void tick();
   void wait();  // arms the timer for the next deadline
   void decide_on_old_file();
   void use_old_file();

@@ -93,7 +93,7 @@ void NameConflictResolver::on_conflict(const events::Conflict& event) {
       log_.refused("vote-response").err("serf: {}", added.error());
   };
   callbacks.on_done = [this, name, votes] { count(name, *votes); };
-  query_manager_.ask(
+  query_manager_.send_query(
       std::move(params), std::move(callbacks), [this, name](const std::string& error) {
         if (error.empty()) return;
         running_.erase(name);
@@ -104,17 +104,17 @@ void NameConflictResolver::on_conflict(const events::Conflict& event) {
 void NameConflictResolver::count(const std::string& name, const VoteCount& votes) {
   running_.erase(name);
   if (votes.won()) {
-    log_.told("vote-result")
+    log_.routine("vote-result")
         .info("serf: majority in name conflict resolution [{} / {}]", votes.matching(),
               votes.responses());
     return;
   }
   if (name == options_.own_name) {
-    log_.told("vote-result")
+    log_.routine("vote-result")
         .warn("serf: minority in name conflict resolution, quitting [{} / {}]", votes.matching(),
               votes.responses());
   } else {
-    log_.told("vote-result")
+    log_.routine("vote-result")
         .warn("serf: minority in name conflict resolution of hosted member {} [{} / {}]", name,
               votes.matching(), votes.responses());
   }
@@ -127,7 +127,7 @@ void NameConflictResolver::cast_vote(const SeenQuery& query,
   const std::string vote = encode_conflict_vote(members_, query.payload);
   respond.for_hosted(vote, query.payload);
   if (query.payload == options_.own_name) return;
-  log_.told("vote-query").debug("serf: Got conflict resolution query for '{}'", query.payload);
+  log_.routine("vote-query").debug("serf: Got conflict resolution query for '{}'", query.payload);
   respond(vote, [this](const std::string& error) {
     if (!error.empty())
       log_.refused("vote-failed").err("serf: Failed to respond to conflict query: {}", error);

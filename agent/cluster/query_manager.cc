@@ -84,7 +84,7 @@ QueryManager::QueryManager(EngineRunner& engine, const MembersMirror& members, L
       options_(std::move(options)),
       on_query_(std::move(on_query)) {}
 
-QueryTicket QueryManager::ask(QueryParams params, QueryCallbacks callbacks, Done asked) {
+QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callbacks, Done asked) {
   const auto refuse = [&](const std::string& error) {
     if (asked) asked(error);
     return QueryTicket{};
@@ -94,7 +94,7 @@ QueryTicket QueryManager::ask(QueryParams params, QueryCallbacks callbacks, Done
   if (!filters || params.name.size() + params.payload.size() > parts_bytes_max) {
     return refuse("query exceeds limit of " + std::to_string(options_.query_bytes_max) + " bytes");
   }
-  AwaitedAnswers awaited = awaited_by(params);
+  PendingResponses awaited = awaited_by(params);
   const commands::Query query{.name = params.name,
                               .payload = as_bytes(params.payload),
                               .filters = as_bytes(filters->first),
@@ -113,8 +113,8 @@ QueryTicket QueryManager::ask(QueryParams params, QueryCallbacks callbacks, Done
   return *ticket;
 }
 
-AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
-  AwaitedAnswers awaited;
+PendingResponses QueryManager::awaited_by(const QueryParams& params) const {
+  PendingResponses awaited;
   // Only the members themselves know their current tags, so wait for the timeout.
   if (!params.tags.empty()) return awaited;
   for (const std::string& name : params.nodes) {
@@ -125,9 +125,9 @@ AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
   }
   const std::size_t members = params.nodes.empty() ? members_.living() : awaited.targets.size();
   const bool internal = params.name.starts_with(internal_query_prefix);
-  if (params.want_acks) awaited.acks = AwaitedAnswers::Kind(members);
+  if (params.want_acks) awaited.acks = PendingResponses::Kind(members);
   if (params.name == ping_query) return awaited;
-  awaited.responses = AwaitedAnswers::Kind(members);
+  awaited.responses = PendingResponses::Kind(members);
   // Hosted members respond only to internal queries. One that has just left is still hosted, but
   // was not counted above.
   for (const std::string& name : internal ? std::vector<std::string>{} : hosted()) {
@@ -140,7 +140,7 @@ AwaitedAnswers QueryManager::awaited_by(const QueryParams& params) const {
   return awaited;
 }
 
-void QueryManager::record_reply(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
+void QueryManager::record_reply(QueryTicket ticket, Open& query, PendingResponses::Kind& awaited,
                                 std::string_view from) {
   const std::optional<MemberView> member = members_.find(from);
   if (!member || !is_live_status(member->status)) return;
@@ -151,7 +151,7 @@ void QueryManager::record_reply(QueryTicket ticket, Open& query, AwaitedAnswers:
 void QueryManager::end_if_complete(QueryTicket ticket, Open& query) {
   if (!query.awaited.complete()) return;
   query.awaited = {};  // send EndQuery only once
-  engine_.send(commands::EndQuery{.asked_by = ticket}, [](const events::Done&) {});
+  engine_.send(commands::EndQuery{.query_request_id = ticket}, [](const events::Done&) {});
 }
 
 void QueryManager::on_member(std::string_view name, bool lived) {

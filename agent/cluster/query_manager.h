@@ -23,8 +23,8 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/cluster/awaited_answers.h"
 #include "agent/cluster/engine_runner.h"
+#include "agent/cluster/pending_responses.h"
 #include "agent/cluster/query_filters.h"
 #include "agent/log/log.h"
 #include "agent/members/info.h"
@@ -118,7 +118,7 @@ class QueryManager {
   // Sends a query. `asked` is called once, before any callback and possibly during this call, with
   // Serf's error or "". Internal names are allowed, so check a client's query with
   // validate_query_name first.
-  QueryTicket ask(QueryParams params, QueryCallbacks callbacks, Done asked = {});
+  QueryTicket send_query(QueryParams params, QueryCallbacks callbacks, Done asked = {});
   // Cancels all further callbacks of the query. Unknown tickets are ignored.
   void forget(QueryTicket ticket);
   // Returns the number of open queries.
@@ -144,10 +144,10 @@ class QueryManager {
  private:
   struct Open {
     QueryCallbacks callbacks;
-    AwaitedAnswers awaited;
+    PendingResponses awaited;
   };
-  AwaitedAnswers awaited_by(const QueryParams& params) const;
-  void record_reply(QueryTicket ticket, Open& query, AwaitedAnswers::Kind& awaited,
+  PendingResponses awaited_by(const QueryParams& params) const;
+  void record_reply(QueryTicket ticket, Open& query, PendingResponses::Kind& awaited,
                     std::string_view from);
   void end_if_complete(QueryTicket ticket, Open& query);
   std::vector<std::string> hosted() const;

@@ -85,8 +85,10 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
         const std::string& text = since->second;
         std::from_chars(text.data(), text.data() + text.size(), entry.since);
       }
-      const Change change{
-          .is_sequencer = here, .came = here && !was, .went = was && !here, .topics = entry.topics};
+      const Change change{.is_sequencer = here,
+                          .added = here && !was,
+                          .removed = was && !here,
+                          .topics = entry.topics};
       all_.insert_or_assign(std::string(member.name), std::move(entry));
       return change;
     }
@@ -101,7 +103,7 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
   } else {
     return {};
   }
-  return {.went = true, .topics = std::move(topics)};
+  return {.removed = true, .topics = std::move(topics)};
 }
 
 // A sequencer that owns the topic, or owned it when last seen.

@@ -42,8 +42,8 @@ class Sequencers {
 
   struct Change {
     bool is_sequencer = false;             // the member is alive and has the tag
-    bool came = false;                     // the member has just become a live sequencer
-    bool went = false;                     // the sequencer failed, left or lost the tag
+    bool added = false;                    // the member has just become a live sequencer
+    bool removed = false;                  // the sequencer failed, left or lost the tag
     std::vector<std::string> topics = {};  // the member's topic prefixes
   };
   Change learn(const events::Member& member, Instant now);

@@ -54,10 +54,10 @@ HandlerEvent optimistic_event(HandlerEvent::Kind kind,
   delivery.kind = kind;
   delivery.name = event.name;
   delivery.payload = as_text(event.payload);
-  delivery.place = EventPosition{.topic = std::string(event.topic),
-                                 .order = std::string(to_text(Order::total)),
-                                 .sender = std::string(event.sender),
-                                 .id = to_number(event.mark)};
+  delivery.position = EventPosition{.topic = std::string(event.topic),
+                                    .order = std::string(to_text(Order::total)),
+                                    .sender = std::string(event.sender),
+                                    .id = to_number(event.hlc)};
   return delivery;
 }
 
@@ -70,12 +70,12 @@ bool shares_journal(const Config& config) {
 TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
     : parts_(std::move(parts)),
       keys_(keyring),
-      publisher_({.self = parts_.config.node_name}, parts_.notes, *this),
-      optimistic_({.self = parts_.config.node_name}, parts_.notes, *this, EventLoop::now()),
-      failed_sequencer_query_(parts_.config.sequencer, parts_.notes, sequencers_),
-      anti_entropy_(parts_.notes, parts_.seed + 2),
+      publisher_({.self = parts_.config.node_name}, parts_.dispatcher, *this),
+      optimistic_({.self = parts_.config.node_name}, parts_.dispatcher, *this, EventLoop::now()),
+      failed_sequencer_query_(parts_.config.sequencer, parts_.dispatcher, sequencers_),
+      anti_entropy_(parts_.dispatcher, parts_.seed + 2),
       rng_(parts_.seed + 1) {
-  parts_.notes.read(
+  parts_.dispatcher.read(
       {DirectMessageKind::submit, DirectMessageKind::accepted, DirectMessageKind::refused,
        DirectMessageKind::fetch_request, DirectMessageKind::events,
        DirectMessageKind::heads_request, DirectMessageKind::heads, DirectMessageKind::optimistic,
@@ -84,7 +84,7 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
   parts_.ordering.set_total_order_hooks(
       {.check = [this](const Stamp& stamp, std::string_view name,
                        Bytes payload) { return keys_.check(stamp, name, payload); },
-       .on_missing = [this] { turn(); },
+       .on_missing = [this] { poll(); },
        .settle =
            [this](const Stamp& stamp) {
              return optimistic_.settle(stamp.topic, stamp.sender, order::submitted_hlc(stamp),
@@ -125,7 +125,7 @@ void TotalOrder::step_down(const Sequencers::Competitor& other) {
   sequencer_.reset();
   journal_.reset();
   has_asked_ = false;
-  const auto log = parts_.log.told("sequencer");
+  const auto log = parts_.log.routine("sequencer");
   const std::pair<std::string, bool> to(other.name, other.alive);
   if (std::exchange(stepped_down_for_, to) == to) {
     // Already logged.
@@ -147,7 +147,7 @@ void TotalOrder::open_journal() {
   EventLoop& loop = parts_.engine.loop();
   opening_ = 0;
   if (sequencer_) {  // started alone; peers may know of a failed sequencer
-    failed_sequencer_query_.ask(EventLoop::now());
+    failed_sequencer_query_.send_request(EventLoop::now());
     if (--asks_left_ > 0) open_soon(return_time);
     return;
   }
@@ -156,7 +156,7 @@ void TotalOrder::open_journal() {
     predecessors_ = order::FileStore::writers(parts_.config.journal);
     if (const auto other = competitor(); other && !other->reported) return step_down(*other);
     if (has_peers_ && !std::exchange(has_asked_, true)) {
-      failed_sequencer_query_.ask(EventLoop::now());
+      failed_sequencer_query_.send_request(EventLoop::now());
       return open_soon(FailedSequencerQuery::response_timeout);
     }
     has_asked_ = false;
@@ -173,13 +173,13 @@ void TotalOrder::open_journal() {
                                                     [this, &loop](std::function<void()> what) {
                                                       loop.post([this, what = std::move(what)] {
                                                         what();
-                                                        turn();
+                                                        poll();
                                                       });
                                                     });
   order::Sequencer::Delegate& delegate = *this;
   sequencer_ = std::make_unique<order::Sequencer>(
       order::Sequencer::Options{.topics = topics_of_sequencer(parts_.config.sequencer)}, *journal_,
-      parts_.notes, delegate, keys_, EventLoop::now());
+      parts_.dispatcher, delegate, keys_, EventLoop::now());
   recover_from_younger();
 }
 
@@ -190,31 +190,31 @@ void TotalOrder::publish(const PublishRequest& request, StopRule gossip,
   if (std::string size_error = parts_.ordering.too_large(request); !size_error.empty()) {
     return done({}, size_error);
   }
-  if (request.early && parts_.ordering.only_verified(request.topic)) {
+  if (request.optimistic && parts_.ordering.only_verified(request.topic)) {
     return done({}, "topic " + go_quote(request.topic) +
                         " is in order_verified and does not allow optimistic delivery");
   }
   const Duration timeout = std::min<Duration>(Duration(request.timeout_ns), longest_timeout);
-  if (request.early && timeout > order::optimistic_time_max) {
+  if (request.optimistic && timeout > order::optimistic_time_max) {
     return done({}, "the timeout of an optimistic event must be at most 1m");
   }
   const std::string payload = request.payload.value_or("");
   const std::uint64_t token = ++last_token_;
-  const Hlc mark = parts_.ordering.next_hlc(request.topic);
+  const Hlc hlc = parts_.ordering.next_hlc(request.topic);
   const auto taken = publisher_.publish(
       EventLoop::now(),
       {.token = token,
        .topic = request.topic,
        .name = request.name,
        .payload = as_bytes(payload),
-       .mark = mark,
+       .hlc = hlc,
        .timeout = timeout > Duration::zero() ? timeout : std::chrono::seconds(5)});
   if (!taken) return done({}, std::string(taken.error()));
-  requests_.emplace(token, Request{request, gossip, mark, std::move(done)});
-  turn();  // submit to the sequencer first
-  if (request.early) {
+  requests_.emplace(token, Request{request, gossip, hlc, std::move(done)});
+  poll();  // submit to the sequencer first
+  if (request.optimistic) {
     optimistic_.publish(EventLoop::now(), request.topic,
-                        {.mark = mark, .name = request.name, .payload = as_bytes(payload)});
+                        {.hlc = hlc, .name = request.name, .payload = as_bytes(payload)});
   }
 }
 
@@ -222,7 +222,7 @@ void TotalOrder::on_sequenced(std::uint64_t token, const order::StampedEvent& ev
   const auto request = requests_.extract(token);
   const auto stamp = decode_stamp(event.stamp);
   if (!request || !stamp) return;
-  const Published published{.id = to_number(stamp->mark), .order = "total", .verified = true};
+  const Published published{.id = to_number(stamp->hlc), .order = "total", .verified = true};
   const commands::UserEvent command{.name = event.name,
                                     .payload = event.payload,
                                     .coalesce = event.coalesce,
@@ -240,10 +240,10 @@ void TotalOrder::on_failure(std::uint64_t token, order::Publisher::Failure failu
   if (!request) return;
   const Request& asked = request.mapped();
   if (asked.what.fallback && !parts_.ordering.only_verified(asked.what.topic)) {
-    return parts_.ordering.publish_unordered(asked.mark, asked.what, asked.gossip, asked.done);
+    return parts_.ordering.publish_unordered(asked.hlc, asked.what, asked.gossip, asked.done);
   }
-  if (asked.what.early && failure == order::Publisher::Failure::refused) {
-    optimistic_.withdraw(EventLoop::now(), asked.what.topic, asked.mark);
+  if (asked.what.optimistic && failure == order::Publisher::Failure::refused) {
+    optimistic_.withdraw(EventLoop::now(), asked.what.topic, asked.hlc);
   }
   std::string error(why);
   if (failure == order::Publisher::Failure::unknown) error += "; the event may still be delivered";
@@ -270,26 +270,26 @@ void TotalOrder::on_member(const events::Member& member, std::size_t living) {
   const bool ourselves = member.name == parts_.config.node_name;
   const Sequencers::Change change = sequencers_.learn(member, EventLoop::now());
   living_ = living;
-  if (change.came) recheck_topics_of(member.name);
+  if (change.added) recheck_topics_of(member.name);
   if (!ourselves && !parts_.config.sequencer.empty()) {
-    if (change.came) warn_of_overlap(member.name);
+    if (change.added) warn_of_overlap(member.name);
     if (change.is_sequencer) check_election();
-    if (change.came && sequencer_ && since_ != 0 &&
+    if (change.added && sequencer_ && since_ != 0 &&
         share_topics(change.topics, topics_of_sequencer(parts_.config.sequencer))) {
       sequencer_->recover_from(member.name, EventLoop::now());
     }
     // This agent may have stepped down for that member. Give the member time to return.
-    if (change.went && since_ == 0 && !shares_journal(parts_.config) &&
+    if (change.removed && since_ == 0 && !shares_journal(parts_.config) &&
         share_topics(change.topics, topics_of_sequencer(parts_.config.sequencer))) {
       open_soon(return_time);
     }
   }
-  if (change.is_sequencer) turn();  // publishers may be waiting for a sequencer
+  if (change.is_sequencer) poll();  // publishers may be waiting for a sequencer
 }
 
 void TotalOrder::warn_of_overlap(std::string_view name) {
   if (!sequencers_.overlaps(name, topics_of_sequencer(parts_.config.sequencer))) return;
-  parts_.log.told("sequencer")
+  parts_.log.routine("sequencer")
       .warn(
           "agent: Sequencer topic lists overlap: peer={} local_topics={}; lists must be identical "
           "or disjoint, and these sequencers will not replace each other",
@@ -312,8 +312,8 @@ void TotalOrder::recover_from_younger() {
 
 // ---- optimistic delivery ------------------------------------------------------------------------
 
-bool TotalOrder::is_delivered(std::string_view topic, std::string_view sender, Hlc mark) {
-  return parts_.ordering.delivered(topic, sender, mark);
+bool TotalOrder::is_delivered(std::string_view topic, std::string_view sender, Hlc hlc) {
+  return parts_.ordering.delivered(topic, sender, hlc);
 }
 void TotalOrder::on_tentative(const order::OptimisticDelivery::Event& event) {
   parts_.ordering.deliver_optimistic(optimistic_event(HandlerEvent::Kind::tentative, event));
@@ -333,11 +333,11 @@ void TotalOrder::read(const order::ReplyTo& from, Bytes message) {
                           std::holds_alternative<order::FetchRequest>(*decoded) ||
                           std::holds_alternative<order::HeadsRequest>(*decoded) ||
                           std::holds_alternative<order::FailedSequencersRequest>(*decoded);
-  if (const auto* const early = std::get_if<order::OptimisticMessage>(&*decoded)) {
+  if (const auto* const optimistic = std::get_if<order::OptimisticMessage>(&*decoded)) {
     // Optimistic events have no token, which verified topics require.
-    if (!parts_.ordering.only_verified(early->topic))
-      optimistic_.take(now, wall_clock(), *early, message);
-    return turn();
+    if (!parts_.ordering.only_verified(optimistic->topic))
+      optimistic_.take(now, wall_clock(), *optimistic, message);
+    return poll();
   }
   if (!is_request && !from.proven) return;
   if (const auto* const heads = std::get_if<order::Heads>(&*decoded)) {
@@ -346,10 +346,10 @@ void TotalOrder::read(const order::ReplyTo& from, Bytes message) {
     if (sequencer_) sequencer_->on_direct_message(now, from, message);
   } else if (const auto* const events = std::get_if<order::Events>(&*decoded)) {
     take_missing(*events);
-  } else if (const auto* const wanted = std::get_if<order::HeadsRequest>(&*decoded)) {
-    send_heads(from, *wanted, message.size());
+  } else if (const auto* const heads_request = std::get_if<order::HeadsRequest>(&*decoded)) {
+    send_heads(from, *heads_request, message.size());
   } else if (const auto* const asked = std::get_if<order::FailedSequencersRequest>(&*decoded)) {
-    failed_sequencer_query_.answer(from, *asked, message.size(), now);
+    failed_sequencer_query_.respond(from, *asked, message.size(), now);
   } else if (const auto* const failed = std::get_if<order::Failed>(&*decoded)) {
     failed_sequencer_query_.take(*failed, now);
     check_election();
@@ -362,7 +362,7 @@ void TotalOrder::read(const order::ReplyTo& from, Bytes message) {
     if (!ours || !sequencer_ || !sequencer_->on_direct_message(now, from, message))
       refuse(from, message);
   }
-  turn();
+  poll();
 }
 
 // Rejects a submission that this agent cannot sequence. The response is never longer than the
@@ -374,11 +374,11 @@ void TotalOrder::refuse(const order::ReplyTo& from, Bytes message) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   order::put_refused({.topic = submission->topic,
-                      .submitted = submission->events.begin()->mark,
+                      .submitted = submission->events.begin()->hlc,
                       .why = order::Refusal::elsewhere,
                       .sequencer = {}},
                      out);
-  if (out.size() <= message.size()) parts_.notes.answer(from, out.written());
+  if (out.size() <= message.size()) parts_.dispatcher.reply(from, out.written());
 }
 
 // ---- sequencer role -----------------------------------------------------------------------------
@@ -387,8 +387,8 @@ Duration TotalOrder::spread_time() {
   return 2 * SwimOptions::of(*profile_from(parts_.config.profile)).probe_interval;
 }
 
-bool TotalOrder::has(std::string_view topic, Hlc mark) {
-  return parts_.ordering.has(topic, mark);
+bool TotalOrder::has(std::string_view topic, Hlc hlc) {
+  return parts_.ordering.has(topic, hlc);
 }
 
 void TotalOrder::gossip(const order::StampedEvent& event) {
@@ -400,7 +400,7 @@ void TotalOrder::gossip(const order::StampedEvent& event) {
 }
 
 void TotalOrder::on_state(order::Sequencer::State state, std::string_view why) {
-  parts_.log.told("sequencer")
+  parts_.log.routine("sequencer")
       .info("agent: Sequencer state changed: topics={} state={}{}{}", parts_.config.sequencer,
             order::to_text(state), why.empty() ? "" : " reason=", why);
 }
@@ -409,25 +409,25 @@ void TotalOrder::add_stats(Tags& numbers) const {
   if (sequencer_) numbers["sequencer"] = order::to_text(sequencer_->state());
 }
 
-void TotalOrder::turn() {
+void TotalOrder::poll() {
   const Instant now = EventLoop::now();
-  publisher_.turn(now);
-  doubt(now);
+  publisher_.poll(now);
+  run_rechecks(now);
   if (!sequencers_.empty()) compare_heads(now);
-  if (sequencer_) sequencer_->turn(now, wall_clock());
+  if (sequencer_) sequencer_->poll(now, wall_clock());
   fetch_missing(now);
-  optimistic_.turn(now);
+  optimistic_.poll(now);
   Instant due = std::min(publisher_.next_due(), optimistic_.next_due());
   if (!sequencers_.empty()) due = std::min(due, anti_entropy_.next_due());
   if (!rechecks_.empty()) due = std::min(due, rechecks_.begin()->first);
   if (sequencer_) due = std::min(due, sequencer_->next_due());
-  due = std::min(due, questions_.next_due());
+  due = std::min(due, fetches_.next_due());
   EventLoop& loop = parts_.engine.loop();
   loop.cancel(std::exchange(timer_, 0));
   if (due == Instant::max()) return;
   timer_ = loop.at(due, [this] {
     timer_ = 0;
-    turn();
+    poll();
   });
 }
 

@@ -39,7 +39,7 @@ class TotalOrder : private order::Publisher::Delegate,
     const Config& config;
     EngineRunner& engine;
     Log& log;
-    DirectDispatcher& notes;
+    DirectDispatcher& dispatcher;
     Ordering& ordering;
     std::uint64_t seed = 0;
   };
@@ -64,7 +64,7 @@ class TotalOrder : private order::Publisher::Delegate,
   struct Request {
     PublishRequest what;
     StopRule gossip;
-    Hlc mark{};
+    Hlc hlc{};
     Backend::PublishDone done;
   };
   struct Recheck {
@@ -79,12 +79,12 @@ class TotalOrder : private order::Publisher::Delegate,
                   std::string_view why) override;
   // order::Sequencer::Delegate
   Duration spread_time() override;
-  bool has(std::string_view topic, Hlc mark) override;
+  bool has(std::string_view topic, Hlc hlc) override;
   void gossip(const order::StampedEvent& event) override;
   void on_state(order::Sequencer::State state, std::string_view why) override;
 
   // order::OptimisticDelivery::Delegate
-  bool is_delivered(std::string_view topic, std::string_view sender, Hlc mark) override;
+  bool is_delivered(std::string_view topic, std::string_view sender, Hlc hlc) override;
   void on_tentative(const order::OptimisticDelivery::Event& event) override;
   void on_void(const order::OptimisticDelivery::Event& event) override;
 
@@ -97,14 +97,15 @@ class TotalOrder : private order::Publisher::Delegate,
   void recheck_topics_of(std::string_view name);
   void warn_of_overlap(std::string_view name);
   void check_election();
-  void doubt(Instant now);
+  void run_rechecks(Instant now);
   void read(const order::ReplyTo& from, Bytes message);
   void take_missing(const order::Events& events);
   void compare_heads(Instant now);
-  void send_heads(const order::ReplyTo& from, const order::HeadsRequest& wanted, std::size_t came);
+  void send_heads(const order::ReplyTo& from, const order::HeadsRequest& heads_request,
+                  std::size_t request_bytes);
   void refuse(const order::ReplyTo& from, Bytes message);
   void fetch_missing(Instant now);
-  void turn();
+  void poll();
 
   const Parts parts_;
   order::TokenKeys keys_;
@@ -114,7 +115,7 @@ class TotalOrder : private order::Publisher::Delegate,
   std::uint64_t last_token_ = 0;
   Sequencers sequencers_;
   FailedSequencerQuery failed_sequencer_query_;
-  order::FetchScheduler questions_;
+  order::FetchScheduler fetches_;
   order::AntiEntropy anti_entropy_;
   std::multimap<Instant, Recheck> rechecks_;
   std::map<std::string, std::string, std::less<>> asked_first_;  // sequencer, by topic

@@ -30,37 +30,37 @@ void TotalOrder::fetch_missing(Instant now) {
   const auto ask = [this](const order::HoldbackQueue::Missing& lack, std::uint32_t attempt) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    order::put_after({.topic = lack.topic, .mark = lack.after}, out);
+    order::put_after({.topic = lack.topic, .hlc = lack.after}, out);
     order::pad_to(direct_message_bytes_max, out);  // allows one full-size response
     const auto first = asked_first_.find(lack.topic);
-    parts_.notes.send(attempt == 0 && first != asked_first_.end()
-                          ? std::string_view(first->second)
-                          : sequencer_of(lack.topic, attempt),
-                      out.written());
+    parts_.dispatcher.send(attempt == 0 && first != asked_first_.end()
+                               ? std::string_view(first->second)
+                               : sequencer_of(lack.topic, attempt),
+                           out.written());
   };
-  questions_.turn(now, parts_.ordering.missing(), ask);
-  std::erase_if(asked_first_, [&](const auto& entry) { return !questions_.is_open(entry.first); });
+  fetches_.poll(now, parts_.ordering.missing(), ask);
+  std::erase_if(asked_first_, [&](const auto& entry) { return !fetches_.is_open(entry.first); });
 }
 
 // Rechecks with one sequencer at a time: a deposed sequencer that has not noticed reports no new
 // events.
-void TotalOrder::doubt(Instant now) {
+void TotalOrder::run_rechecks(Instant now) {
   while (!rechecks_.empty() && rechecks_.begin()->first <= now) {
     auto next = rechecks_.extract(rechecks_.begin());
-    Recheck& doubt = next.mapped();
-    if (questions_.is_open(doubt.topic) || asked_first_.contains(doubt.topic)) {
+    Recheck& entry = next.mapped();
+    if (fetches_.is_open(entry.topic) || asked_first_.contains(entry.topic)) {
       next.key() = now + recheck_delay;
       rechecks_.insert(std::move(next));
       continue;
     }
-    parts_.ordering.doubt(doubt.topic);
-    asked_first_.insert_or_assign(std::move(doubt.topic), std::move(doubt.sequencer));
+    parts_.ordering.recheck(entry.topic);
+    asked_first_.insert_or_assign(std::move(entry.topic), std::move(entry.sequencer));
   }
 }
 
 void TotalOrder::take_missing(const order::Events& events) {
   const std::uint64_t latest = to_number(wall_clock()) + order::head_lead_max;
-  if (!questions_.is_open(events.topic) || to_number(events.last) > latest) return;
+  if (!fetches_.is_open(events.topic) || to_number(events.last) > latest) return;
   if (events.events.empty()) parts_.ordering.begins(events.topic, events.after, events.last);
   const Hlc lost_until = order::FetchScheduler::lost_until(events, parts_.ordering.missing());
   for (const order::StampedEvent& event : events.events) {
@@ -69,21 +69,21 @@ void TotalOrder::take_missing(const order::Events& events) {
                           .payload = event.payload,
                           .stamp = event.stamp});
   }
-  if (!questions_.counts(EventLoop::now(), events, lost_until,
-                         std::bind_front(&TotalOrder::has, this)))
+  if (!fetches_.counts(EventLoop::now(), events, lost_until,
+                       std::bind_front(&TotalOrder::has, this)))
     return;
   parts_.ordering.caught_up(events.topic, lost_until, events.last);
-  questions_.answered(EventLoop::now(), events);
+  fetches_.answered(EventLoop::now(), events);
 }
 
 // Fetches first from a random sequencer of the topic: a deposed sequencer that has not noticed
 // would always report no new events.
 void TotalOrder::compare_heads(Instant now) {
   const auto heads = [this] { return parts_.ordering.heads(); };
-  for (const auto& [topic, last] : anti_entropy_.turn(now, heads)) {
+  for (const auto& [topic, last] : anti_entropy_.poll(now, heads)) {
     const std::string_view sequencer = sequencer_of(topic, static_cast<std::uint32_t>(rng_.next()));
     if (sequencer.empty() || has(topic, last)) continue;
-    parts_.ordering.heard_of(topic, last);
+    parts_.ordering.hint_head(topic, last);
     asked_first_.try_emplace(topic, sequencer);
   }
 }
@@ -97,7 +97,7 @@ void TotalOrder::send_heads(const order::ReplyTo& from, const order::HeadsReques
   const auto heads = parts_.ordering.heads();
   order::put_heads(request, sequencer_ ? sequencer_->with_journal(heads) : heads, out);
   if (!out.ok()) return;
-  parts_.notes.answer(from, out.written());
+  parts_.dispatcher.reply(from, out.written());
 }
 
 }  // namespace starling::agent

@@ -343,7 +343,7 @@ struct ExtensionShown {
     return {{"kind", "event_iwant"}, {"events", shown_ids(message.ids)}};
   }
   Json operator()(const ClockSync& message) const {
-    if (message.asks) return {{"kind", "clock_sync_request"}};
+    if (message.is_request) return {{"kind", "clock_sync_request"}};
     return {{"kind", "clock_sync"},
             {"member_time", to_number(message.members)},
             {"event_time", to_number(message.events)},
@@ -374,16 +374,17 @@ struct ExtensionShown {
     return {{"kind", "member_iwant"}, {"members", shown_members(message.ids)}};
   }
   Json operator()(const TraceResponse& message) const {
-    Json shown{
-        {"kind", "trace_response"}, {"event", shown_id(message.id)}, {"received", message.has}};
-    if (!message.has) return shown;
+    Json shown{{"kind", "trace_response"},
+               {"event", shown_id(message.id)},
+               {"received", message.received}};
+    if (!message.received) return shown;
     const DeliveryStats& stats = message.delivery_stats;
     shown.update({{"age_us", message.age},
                   {"source", static_cast<unsigned>(stats.source)},
                   {"hops", stats.hops},
                   {"copies", stats.copies},
                   {"ids", stats.ids},
-                  {"served", stats.answers},
+                  {"served", stats.served},
                   {"sent", stats.sent}});
     return shown;
   }

@@ -60,32 +60,33 @@ DnsAnswers::DnsAnswers(MembersMirror& members, const ServiceIndex& services, Opt
       capitals_(members),
       rng_(options_.seed) {}
 
-std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Asker& asker) {
+std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Requester& requester) {
   const auto question = read_dns_question(packet);
   if (!question) return {};
   const std::size_t asked_for =
       std::max(plain_bytes_max, std::size_t{question->answer_bytes_max.value_or(0)});
-  DnsAnswer answer(*question, asker.stream ? asker.bytes_max : std::min(asker.bytes_max, asked_for),
-                   options_.ttl_seconds);
+  DnsAnswer answer(
+      *question, requester.stream ? requester.bytes_max : std::min(requester.bytes_max, asked_for),
+      options_.ttl_seconds);
   if (question->outcome != DnsOutcome::fine) return std::move(answer).finish();
   const std::string name = to_lower(question->name);
   const bool all = name == options_.domain;
   const auto inside = all ? std::optional<std::string_view>("") : before(name, options_.domain);
   if (!inside || (question->of_class != dns_class_in && question->of_class != any_class)) {
     answer.set(DnsOutcome::refused);
-  } else if (asker.refer_to_stream) {
+  } else if (requester.refer_to_stream) {
     answer.truncate();
   } else if (all && question->type == DnsType::soa) {
     answer.add_authority(options_.domain, true);
   } else {
-    answer.set(fill(*inside, *question, asker, answer));
+    answer.set(fill(*inside, *question, requester, answer));
     if (answer.empty()) answer.add_authority(options_.domain, false);
   }
   return std::move(answer).finish();
 }
 
-DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question, const Asker& asker,
-                            DnsAnswer& answer) {
+DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question,
+                            const Requester& requester, DnsAnswer& answer) {
   // Resolvers with QNAME minimization ask for these parent names first, so they must exist.
   for (const std::string_view part :
        {"", "service", "node", "addr", "_tcp.service", "_udp.service"}) {
@@ -95,10 +96,10 @@ DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question, 
     for (const std::string_view protocol : {"_tcp", "_udp"}) {
       const auto of_protocol = before(*word, protocol);
       if (of_protocol && of_protocol->starts_with('_')) {
-        return service(of_protocol->substr(1), question, asker, answer);
+        return service(of_protocol->substr(1), question, requester, answer);
       }
     }
-    return service(*word, question, asker, answer);
+    return service(*word, question, requester, answer);
   }
   if (const auto word = before(name, "node")) return node(*word, question, answer);
   const auto word = before(name, "addr");
@@ -122,7 +123,7 @@ DnsOutcome DnsAnswers::node(std::string_view name, const DnsQuestion& question,
 }
 
 DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& question,
-                               const Asker& asker, DnsAnswer& answer) {
+                               const Requester& requester, DnsAnswer& answer) {
   const ServiceIndex::Service* const service = services_.find(name);
   if (service == nullptr) return DnsOutcome::no_such_name;
   const bool is_srv = question.type == DnsType::srv;
@@ -139,7 +140,7 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
   // Pick twice as many as fit, because some may be of the other address family.
   const std::size_t candidates_max = 2 * (space / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
   const std::string asked =
-      fmt::format("{} {} {}", options_.own_name, address_label(asker.address), service->name);
+      fmt::format("{} {} {}", options_.own_name, address_label(requester.address), service->name);
   const std::vector<RowSet::Row> rows =
       service->up.choose(candidates_max, hash_bytes(as_bytes(asked), 0));
   bool all = rows.size() == service->up.size();
@@ -160,7 +161,7 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
     chosen.push_back(endpoint);
   }
   // a TCP client has no larger transport to retry with
-  if (!all && !asker.stream) answer.truncate();
+  if (!all && !requester.stream) answer.truncate();
   std::ranges::sort(chosen);
   chosen.erase(std::ranges::unique(chosen).begin(), chosen.end());
   rng_.shuffle(std::span(chosen));

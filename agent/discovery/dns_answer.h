@@ -32,7 +32,7 @@ class DnsAnswers {
     std::string own_name;
     std::uint64_t seed = 0;
   };
-  struct Asker {
+  struct Requester {
     IpAddress address;
     // Answer size limit. UDP answers are also limited to the EDNS size, or 512 bytes.
     std::size_t bytes_max = 65'535;
@@ -45,14 +45,14 @@ class DnsAnswers {
   DnsAnswers(MembersMirror& members, const ServiceIndex& services, Options options);
 
   // Returns an empty vector if no answer should be sent.
-  std::vector<std::byte> answer(Bytes packet, const Asker& asker);
+  std::vector<std::byte> answer(Bytes packet, const Requester& requester);
 
  private:
   // Each returns whether the name exists, and adds its records. `name` is the lower-case part
   // before the domain.
-  DnsOutcome fill(std::string_view name, const DnsQuestion& question, const Asker& asker,
+  DnsOutcome fill(std::string_view name, const DnsQuestion& question, const Requester& requester,
                   DnsAnswer& answer);
-  DnsOutcome service(std::string_view name, const DnsQuestion& question, const Asker& asker,
+  DnsOutcome service(std::string_view name, const DnsQuestion& question, const Requester& requester,
                      DnsAnswer& answer);
   DnsOutcome node(std::string_view name, const DnsQuestion& question, DnsAnswer& answer) const;
 

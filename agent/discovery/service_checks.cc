@@ -111,7 +111,7 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
         // A check that fails from the start causes no state change, so log it here.
         if (!up && !first.healthy) {
           loop_.post([&log = log_, service, text = first.text] {
-            log.told("service-check").warn("agent: Service {} is not up yet: {}", service, text);
+            log.routine("service-check").warn("agent: Service {} is not up yet: {}", service, text);
           });
         }
         on_answer(service, first);
@@ -141,7 +141,7 @@ void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer&
 }
 
 void ServiceChecks::on_change(const ServiceSpec& service, bool up, const std::string& text) {
-  log_.told("service-check")
+  log_.routine("service-check")
       .info("agent: Service {} is {}: {}", service.name, up ? "up" : "down", text);
   Verdict& verdict = services_.at(service.name);
   verdict.up = up;
@@ -160,7 +160,7 @@ void ServiceChecks::on_tags_changed(const Tags& tags) {
       const bool drained = !value.empty() && value != service_value(verdict.service, false);
       if (drained && verdict.up) verdict.pending = false;
     } else if (!verdict.up) {
-      log_.told("service-check")
+      log_.routine("service-check")
           .warn("agent: Service {} stays down: health check is failing", name);
       put_back.push_back(name);
     }

@@ -103,7 +103,7 @@ void DelayedEvents::deliver_due() {
       const auto wait = waits_.find({.name = due_.begin()->name, .rule = first.rule});
       MemberInfo member = std::move(wait->second.member);
       end(wait);
-      if (callbacks_.is_still(first.rule.change, member.name)) {
+      if (callbacks_.still_applies(first.rule.change, member.name)) {
         event.members.push_back(std::move(member));
       } else {
         begin(first.rule, now + recheck_interval, std::move(member));

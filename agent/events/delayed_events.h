@@ -28,7 +28,7 @@ class DelayedEvents {
  public:
   struct Callbacks {
     // Returns whether the member is still in the state that `change` put it in.
-    std::function<bool(MemberEventKind change, std::string_view name)> is_still;
+    std::function<bool(MemberEventKind change, std::string_view name)> still_applies;
     // Delivers a due event to the handlers whose delay equals HandlerEvent::delay.
     std::function<void(HandlerEvent event)> on_due;
   };

@@ -93,16 +93,16 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("SERF_QUERY_NAME=" + event.name);
     variables.push_back("SERF_QUERY_LTIME=" + time);
   }
-  if (event.place) {
-    variables.push_back("STARLING_TOPIC=" + event.place->topic);
-    variables.push_back("STARLING_ORDER=" + event.place->order);
-    variables.push_back("STARLING_SENDER=" + event.place->sender);
-    variables.push_back("STARLING_ID=" + std::to_string(event.place->id));
-    if (event.place->early != 0) {
-      variables.push_back("STARLING_TENTATIVE_ID=" + std::to_string(event.place->early));
+  if (event.position) {
+    variables.push_back("STARLING_TOPIC=" + event.position->topic);
+    variables.push_back("STARLING_ORDER=" + event.position->order);
+    variables.push_back("STARLING_SENDER=" + event.position->sender);
+    variables.push_back("STARLING_ID=" + std::to_string(event.position->id));
+    if (event.position->tentative_id != 0) {
+      variables.push_back("STARLING_TENTATIVE_ID=" + std::to_string(event.position->tentative_id));
     }
     if (event.kind == HandlerEvent::Kind::gap) {
-      variables.push_back("STARLING_AFTER=" + std::to_string(event.place->after));
+      variables.push_back("STARLING_AFTER=" + std::to_string(event.position->after));
     }
   }
   return variables;

@@ -27,9 +27,9 @@ struct EventPosition {
   std::string order;   // "fifo" and so on
   std::string sender;  // member name
   std::uint64_t id = 0;
-  std::uint64_t after = 0;  // gap only: the last id before the gap, or 0
-  std::uint64_t early = 0;  // the event's tentative id, or 0 if it never was tentative
-  bool late = false;        // time order only: a later event was delivered first
+  std::uint64_t after = 0;         // gap only: the last id before the gap, or 0
+  std::uint64_t tentative_id = 0;  // the event's tentative id, or 0 if it never was tentative
+  bool late = false;               // time order only: a later event was delivered first
   // Already delivered as an unordered event; only topic subscribers receive it again.
   bool already_delivered = false;
   bool verified = false;  // the sequencer's token was verified
@@ -54,7 +54,7 @@ struct HandlerEvent {
   std::string payload;
 
   // set for ordered user events, gaps, and tentative and void events
-  std::optional<EventPosition> place;
+  std::optional<EventPosition> position;
 
   // query: the agent's id for responding, and the response deadline
   std::uint64_t query = 0;

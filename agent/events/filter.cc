@@ -47,10 +47,10 @@ bool EventFilter::valid() const {
 bool EventFilter::matches(const HandlerEvent& event) const {
   if (delay != event.delay) return false;
   if (kind == "ordered" || kind == "optimistic") {
-    return event.place && event.is_optimistic() == (kind == "optimistic") &&
-           (name.empty() || name == event.place->topic);
+    return event.position && event.is_optimistic() == (kind == "optimistic") &&
+           (name.empty() || name == event.position->topic);
   }
-  if (event.is_optimistic() || (event.place && event.place->already_delivered)) return false;
+  if (event.is_optimistic() || (event.position && event.position->already_delivered)) return false;
   if (event.kind == HandlerEvent::Kind::gap) return false;
   if (kind == "*") return true;
   const bool named = event.kind != HandlerEvent::Kind::member;

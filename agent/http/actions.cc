@@ -192,7 +192,7 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
     lines->add(text + "}");
   };
   callbacks.on_done = [=] { lines->end(); };
-  const QueryTicket ticket = parts.backend.ask(
+  const QueryTicket ticket = parts.backend.send_query(
       query, std::move(callbacks), [parts, lines, done](const std::string& error) {
         if (!error.empty()) return done(command_failure(error));
         done({.type = "application/x-ndjson", .rest = std::make_unique<QueryBody>(parts, lines)});

@@ -34,7 +34,7 @@ class MemberCursor {
   std::uint32_t row() const { return walk_.row(); }
   // Applies the filter to one member, for change notifications.
   bool accepts(const MemberView& member) {
-    filter_.go_on();
+    filter_.clear_cache();
     return filter_.matches(member);
   }
 
@@ -49,13 +49,13 @@ class MemberCursor {
 
 template <class Visit>
 bool MemberCursor::visit_batch(Visit&& visit) {
-  filter_.go_on();
+  filter_.clear_cache();
   const Instant until = EventLoop::now() + batch_time;
-  bool go_on = true;
-  for (std::size_t rows = 0; rows < batch_rows && go_on; ++rows) {
+  bool keep_going = true;
+  for (std::size_t rows = 0; rows < batch_rows && keep_going; ++rows) {
     if (rows > 0 && EventLoop::now() > until) break;  // one match may take milliseconds
     const auto visit_if_matching = [&](const MemberView& member) {
-      if (filter_.matches(member)) go_on = visit(member);
+      if (filter_.matches(member)) keep_going = visit(member);
     };
     if (!members_->visit_more(walk_, 1, visit_if_matching)) return false;
   }

@@ -67,7 +67,7 @@ void Propagation::measure() {
   callbacks.on_done = [results = results_, pending] {
     results->missed += std::exchange(*pending, 0);
   };
-  backend_.ask(query, std::move(callbacks), [](const std::string&) {});
+  backend_.send_query(query, std::move(callbacks), [](const std::string&) {});
 }
 
 std::string Propagation::metrics() const {

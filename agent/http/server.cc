@@ -360,7 +360,7 @@ void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
     throttle_.right(exchange.from);
     handle(exchange);
   };
-  const Duration wait = throttle_.came(exchange.from, EventLoop::now());
+  const Duration wait = throttle_.record_attempt(exchange.from, EventLoop::now());
   if (wait == Duration::zero()) return compare();
   // The reference stays valid: on_completed() cancels this timer before it destroys the exchange.
   exchange.token_timer = loop_.after(wait, compare);

@@ -163,14 +163,14 @@ std::string event_line(const HandlerEvent& event) {
   append_json(line, event.name);
   line += fmt::format(", \"time\": {}, \"payload\": ", to_number(event.time));
   append_json(line, event.payload);
-  if (event.place) {
+  if (event.position) {
     line += ", \"topic\": ";
-    append_json(line, event.place->topic);
+    append_json(line, event.position->topic);
     line += ", \"order\": ";
-    append_json(line, event.place->order);
+    append_json(line, event.position->order);
     line += ", \"sender\": ";
-    append_json(line, event.place->sender);
-    line += fmt::format(", \"id\": {}", event.place->id);
+    append_json(line, event.position->sender);
+    line += fmt::format(", \"id\": {}", event.position->id);
   }
   return line + '}';
 }
@@ -179,7 +179,7 @@ EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,
                                      HandlerEvent::Kind kind, std::string_view name) {
   return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<LiveTopic>(events.add([&out, kind, name](const HandlerEvent& event) {
-      if (event.place && event.place->already_delivered)
+      if (event.position && event.position->already_delivered)
         return;  // already sent, before its position was known
       if (event.kind == kind && out.open()) out.send(name, event_line(event));
     }));

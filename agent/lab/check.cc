@@ -205,13 +205,13 @@ std::vector<Comparison> compare_with_theory(std::span<const Series> model) {
       all.back().expected = expected.value;
       continue;
     }
-    const auto lives = [](const RunStats& run) { return run.missed() < 1 - died_out; };
+    const auto has_result = [](const RunStats& run) { return run.missed() < 1 - died_out; };
     const Mean missed = mean_over(series, [&](const RunStats& run) {
-      return lives(run) ? std::optional(run.missed()) : std::nullopt;
+      return has_result(run) ? std::optional(run.missed()) : std::nullopt;
     });
     const Mean expected = mean_over(series, [&](const RunStats& run) {
-      return lives(run) ? std::optional(sim::lab::missed_share(run.pushed, experiment.loss))
-                        : std::nullopt;
+      return has_result(run) ? std::optional(sim::lab::missed_share(run.pushed, experiment.loss))
+                             : std::nullopt;
     });
     if (missed.value * experiment.members < missed_to_count) continue;
     all.push_back(about(experiment, Measure::missed));

@@ -10,7 +10,7 @@ namespace starling::agent::lab {
 
 class Colorizer {
  public:
-  explicit Colorizer(bool colored) : coloured_(colored) {}
+  explicit Colorizer(bool colored) : colored_(colored) {}
   std::string gray(std::string_view text) const { return paint("90", text); }
   std::string bold(std::string_view text) const { return paint("1", text); }
   std::string green(std::string_view text) const { return paint("32", text); }
@@ -19,9 +19,9 @@ class Colorizer {
 
  private:
   std::string paint(std::string_view code, std::string_view text) const {
-    return coloured_ ? fmt::format("\x1b[{}m{}\x1b[0m", code, text) : std::string(text);
+    return colored_ ? fmt::format("\x1b[{}m{}\x1b[0m", code, text) : std::string(text);
   }
-  bool coloured_;
+  bool colored_;
 };
 
 }  // namespace starling::agent::lab

@@ -94,7 +94,7 @@ class Log {
   // Use these for every line that a peer or client can trigger: the first for rejected input and
   // errors, the second for valid input. `kind` must be a constant, never external text.
   Limited refused(std::string_view kind) { return limited(kind, LogLimiter::refused_lines_max); }
-  Limited told(std::string_view kind) { return limited(kind, LogLimiter::routine_lines_max); }
+  Limited routine(std::string_view kind) { return limited(kind, LogLimiter::routine_lines_max); }
   Limited limited(std::string_view kind, unsigned lines_per_second);
   // `limiter` must outlive its use. Without a limiter, no line is suppressed.
   void limit_by(LogLimiter* limiter) { limiter_ = limiter; }

@@ -71,7 +71,7 @@ void EventLoop::run_timers() {
   }
 }
 
-void EventLoop::turn(Duration at_most) {
+void EventLoop::run_once(Duration at_most) {
   if (!timers_.empty()) {
     at_most = std::clamp(timers_.begin()->first.first - now(), Duration::zero(), at_most);
   }
@@ -100,7 +100,7 @@ void EventLoop::turn(Duration at_most) {
 
 void EventLoop::run() {
   constexpr Duration longest = std::chrono::minutes(1);
-  while (!stopped_) turn(longest);
+  while (!stopped_) run_once(longest);
 }
 
 }  // namespace starling::agent

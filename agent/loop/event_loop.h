@@ -47,7 +47,7 @@ class EventLoop {
   void run();
   void stop() { stopped_ = true; }
   // Runs one iteration: waits for up to `at_most`, then runs the ready callbacks and due timers.
-  void turn(Duration at_most);
+  void run_once(Duration at_most);
 
   static Instant now();
 

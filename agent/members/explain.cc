@@ -102,13 +102,13 @@ Tags detection_section(const Explanation& explanation, const std::vector<std::st
                {"dry_run", bool_text(explanation.detect.dry_run)},
                {"observers", fmt::format("{}", fmt::join(observers, ", "))}};
   if (!explanation.observed) return section;
-  if (explanation.answered != Instant{}) {
-    section["last_ack_ago_s"] = age_text(explanation.now, explanation.answered);
+  if (explanation.last_ack != Instant{}) {
+    section["last_ack_ago_s"] = age_text(explanation.now, explanation.last_ack);
     section["round_trip_ms"] = milliseconds_text(explanation.round_trip);
     section["longest_heartbeat_gap_ms"] = milliseconds_text(explanation.longest_heartbeat_gap);
   }
-  if (explanation.verdict != Instant{}) {
-    section["decided_ago_s"] = age_text(explanation.now, explanation.verdict);
+  if (explanation.decided_at != Instant{}) {
+    section["decided_ago_s"] = age_text(explanation.now, explanation.decided_at);
     section["voters_asked"] = std::to_string(explanation.voters);
     section["voters_responded"] = std::to_string(explanation.voters_responded);
   }

@@ -23,7 +23,7 @@ class MemberFilter {
   // Caches the result for each tag set by the address of its bytes.
   bool matches(const MemberView& member);
   // Clears the tag cache. Call it whenever members may have changed since the last match.
-  void go_on() { cache_.fill({}); }
+  void clear_cache() { cache_.fill({}); }
 
  private:
   struct CachedMatch {

@@ -28,8 +28,8 @@ struct PublishRequest {
   std::string order;   // "fifo", "causal", "time" or "total"
   std::string gossip;  // as EventRequest::gossip
   std::int64_t timeout_ns = 0;
-  bool fallback = false;  // fall back to FIFO order if no sequencer responds
-  bool early = false;     // total order: deliver as tentative until the event is sequenced
+  bool fallback = false;    // fall back to FIFO order if no sequencer responds
+  bool optimistic = false;  // total order: deliver as tentative until the event is sequenced
 };
 struct Published {
   std::uint64_t id = 0;
@@ -40,7 +40,7 @@ struct FollowRequest {
   static constexpr std::uint64_t all = 1;
   std::string topic;        // empty: all
   std::uint64_t after = 0;  // first replay retained events after this id; 0: no replay
-  bool early = false;       // include tentative and void events
+  bool optimistic = false;  // include tentative and void events
 };
 struct TopicsRequest {
   std::optional<std::string> skip;  // a topic that should skip the events it is waiting for
@@ -109,14 +109,14 @@ struct TraceEventRequest {
 
 // How one member received and forwarded an event. Counts saturate at 255.
 struct MemberDelivery {
-  std::string member;  // empty if no known member has the responding address
-  bool has = false;    // whether the event was received; if not, the other fields are unset
+  std::string member;     // empty if no known member has the responding address
+  bool received = false;  // whether the event was received; if not, the other fields are unset
   std::int64_t age_us = 0;
   std::uint64_t within_us = 0;  // uncertainty of the age
   std::string source;           // how it arrived: sent locally, pushed, requested, or by push/pull
   std::uint8_t hops = 0, copies = 0, ids = 0;
-  std::uint8_t answers = 0;  // times the member sent the event on request
-  std::uint8_t sent = 0;     // unsolicited messages sent about the event
+  std::uint8_t served = 0;  // times the member sent the event on request
+  std::uint8_t sent = 0;    // unsolicited messages sent about the event
 };
 struct TracedEvent {
   std::string name;

@@ -12,7 +12,7 @@ bool same_token(std::string_view presented, std::string_view expected) {
   return difference == 0;
 }
 
-Duration AuthThrottle::came(const IpAddress& from, Instant now) {
+Duration AuthThrottle::record_attempt(const IpAddress& from, Instant now) {
   const IpAddress key = source_of(from);
   if (sources_.size() >= sources_max && !sources_.contains(key)) evict(now);
   Source& source =

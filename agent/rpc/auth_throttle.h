@@ -36,7 +36,7 @@ class AuthThrottle {
 
   // Records an attempt and returns the delay before its token may be compared. The attempt counts
   // as a failure until record_success().
-  Duration came(const IpAddress& from, Instant now);
+  Duration record_attempt(const IpAddress& from, Instant now);
   // Records that the token was correct.
   void right(const IpAddress& from);
 

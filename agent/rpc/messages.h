@@ -65,16 +65,17 @@ inline constexpr auto form_of<EventRequest> = form(
     field("Gossip", &EventRequest::gossip, LeftOutWhenEmpty{}));
 
 template <>
-inline constexpr auto form_of<PublishRequest> =
-    form("publish", field("Name", &PublishRequest::name),
-         field("Payload", &PublishRequest::payload, AsBytes{}),
-         field("Topic", &PublishRequest::topic), field("Order", &PublishRequest::order),
-         field("Gossip", &PublishRequest::gossip), field("Timeout", &PublishRequest::timeout_ns),
-         field("Fallback", &PublishRequest::fallback), field("Optimistic", &PublishRequest::early));
+inline constexpr auto form_of<PublishRequest> = form(
+    "publish", field("Name", &PublishRequest::name),
+    field("Payload", &PublishRequest::payload, AsBytes{}), field("Topic", &PublishRequest::topic),
+    field("Order", &PublishRequest::order), field("Gossip", &PublishRequest::gossip),
+    field("Timeout", &PublishRequest::timeout_ns), field("Fallback", &PublishRequest::fallback),
+    field("Optimistic", &PublishRequest::optimistic));
 template <>
 inline constexpr auto form_of<FollowRequest> = form("follow", field("Topic", &FollowRequest::topic),
                                                     field("After", &FollowRequest::after),
-                                                    field("Optimistic", &FollowRequest::early));
+                                                    field("Optimistic",
+                                                          &FollowRequest::optimistic));
 template <>
 inline constexpr auto form_of<TopicsRequest> = form("topics", field("Skip", &TopicsRequest::skip));
 
@@ -259,11 +260,11 @@ inline constexpr auto form_of<KeyOutcome> = form("key outcome",
 template <>
 inline constexpr auto form_of<MemberDelivery> =
     form("member delivery", field("Member", &MemberDelivery::member),
-         field("Received", &MemberDelivery::has), field("AgeUs", &MemberDelivery::age_us),
+         field("Received", &MemberDelivery::received), field("AgeUs", &MemberDelivery::age_us),
          field("UncertaintyUs", &MemberDelivery::within_us),
          field("Source", &MemberDelivery::source), field("Hops", &MemberDelivery::hops),
          field("Copies", &MemberDelivery::copies), field("Ids", &MemberDelivery::ids),
-         field("Served", &MemberDelivery::answers), field("Sent", &MemberDelivery::sent));
+         field("Served", &MemberDelivery::served), field("Sent", &MemberDelivery::sent));
 template <>
 inline constexpr auto form_of<TracedEvent> = form("traced event", field("Name", &TracedEvent::name),
                                                   field("LTime", &TracedEvent::time),
@@ -326,7 +327,7 @@ inline constexpr auto form_of<UserEventRecord> = form(
 // A record of `ordered` streams and of `follow`.
 struct OrderedEventRecord {
   std::string topic, order, sender;
-  std::uint64_t id = 0, early = 0, time = 0;
+  std::uint64_t id = 0, tentative_id = 0, time = 0;
   std::string name, payload;
   bool verified = false, late = false;
 };
@@ -335,7 +336,7 @@ inline constexpr auto form_of<OrderedEventRecord> = form(
     "ordered event", field("Event", AlwaysText{"ordered"}),
     field("Topic", &OrderedEventRecord::topic), field("Order", &OrderedEventRecord::order),
     field("Sender", &OrderedEventRecord::sender), field("Id", &OrderedEventRecord::id),
-    field("TentativeId", &OrderedEventRecord::early, LeftOutWhenZero{}),
+    field("TentativeId", &OrderedEventRecord::tentative_id, LeftOutWhenZero{}),
     field("LTime", &OrderedEventRecord::time), field("Name", &OrderedEventRecord::name),
     field("Payload", &OrderedEventRecord::payload, AsBytes{}),
     field("Verified", &OrderedEventRecord::verified), field("Late", &OrderedEventRecord::late));

@@ -75,7 +75,7 @@ void RpcServer::on_accept(RpcListenSocket::Connection connection) {
 
 TokenThrottle RpcServer::throttle_for(int descriptor, const IpAddress& from) {
   const auto hold = [this, descriptor, from](std::function<void()> compare) {
-    const Duration wait = throttle_.came(from, EventLoop::now());
+    const Duration wait = throttle_.record_attempt(from, EventLoop::now());
     if (wait == Duration::zero()) return compare();
     // If the client disconnects first, drop() cancels the timer and the token is never compared.
     clients_.at(descriptor).token_timer =
@@ -147,7 +147,7 @@ void RpcServer::on_ready(int descriptor, short events) {
   bool alive = !readable || read_from(client);
   // Detects a closed connection even while a request is pending.
   if (!readable && (events & (POLLHUP | POLLERR)) != 0) alive = false;
-  client.session->go_on();
+  client.session->continue_work();
   if (alive) alive = write_to(client, sends_per_poll);
   record_progress(client, EventLoop::now());
   if (!alive || (client.session->closing() && client.session->output().empty())) {

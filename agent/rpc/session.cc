@@ -296,17 +296,17 @@ void RpcSession::members_filtered(const MembersFilteredRequest& request) {
   // Shared, because std::function must be copyable.
   const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
   respond_with_members([shared](const MemberView& member) { return shared->matches(member); },
-                       [shared] { shared->go_on(); });
+                       [shared] { shared->clear_cache(); });
 }
 
 void RpcSession::respond_with_members(MemberSelector selector, std::function<void()> next_batch) {
   listing_ = backend_.members().list();
   selector_ = std::move(selector);
   next_batch_ = std::move(next_batch);
-  go_on();
+  continue_work();
 }
 
-void RpcSession::go_on() {
+void RpcSession::continue_work() {
   if (closing_) selector_ = nullptr;
   if (std::exchange(requests_wait_, false)) process();
   if (!selector_) return;
@@ -356,7 +356,7 @@ void RpcSession::join(const JoinRequest& request) {
 }
 
 void RpcSession::leave() {
-  backend_.log().told("leave").info("agent.ipc: Graceful leave triggered");
+  backend_.log().routine("leave").info("agent.ipc: Graceful leave triggered");
   backend_.leave(begin());
 }
 
@@ -390,7 +390,7 @@ void RpcSession::stream(const StreamRequest& request) {
 void RpcSession::follow(const FollowRequest& request) {
   const std::uint64_t stream = header_.sequence;
   std::vector<EventFilter> filters{{"ordered", request.topic}};
-  if (request.early) filters.push_back({"optimistic", request.topic});
+  if (request.optimistic) filters.push_back({"optimistic", request.topic});
   const std::string_view open_error = streams_.open(stream, std::move(filters));
   respond(open_error);
   if (!open_error.empty()) return;
@@ -439,7 +439,7 @@ void RpcSession::query(const QueryRequest& request) {
     record({.from = {}, .payload = {}, .type = "done"});
   };
   queries_.emplace(number, QueryTicket{});
-  const QueryTicket ticket = backend_.ask(
+  const QueryTicket ticket = backend_.send_query(
       request, std::move(callbacks), later([number](RpcSession& session, const std::string& error) {
         if (!error.empty()) session.queries_.erase(number);
         session.respond(error);

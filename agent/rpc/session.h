@@ -8,8 +8,8 @@
 //
 // Member lists are encoded while they are sent. The members mirror pins the selected rows (4 bytes
 // each), and the session encodes more of them as output drains. Selection also runs in batches:
-// unfinished() is true until go_on() has run the last one. Stream and monitor records are held back
-// until the list is complete.
+// unfinished() is true until continue_work() has run the last one. Stream and monitor records are
+// held back until the list is complete.
 //
 // Bounds: a request has at most RpcAccess::request_bytes_max bytes and msgpack_nesting_max levels.
 // While output_bytes_max bytes are pending, records are dropped and no further requests are read. A
@@ -86,10 +86,10 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   std::string_view output() const { return std::string_view(output_).substr(output_sent_); }
   void sent(std::size_t bytes);
 
-  // Whether member selection or buffered requests are unfinished. go_on() continues for a few
-  // milliseconds; the server calls it whenever the socket is writable.
+  // Whether member selection or buffered requests are unfinished. continue_work() continues for a
+  // few milliseconds; the server calls it whenever the socket is writable.
   bool unfinished() const { return selector_ != nullptr || requests_wait_; }
-  void go_on();
+  void continue_work();
 
   // Whether reading should pause: a request is pending, a list is being sent, or the output is
   // full.

@@ -77,33 +77,33 @@ void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coal
 }
 
 void RpcStreams::show_ordered(std::uint64_t stream, const HandlerEvent& event) {
-  const EventPosition& place = *event.place;
+  const EventPosition& position = *event.position;
   has_gaps_ |= !add_record_(stream, [&](std::string& out) {
     if (event.kind == HandlerEvent::Kind::gap) {
-      return append(out, GapRecord{.topic = place.topic,
-                                   .order = place.order,
-                                   .sender = place.sender,
-                                   .after = place.after,
-                                   .before = place.id});
+      return append(out, GapRecord{.topic = position.topic,
+                                   .order = position.order,
+                                   .sender = position.sender,
+                                   .after = position.after,
+                                   .before = position.id});
     }
     if (event.is_optimistic()) {
       return append(out, OptimisticEventRecord{.event = std::string(event.kind_text()),
-                                               .topic = place.topic,
-                                               .sender = place.sender,
-                                               .id = place.id,
+                                               .topic = position.topic,
+                                               .sender = position.sender,
+                                               .id = position.id,
                                                .name = event.name,
                                                .payload = event.payload});
     }
-    append(out, OrderedEventRecord{.topic = place.topic,
-                                   .order = place.order,
-                                   .sender = place.sender,
-                                   .id = place.id,
-                                   .early = place.early,
+    append(out, OrderedEventRecord{.topic = position.topic,
+                                   .order = position.order,
+                                   .sender = position.sender,
+                                   .id = position.id,
+                                   .tentative_id = position.tentative_id,
                                    .time = to_number(event.time),
                                    .name = event.name,
                                    .payload = event.payload,
-                                   .verified = place.verified,
-                                   .late = place.late});
+                                   .verified = position.verified,
+                                   .late = position.late});
   });
 }
 

@@ -45,7 +45,7 @@ void SnapshotRejoin::advance() {
     nodes_.pop_back();
     endpoint = endpoint_from(node.address);
     if (!endpoint) {
-      log_.told("rejoin-address")
+      log_.routine("rejoin-address")
           .warn("serf: Cannot re-join {}: invalid address: {}", node.name, node.address);
     }
   }

@@ -18,7 +18,7 @@ constexpr Duration line_interval = std::chrono::seconds(5);
 // The page's colors. Numbers are plain, labels are gray, and only status is colored.
 class Palette {
  public:
-  explicit Palette(bool colored) : coloured_(colored) {}
+  explicit Palette(bool colored) : colored_(colored) {}
   std::string gray(std::string_view text) const { return paint("90", text); }
   std::string bold(std::string_view text) const { return paint("1", text); }
   std::string good(std::string_view text) const { return paint("32", text); }
@@ -27,10 +27,10 @@ class Palette {
 
  private:
   std::string paint(std::string_view code, std::string_view text) const {
-    if (!coloured_) return std::string(text);
+    if (!colored_) return std::string(text);
     return fmt::format("\x1b[{}m{}\x1b[0m", code, text);
   }
-  bool coloured_;
+  bool colored_;
 };
 
 std::string clock_text(Duration time) {

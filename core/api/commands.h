@@ -149,7 +149,7 @@ struct Acknowledge {
 // Ends a query early, for example because all members have responded. Its events::QueryDone follows
 // within 200 ms. Succeeds even if the query is not open.
 struct EndQuery {
-  std::uint64_t asked_by = 0;  // request id of the commands::Query
+  std::uint64_t query_request_id = 0;  // request id of the commands::Query
 };
 
 // Traces how the newest user event named `name` spread. Produces one events::DeliveryReport for
@@ -171,8 +171,8 @@ inline constexpr std::uint32_t delivery_reports_max = 250;
 struct DirectMessage {
   std::string_view to;
   Endpoint at;
-  SyncCookie shown{};  // events::DirectMessage::cookie from the recipient, if known
-  Bytes content;       // at most direct_message_bytes_max bytes
+  SyncCookie echoed_cookie{};  // events::DirectMessage::cookie from the recipient, if known
+  Bytes content;               // at most direct_message_bytes_max bytes
   static constexpr auto views = std::tuple(&DirectMessage::to, &DirectMessage::content);
 };
 

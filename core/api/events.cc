@@ -10,7 +10,7 @@ bool EventWriter::send_record(Bytes record) {
   return written;
 }
 
-bool EventWriter::roomy() const {
+bool EventWriter::has_headroom() const {
   return ring_.space() > ring_.record_bytes_max() / 2;
 }
 

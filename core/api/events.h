@@ -145,7 +145,7 @@ struct Query {
   std::uint32_t id = 0;     // random id chosen by the originator
   std::uint32_t flags = 0;  // starling::Query::flag_*
   Instant deadline{};       // responses are rejected after this time
-  Endpoint asker;           // destination of acks and responses
+  Endpoint requester;       // destination of acks and responses
   std::string_view from;    // name of the originating member
   std::string_view name;
   Bytes payload;
@@ -221,10 +221,10 @@ struct Trace {
 // How one node received a user event. Produced by commands::TraceEvent.
 struct DeliveryReport {
   std::uint64_t request_id = 0;
-  Endpoint at;        // the reporting node; no address for this node
-  bool has = false;   // the node has the event; if false, the fields below are unset
-  Instant came{};     // arrival time, on this node's clock
-  Duration within{};  // maximum error of the arrival time
+  Endpoint at;             // the reporting node; no address for this node
+  bool received = false;   // the node has the event; if false, the fields below are unset
+  Instant received_at{};   // arrival time, on this node's clock
+  Duration uncertainty{};  // maximum error of the arrival time
   DeliveryStats delivery_stats;
   // The remaining fields are set only in this node's own report.
   LamportTime time{};
@@ -279,7 +279,7 @@ class EventWriter {
   bool take_sent() { return std::exchange(sent_, false); }
   // Returns true while about a quarter of the ring is free. Traces stop below that level, which
   // reserves the rest for member events.
-  bool roomy() const;
+  bool has_headroom() const;
   // Returns true while at least half of the ring is free.
   bool half_free() const { return ring_.space() == ring_.record_bytes_max(); }
 

@@ -50,9 +50,9 @@ struct Explanation {
   // (core/swim/heartbeat_table.h).
   DetectTime detect;
   bool observed = false;  // this node sends it heartbeats; the fields below are valid
-  Instant answered{};     // time of the last heartbeat ack
+  Instant last_ack{};     // time of the last heartbeat ack
   Duration round_trip{}, longest_heartbeat_gap{};  // smoothed RTT, and the longest heartbeat gap
-  Instant verdict{};  // when the heartbeat failure was decided; zero if there is none
+  Instant decided_at{};  // when the heartbeat failure was decided; zero if there is none
   std::uint32_t voters = 0, voters_responded = 0;  // of the quorum probe behind that decision
 
   // Hosted members only: the Lifeguard health score and the progress of a graceful leave.

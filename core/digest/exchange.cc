@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <bit>
 
-#include "core/digest/answer.h"
-#include "core/digest/cell_sender.h"
+#include "core/digest/coded_symbol_sender.h"
+#include "core/digest/responder.h"
 
 namespace starling {
 
@@ -83,7 +83,7 @@ void Exchange::on_time(Instant now, RecordSource& source) {
   if (phase_ == Phase::streaming) {
     if (!stream_.on_time(now, header(), out)) end(ExchangeEnd::silent);
   } else if (now >= due_) {
-    if (++retry_count_ >= options_.asks_max) return end(ExchangeEnd::silent);
+    if (++retry_count_ >= options_.attempts_max) return end(ExchangeEnd::silent);
     due_ = now + options_.response_timeout;
     ++outcome_.retries;
     send_pending_request(out);
@@ -424,7 +424,7 @@ void Exchange::stream(Instant now, SyncOutbox& out) {
   found_ = UINT32_MAX - 1;
   phase_ = Phase::streaming;
   const RangeStream::RetryPolicy policy{.response_timeout = options_.response_timeout,
-                                        .asks_max = options_.asks_max};
+                                        .attempts_max = options_.attempts_max};
   stream_.begin(now, policy, std::max(opened_.count, peer_root_.count), header(), out);
   if (stream_.done()) after_stream(now, out);
 }

@@ -1,8 +1,8 @@
 // Exchange: reconciles two member tables with traffic proportional to their difference.
 //
 // This is anti-entropy (Demers et al. 1987) using a rateless IBLT (Yang, Gilad, Alizadeh 2024).
-// Exchange is the initiator and holds all state; the responder is stateless (answer.h). The phases,
-// cheapest first:
+// Exchange is the initiator and holds all state; the responder is stateless (responder.h). The
+// phases, cheapest first:
 //
 // - Opening: send the digest, folded to 512 bytes, and the first 16 coded symbols. If the tables
 //   are equal, the exchange ends. If few rows differ, the responder immediately sends its rows and
@@ -43,7 +43,7 @@ struct ExchangeOptions {
   std::size_t space = sync_message_bytes_max;
   // Time to wait for a response before retrying, and the maximum number of attempts.
   Duration response_timeout = std::chrono::milliseconds(300);
-  std::uint32_t asks_max = 5;
+  std::uint32_t attempts_max = 5;
   // The exchange is aborted after this time, in any phase. Streaming a million rows takes seconds.
   Duration deadline = std::chrono::seconds(60);
   // Maximum number of passes through the phases.

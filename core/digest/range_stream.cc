@@ -85,7 +85,7 @@ void RangeStream::on_page(Instant now, const SyncRecords& message, const SyncHea
   slot->pages_received |= page_bit(range.page);
   slot->sum_peer = range.sum;
   slot->due = now + policy_.response_timeout;
-  slot->asks = 0;
+  slot->attempts = 0;
   const std::uint32_t wave_before = slot->wave;
   if (range.sum == slot->sum_at_request) {
     // The range was equal at the time of the request, so the peer sent no rows.
@@ -127,7 +127,7 @@ void RangeStream::finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& 
 bool RangeStream::on_time(Instant now, const SyncHeader& header, SyncOutbox& out) {
   for (RangeSlot& slot : window_.slots()) {
     if (!slot.used || now < slot.due) continue;
-    if (++slot.asks >= policy_.asks_max) return false;
+    if (++slot.attempts >= policy_.attempts_max) return false;
     slot.due = now + policy_.response_timeout;
     ++retries_;
     for (std::uint32_t page = 0; page < std::max(slot.pages, 1U); ++page) {

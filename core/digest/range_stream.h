@@ -26,13 +26,13 @@ class RangeStream {
 
   struct RetryPolicy {
     Duration response_timeout{};
-    std::uint32_t asks_max = 0;
+    std::uint32_t attempts_max = 0;
   };
   // Sends the first requests. `rows` is the size of the larger table.
   void begin(Instant now, const RetryPolicy& policy, std::uint32_t rows, const SyncHeader& header,
              SyncOutbox& out);
   void on_page(Instant now, const SyncRecords& message, const SyncHeader& header, SyncOutbox& out);
-  // Retries overdue requests. Returns false if a range has timed out asks_max times.
+  // Retries overdue requests. Returns false if a range has timed out attempts_max times.
   bool on_time(Instant now, const SyncHeader& header, SyncOutbox& out);
 
   bool done() const { return window_.empty() && next_bucket_ == bucket_count; }

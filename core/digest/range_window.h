@@ -32,7 +32,7 @@ struct RangeSlot {
   std::uint32_t pages = 0;            // page count; 0 until the first page arrives
   std::uint64_t pages_received = 0;   // bit mask of received pages
   std::uint64_t pages_requested = 0;  // bit mask of requested pages
-  std::uint32_t asks = 0;
+  std::uint32_t attempts = 0;
   std::uint32_t wave = 0;  // sequential round trips up to this range's request
   Instant due{};
   std::uint64_t sum_at_request = 0;  // sum of the local rows at the time of the request

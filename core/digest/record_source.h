@@ -1,6 +1,6 @@
 // RecordSource: the interface through which reconciliation accesses member rows and sends messages.
 //
-// Implemented by the shard and called on the thread that calls the exchange or answer(). When
+// Implemented by the shard and called on the thread that calls the exchange or respond(). When
 // several shards share one digest, each holds the rows of its own buckets and delegates the rest to
 // the other shards. An implementation that holds all rows can keep the default multi-shard
 // functions. These are the only virtual calls in this layer.

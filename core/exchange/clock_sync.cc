@@ -20,7 +20,7 @@ void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
 }  // namespace
 
 void request_clocks(ShardState& shard, const Endpoint& peer) {
-  send_clocks(shard, peer, cookie_for(shard, peer.address), {.asks = true});
+  send_clocks(shard, peer, cookie_for(shard, peer.address), {.is_request = true});
 }
 
 void send_clock_response(ShardState& shard, const Endpoint& to, SyncCookie cookie) {

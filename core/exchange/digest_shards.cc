@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cstring>
 
-#include "core/digest/answer.h"
 #include "core/digest/range_window.h"
 #include "core/digest/record_sender.h"
+#include "core/digest/responder.h"
 #include "core/exchange/digest_sync.h"
 #include "core/exchange/left_sync.h"
 #include "core/exchange/shard_records.h"
@@ -166,7 +166,7 @@ void handle_sync_part(ShardState& shard, Instant now, const shard_messages::Sync
   const Decoded<SyncMessage> message = decode_sync(request.message.subspan(1));
   if (!message || !shard.sync) return;
   ShardRecords records(shard, now);
-  answer_part(request.from, *message, SyncState::space(shard.options), records);
+  respond_part(request.from, *message, SyncState::space(shard.options), records);
 }
 
 void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& request) {

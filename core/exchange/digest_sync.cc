@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/digest/answer.h"
+#include "core/digest/responder.h"
 #include "core/exchange/clock_sync.h"
 #include "core/exchange/digest_shards.h"
 #include "core/exchange/event_fetch.h"
@@ -11,10 +11,10 @@
 #include "core/exchange/shard_records.h"
 #include "core/exchange/stream_sessions.h"
 #include "core/members/status.h"
+#include "core/node/coded_symbols.h"
 #include "core/node/cookie.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
-#include "core/node/sync_cells.h"
 #include "core/swim/scaling.h"
 
 namespace starling {
@@ -151,9 +151,12 @@ void on_digest_summary(ShardState& shard, Instant now, Instant requested_at, con
 }
 
 // Registers a pending request that times out at `due`. Returns nullptr if too many are pending.
-SyncState::Ask* add_summary_request(ShardState& shard, const SyncState::Ask& request, Instant due) {
-  const auto free = std::ranges::find(shard.sync->asks, false, &SyncState::Ask::used);
-  if (free == shard.sync->asks.end()) return nullptr;
+SyncState::SummaryRequest* add_summary_request(ShardState& shard,
+                                               const SyncState::SummaryRequest& request,
+                                               Instant due) {
+  const auto free =
+      std::ranges::find(shard.sync->summary_requests, false, &SyncState::SummaryRequest::used);
+  if (free == shard.sync->summary_requests.end()) return nullptr;
   *free = request;
   free->used = true;
   free->sequence = shard.next_sequence();
@@ -166,11 +169,11 @@ SyncState::Ask* add_summary_request(ShardState& shard, const SyncState::Ask& req
 // so the ack and its cookie are for the address that the peer observes, which the exchange will
 // also come from.
 bool request_summary(ShardState& shard, Instant now, std::string_view name,
-                     const SyncState::Ask& request) {
+                     const SyncState::SummaryRequest& request) {
   const Hosted* representative = shard.hosted.representative();
   if (representative == nullptr) return false;
   const Instant due = now + shard.options.swim.probe_timeout;
-  const SyncState::Ask* const open = add_summary_request(shard, request, due);
+  const SyncState::SummaryRequest* const open = add_summary_request(shard, request, due);
   if (open == nullptr) return false;
   // A join without streams needs a starling peer, so its ping carries no gossip. Otherwise a Serf
   // peer would add this member and mark it failed after the join gives up. The peer's ack may still
@@ -183,24 +186,24 @@ bool request_summary(ShardState& shard, Instant now, std::string_view name,
                     .source = {.address = {}, .node = shard.hosted.name(*representative)},
                     .digest_summary = own_digest_summary(shard, buffer)},
                omit_gossip ? 0 : SIZE_MAX);
-  const TimerId id = timer(FixedTimer::sync_ask);
+  const TimerId id = timer(FixedTimer::sync_request);
   if (!shard.wheel.armed(id)) shard.wheel.arm(id, due);
   return true;
 }
 
 // Keeps the request pending for another timeout.
-void keep_request_pending(ShardState& shard, Instant now, SyncState::Ask& request) {
+void keep_request_pending(ShardState& shard, Instant now, SyncState::SummaryRequest& request) {
   request.used = true;
   request.sequence = shard.next_sequence();  // ignore further acks of the previous ping
   request.due = now + shard.options.swim.probe_timeout;
-  const TimerId id = timer(FixedTimer::sync_ask);
+  const TimerId id = timer(FixedTimer::sync_request);
   if (!shard.wheel.armed(id)) shard.wheel.arm(id, request.due);
 }
 
 // Advances a join without streams after a response or a timeout. Two steps precede the table
 // comparison: a ping establishes that the peer is a starling peer, and then its clocks are
 // requested.
-void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& request,
+void join_without_streams(ShardState& shard, Instant now, SyncState::SummaryRequest& request,
                           const std::optional<DigestSummary>& theirs) {
   if (theirs) {
     request.digest_summary = theirs;
@@ -213,7 +216,7 @@ void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& reques
     --request.tries_left;
   }
   if (!request.digest_summary) {
-    request_summary(shard, now, {}, SyncState::Ask(request));
+    request_summary(shard, now, {}, SyncState::SummaryRequest(request));
     return;
   }
   request_clocks(shard, request.peer);
@@ -221,7 +224,7 @@ void join_without_streams(ShardState& shard, Instant now, SyncState::Ask& reques
 }
 
 // Last step of a join without streams: reconciles the member tables and announces the join.
-void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& request) {
+void join_by_digests(ShardState& shard, Instant now, const SyncState::SummaryRequest& request) {
   const DigestSummary& theirs = *request.digest_summary;
   if (!request.dial.ignore_old && theirs.events != shard.events.digest()) {
     send_event_list(shard, now, request.peer);
@@ -235,14 +238,14 @@ void join_by_digests(ShardState& shard, Instant now, const SyncState::Ask& reque
 }
 
 // Completes a request. `theirs` is empty after a timeout or an ack without a digest summary.
-void finish_summary_request(ShardState& shard, Instant now, SyncState::Ask& request,
+void finish_summary_request(ShardState& shard, Instant now, SyncState::SummaryRequest& request,
                             const std::optional<DigestSummary>& theirs) {
   request.used = false;
   const bool streams = shard.options.swim.streams;
   if (!request.periodic && !streams) return join_without_streams(shard, now, request, theirs);
   if (!theirs && request.tries_left > 0) {
     --request.tries_left;
-    request_summary(shard, now, {}, SyncState::Ask(request));
+    request_summary(shard, now, {}, SyncState::SummaryRequest(request));
     return;
   }
   if (!request.periodic) {
@@ -291,7 +294,8 @@ void compare_with(ShardState& shard, Instant now, std::string_view name, const E
 
 void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options) {
   if (!shard.options.swim.streams) {
-    const SyncState::Ask request{.tries_left = join_retries, .peer = peer, .dial = options};
+    const SyncState::SummaryRequest request{
+        .tries_left = join_retries, .peer = peer, .dial = options};
     if (shard.sync && request_summary(shard, now, {}, request)) return;
     return shard.report.done(now, options.request_id, CommandResult::no_capacity, 0,
                              "too many concurrent joins");
@@ -301,17 +305,17 @@ void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialO
   dial_push_pull(shard, now, peer, options);
 }
 
-void sync_ask_due(ShardState& shard, Instant now) {
-  for (SyncState::Ask& request : shard.sync->asks) {
+void sync_request_due(ShardState& shard, Instant now) {
+  for (SyncState::SummaryRequest& request : shard.sync->summary_requests) {
     if (request.used && request.due <= now)
       finish_summary_request(shard, now, request, std::nullopt);
   }
   // Scan in a second pass, because a retry may have reused any entry.
   Instant next = Instant::max();
-  for (const SyncState::Ask& request : shard.sync->asks) {
+  for (const SyncState::SummaryRequest& request : shard.sync->summary_requests) {
     if (request.used) next = std::min(next, request.due);
   }
-  if (next != Instant::max()) shard.wheel.arm(timer(FixedTimer::sync_ask), next);
+  if (next != Instant::max()) shard.wheel.arm(timer(FixedTimer::sync_request), next);
 }
 
 void sync_due(ShardState& shard, Instant now) {
@@ -346,10 +350,10 @@ void handle_sync_message(ShardState& shard, Instant now, const Endpoint& from,
     // Drop the request while the coded symbols are being built. The peer retries shortly.
     if (needs_coded_symbols(message, records.digest().root()) && !coded_symbols_ready(shard, now))
       return;
-    return answer(from, message, SyncState::space(shard.options), records);
+    return respond(from, message, SyncState::space(shard.options), records);
   }
   if (is_left_response(shard, message)) {
-    return answer_part(from, message, SyncState::space(shard.options), records);
+    return respond_part(from, message, SyncState::space(shard.options), records);
   }
   shard.view->count_coded_symbol_read();
   shard.sync->exchange.on_message(now, message, bytes, records);
@@ -365,23 +369,25 @@ void coded_symbols_due(ShardState& shard, Instant now) {
 
 bool apply_sync_ack(ShardState& shard, Instant now, const Ack& ack) {
   if (!shard.sync) return false;
-  const auto request = std::ranges::find_if(shard.sync->asks, [&](const SyncState::Ask& each) {
-    return each.used && each.sequence == ack.sequence;
-  });
-  if (request == shard.sync->asks.end()) return false;
+  const auto request = std::ranges::find_if(shard.sync->summary_requests,
+                                            [&](const SyncState::SummaryRequest& each) {
+                                              return each.used && each.sequence == ack.sequence;
+                                            });
+  if (request == shard.sync->summary_requests.end()) return false;
   finish_summary_request(shard, now, *request, read_digest_summary(ack.digest_summary));
   return true;
 }
 
 bool apply_join_clocks(ShardState& shard, Instant now, SyncCookie cookie, const ClockSync& clocks) {
   SyncState& sync = *shard.sync;
-  const auto request = std::ranges::find_if(sync.asks, [&](const SyncState::Ask& each) {
-    return each.used && each.digest_summary && cookie == cookie_for(shard, each.peer.address);
-  });
-  if (request == sync.asks.end()) return false;
+  const auto request =
+      std::ranges::find_if(sync.summary_requests, [&](const SyncState::SummaryRequest& each) {
+        return each.used && each.digest_summary && cookie == cookie_for(shard, each.peer.address);
+      });
+  if (request == sync.summary_requests.end()) return false;
   apply_clocks(shard, now, clocks, request->dial);
   // The event clock is now known for all pending joins. Later events count as new.
-  for (SyncState::Ask& each : sync.asks) each.dial.ignore_old = false;
+  for (SyncState::SummaryRequest& each : sync.summary_requests) each.dial.ignore_old = false;
   if (sync.exchange.running() || sync.waiting) {
     // Only one exchange runs at a time, so this join restarts after a timeout.
     request->digest_summary.reset();
@@ -401,7 +407,7 @@ void continue_with_digests(ShardState& shard, Instant now, const Endpoint& peer)
   // were retrying a lost one.
   if (add_summary_request(shard, {.periodic = true, .tries_left = 4, .peer = peer}, now) !=
       nullptr) {
-    shard.wheel.arm(timer(FixedTimer::sync_ask), now);
+    shard.wheel.arm(timer(FixedTimer::sync_request), now);
   }
 }
 

@@ -25,7 +25,7 @@ void compare_with(ShardState& shard, Instant now, std::string_view name, const E
 // avoid sending the whole table to a peer that reconciles by digest.
 void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options);
 // Timer handler for digest summary requests that have timed out.
-void sync_ask_due(ShardState& shard, Instant now);
+void sync_request_due(ShardState& shard, Instant now);
 // Timer handler of the running exchange.
 void sync_due(ShardState& shard, Instant now);
 // Timer handler that continues building the coded symbols and starts an exchange that waits for

@@ -41,7 +41,8 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
       buffer;
   Writer out(buffer);
   encode(cookie_for(shard, to->address),
-         DirectMessageFrame{.shown = command.shown, .content = command.content}, out);
+         DirectMessageFrame{.echoed_cookie = command.echoed_cookie, .content = command.content},
+         out);
   send_datagram(shard, *to, out.written(), false);
   ++shard.counters.direct_messages_sent;
   shard.report.done(now, request_id, CommandResult::ok);
@@ -49,10 +50,11 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
 
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
                           const DirectMessageFrame& frame) {
-  const events::DirectMessage report{.at = from,
-                                     .cookie = cookie,
-                                     .proven = frame.shown == cookie_for(shard, from.address),
-                                     .content = frame.content};
+  const events::DirectMessage report{
+      .at = from,
+      .cookie = cookie,
+      .proven = frame.echoed_cookie == cookie_for(shard, from.address),
+      .content = frame.content};
   ++(shard.report.send(now, report) ? shard.counters.direct_messages_received
                                     : shard.counters.direct_messages_dropped);
 }

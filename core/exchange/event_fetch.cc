@@ -185,7 +185,7 @@ struct ExtensionIn {
     serve_member_iwant(shard, {from, cookie}, message);
   }
   void operator()(const ClockSync& message) {
-    if (message.asks) return send_clock_response(shard, from, cookie);
+    if (message.is_request) return send_clock_response(shard, from, cookie);
     if (shard.options.swim.streams || apply_join_clocks(shard, now, cookie, message)) return;
     if (cookie == cookie_for(shard, from.address)) apply_clocks(shard, now, message);
   }

@@ -25,7 +25,7 @@ DeliveryStats delivery_stats_of(const DeliveryRecord& delivery) {
           .hops = delivery.progress.hop,
           .copies = delivery.copies,
           .ids = delivery.ids,
-          .answers = delivery.served,
+          .served = delivery.served,
           .sent = delivery.progress.sent};
 }
 
@@ -37,9 +37,9 @@ void report_local_delivery(ShardState& shard, Instant now, std::uint64_t request
                      events::DeliveryReport{
                          .request_id = request_id,
                          .at = {},
-                         .has = true,
-                         .came = event.delivery->received_at,
-                         .within = {},
+                         .received = true,
+                         .received_at = event.delivery->received_at,
+                         .uncertainty = {},
                          .delivery_stats = delivery_stats_of(*event.delivery),
                          .time = event.time,
                          .payload_bytes = static_cast<std::uint32_t>(event.event.payload.size()),
@@ -200,7 +200,7 @@ void send_trace_response(ShardState& shard, Instant now, const Endpoint& from, S
   if (const auto event = shard.events.find(message.id)) {
     const auto age = std::chrono::duration_cast<microseconds>(now - event->delivery->received_at);
     delivery_report.age = static_cast<std::uint64_t>(std::max<std::int64_t>(age.count(), 0));
-    delivery_report.has = true;
+    delivery_report.received = true;
     delivery_report.delivery_stats = delivery_stats_of(*event->delivery);
   }
   std::array<std::byte, 64> buffer;
@@ -220,13 +220,13 @@ void apply_trace_response(ShardState& shard, Instant now, SyncCookie cookie,
   asked.answered = true;
   ++trace.answered;
   // The peer measured the age at some point between the request and the response.
-  const Duration within = (now - sent) / 2;
+  const Duration uncertainty = (now - sent) / 2;
   const Duration age = microseconds(std::min(message.age, age_us_max));
   shard.report.offer(now, events::DeliveryReport{.request_id = trace.request_id,
                                                  .at = asked.at,
-                                                 .has = message.has,
-                                                 .came = sent + within - age,
-                                                 .within = within,
+                                                 .received = message.received,
+                                                 .received_at = sent + uncertainty - age,
+                                                 .uncertainty = uncertainty,
                                                  .delivery_stats = message.delivery_stats});
   if (trace.answered == trace.awaited) end_trace(shard, now);
 }

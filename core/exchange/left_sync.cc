@@ -14,7 +14,7 @@ void request_left_members(ShardState& shard, Instant now, const Endpoint& peer, 
   shard.sync->left_request = request;
   request_left_members_of_shard(shard, now, request, peer);
   if (shard.alone()) return;
-  post_all(shard, shard_messages::SyncFailed{.question = request, .peer = peer});
+  post_all(shard, shard_messages::SyncFailed{.request = request, .peer = peer});
 }
 
 void request_left_members_of_shard(ShardState& shard, Instant now, const SyncHeader& request,

@@ -16,7 +16,7 @@ core_sources += files(
   'row_digest.cc',
   'send.cc',
   'session_pool.cc',
-  'sync_cells.cc',
+  'coded_symbols.cc',
   'sync_state.cc',
   'urgent_queue.cc',
 )

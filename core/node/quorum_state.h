@@ -47,7 +47,7 @@ struct QuorumProbe {
   std::uint32_t asked = 0;    // pings sent in this step, to the target and the voters
   std::uint32_t voters = 0;   // voters known so far
   std::uint32_t missing = 0;  // voters that other shards have yet to supply
-  std::uint32_t questions = 0, replies = 0, answers = 0;  // see QuorumTally
+  std::uint32_t requests = 0, replies = 0, acks = 0;  // see QuorumTally
   std::array<Voter, voters_max> voter{};
 };
 

@@ -106,7 +106,7 @@ void Reporter::done(Instant now, std::uint64_t request_id, CommandResult result,
 
 void Reporter::trace(Instant now, TraceKind kind, const TraceDetails& details, Counters& counters) {
   if ((traces_ & trace_bit(kind)) == 0) return;
-  if (behind() || !events_.roomy()) {
+  if (behind() || !events_.has_headroom()) {
     ++counters.traces_lost;
     return;
   }

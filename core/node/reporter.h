@@ -51,7 +51,7 @@ class Reporter {
   // Whether the row is waiting to be reported. A pending row must not be freed.
   bool pending(Slot slot) const { return pending_[static_cast<std::size_t>(slot)] != 0; }
   // Whether the event ring has spare capacity and no response or row is waiting to enter it.
-  bool has_spare_capacity() const { return !waits() && events_.roomy(); }
+  bool has_spare_capacity() const { return !waits() && events_.has_headroom(); }
   // Whether responses are deferred. The shard must not accept commands meanwhile.
   bool behind() const { return !responses_out_.empty(); }
   // Whether any response or row is deferred.

@@ -1,6 +1,6 @@
 #include "core/node/row_digest.h"
 
-#include "core/node/sync_cells.h"
+#include "core/node/coded_symbols.h"
 
 namespace starling {
 

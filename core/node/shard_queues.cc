@@ -81,7 +81,7 @@ bool ShardQueues::accepts_commands() const {
   return true;
 }
 
-bool ShardQueues::roomy() const {
+bool ShardQueues::has_headroom() const {
   for (const RingWriter& ring : ends_.to) {
     if (ring.record_bytes_max() < smallest_ring_bytes) continue;  // a shard's ring to itself
     if (ring.space() < ring.record_bytes_max() / 2) return false;

@@ -250,7 +250,7 @@ struct SyncUnseen {
 };
 // The receiving shard asks the peer which of the shard's failed members have left.
 struct SyncFailed {
-  SyncHeader question;
+  SyncHeader request;
   Endpoint peer;
   static constexpr bool low_priority = true;
 };
@@ -405,7 +405,7 @@ class ShardQueues {
   bool accepts_commands() const;
   // Whether every outgoing ring has ample free space, so that a stream that feeds the rings may
   // continue.
-  bool roomy() const;
+  bool has_headroom() const;
   // Returns a bit mask of the shards written to since the last call. They may need a wakeup.
   std::uint32_t take_written() { return std::exchange(written_, 0); }
 

@@ -55,7 +55,7 @@ enum class FixedTimer : std::uint32_t {
   probe_tick,
   push_pull,
   sync,
-  sync_ask,
+  sync_request,
   reap,
   reconnect,
   queue_check,

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bit>
 
-#include "core/digest/answer.h"
+#include "core/digest/responder.h"
 #include "wire/sync_records.h"
 
 namespace starling {

@@ -36,7 +36,7 @@ struct SyncState {
   SyncHeader left_request{};
   bool reported = true;  // the outcome of the exchange has been reported
 
-  // Rows before this slot are included in the coded symbols; see sync_cells.h.
+  // Rows before this slot are included in the coded symbols; see coded_symbols.h.
   std::uint32_t encoded_end = UINT32_MAX;
   std::uint32_t changes_since_read = 0;  // row changes since the last check for reads
   std::uint32_t coded_symbol_reads = 0;  // NodeView::coded_symbol_reads at that time
@@ -50,7 +50,7 @@ struct SyncState {
 
   // A pending request for a peer's digest summary, sent periodically or before a node with a large
   // table joins. If all entries are in use, further joins proceed without a summary.
-  struct Ask {
+  struct SummaryRequest {
     bool used = false;
     bool periodic = false;
     std::uint8_t tries_left = 0;  // set for a starling peer, where no response implies packet loss
@@ -61,7 +61,7 @@ struct SyncState {
     std::optional<DigestSummary> digest_summary{};
     Instant due{};
   };
-  std::array<Ask, 16> asks;
+  std::array<SummaryRequest, 16> summary_requests;
   // A join without streams that completes when the running exchange ends.
   std::optional<DialOptions> joins;
   // A new primary key changes all digest terms. During the rebuild, rows from this slot on are not

@@ -25,7 +25,7 @@ void make_urgent(ShardState& shard, Instant now, Subject subject) {
   if (urgency.count < urgency.updates.size()) urgency.updates[urgency.count++] = subject;
 }
 
-void queue_successor_check(ShardState& shard, Slot slot, bool came) {
+void queue_successor_check(ShardState& shard, Slot slot, bool joined) {
   SuccessorState& successor_state = shard.successor_state;
   if (successor_state.scans_to_skip == 0 ||
       successor_state.count == successor_state.newcomers.size())
@@ -35,7 +35,7 @@ void queue_successor_check(ShardState& shard, Slot slot, bool came) {
   const NameHash hash = shard.members.hash(slot);
   if (to_number(hash) - to_number(shard.hosted.at(0).hash) > successor_state.reach) return;
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
-  if (row != nullptr && came) row->counted = false;  // its address may have changed
+  if (row != nullptr && joined) row->counted = false;  // its address may have changed
   if (row != nullptr && row->hash == hash && row->counted && row->time == time) return;
   successor_state.newcomers[successor_state.count++] = slot;
 }
@@ -49,9 +49,9 @@ void resume_heartbeats(ShardState& shard, Instant now, Slot slot) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
   if (row == nullptr) return;
   row->sent = row->failed_attempts = row->acks_while_dead = 0;
-  if (!row->time || row->judged) return;
+  if (!row->time || row->quorum_running) return;
   row->due = now;
-  shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.place_of(*row)), now);
+  shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.index_of_row(*row)), now);
 }
 
 }  // namespace starling

@@ -15,9 +15,9 @@ DetectTime detect_time(const ShardState& shard, Slot slot);
 void make_urgent(ShardState& shard, Instant now, Subject subject);
 
 // Call when a member joins or changes its tags. A member with a detection time is then added at the
-// next successor refresh instead of waiting for a full scan. `came` is true if the member is new or
-// had failed or left. Members that do not fit in SuccessorState::newcomers wait for the scan.
-void queue_successor_check(ShardState& shard, Slot slot, bool came);
+// next successor refresh instead of waiting for a full scan. `joined` is true if the member is new
+// or had failed or left. Members that do not fit in SuccessorState::newcomers wait for the scan.
+void queue_successor_check(ShardState& shard, Slot slot, bool joined);
 
 // Call when a dead member rejoins. If this shard observes the member, it sends a heartbeat in this
 // poll instead of at the slower interval for dead members.

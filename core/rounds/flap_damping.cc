@@ -73,7 +73,7 @@ void flap_damping_due(ShardState& shard, Instant now) {
 void flap_damping_on_no_result(ShardState& shard, Instant now) {
   FlapDamping& flap_damping = shard.flap_damping;
   if (flap_damping.deferred && flap_damping.failed_attempts++ >= failed_checks_max) {
-    return flap_damping_on_result(shard, now, {.voters = 1, .questions = 1});
+    return flap_damping_on_result(shard, now, {.voters = 1, .requests = 1});
   }
   flap_damping_due(shard, now);
 }

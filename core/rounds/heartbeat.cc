@@ -71,7 +71,7 @@ int missed_before(const HeartbeatTarget& row) {
 
 void schedule_heartbeat(ShardState& shard, HeartbeatTarget& row, Instant due) {
   row.due = due;
-  shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.place_of(row)), due);
+  shard.wheel.arm(shard.heartbeat_timer(shard.heartbeats.index_of_row(row)), due);
 }
 
 // Schedules the next regular heartbeat, with a period of a quarter of the detection time. The phase
@@ -79,7 +79,7 @@ void schedule_heartbeat(ShardState& shard, HeartbeatTarget& row, Instant due) {
 // reduce wakeups.
 void schedule_regular_heartbeat(ShardState& shard, Instant now, HeartbeatTarget& row) {
   const Duration period = row.time.within / 4;
-  const std::uint64_t group = shard.heartbeats.place_of(row) / 8 * 0x9e37'79b9'7f4a'7c15;
+  const std::uint64_t group = shard.heartbeats.index_of_row(row) / 8 * 0x9e37'79b9'7f4a'7c15;
   const std::uint64_t moment = to_number(shard.hosted.at(0).hash) + group;
   const Duration phase(
       static_cast<Duration::rep>(moment % static_cast<std::uint64_t>(period.count())));
@@ -100,7 +100,7 @@ Ping ping_of(const ShardState& shard, const HeartbeatTarget& row) {
 }
 
 void send_heartbeat(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  if (row.sent == 0) row.unheard = now;
+  if (row.sent == 0) row.unacked_since = now;
   if (row.sent < 255) ++row.sent;
   shard.heartbeats.pick_sequence_number(shard.rng, row);
   row.missed = row.missed << 1 | 1;
@@ -125,8 +125,8 @@ void write_accusation(ShardState& shard, const HeartbeatTarget& row, Writer& out
 // Sends a dead member a ping and an accusation, so that it can refute.
 void notify_dead_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
   row.sent = 0;
-  row.judged = false;
-  if (!row.time || row.time.dry_run || row.heard == Instant{}) return;
+  row.quorum_running = false;
+  if (!row.time || row.time.dry_run || row.last_ack == Instant{}) return;
   std::array<std::byte, 2048> ping_buffer, dead_buffer;
   Writer ping(ping_buffer), dead(dead_buffer);
   // Not a brief ping: the ack may be the only packet that can carry the refutation.
@@ -153,7 +153,7 @@ bool may_start_quorum_probe(const ShardState& shard) {
 void declare_target_dead(ShardState& shard, Instant now, HeartbeatTarget& row, Duration step) {
   schedule_heartbeat(shard, row, now + std::max(row.time.within, dead_notice_min));
   const shard_messages::HostSuspected suspected{.at = shard.members.endpoint(row.slot),
-                                                .since = std::max(row.unheard, row.heard),
+                                                .since = std::max(row.unacked_since, row.last_ack),
                                                 .step = step};
   check_host_failure(shard, now, suspected);
   if (!shard.alone()) post_all(shard, suspected);
@@ -165,7 +165,7 @@ void declare_target_dead(ShardState& shard, Instant now, HeartbeatTarget& row, D
 }
 
 void declare(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  row.verdict = now;
+  row.decided_at = now;
   if (row.time.dry_run) {
     ++shard.counters.heartbeat_failures_dry_run;
     return schedule_heartbeat(shard, row, now + row.time.within / 4);
@@ -177,27 +177,27 @@ void declare(ShardState& shard, Instant now, HeartbeatTarget& row) {
 }
 
 void answered(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  const Duration gap = now - row.unheard;
+  const Duration gap = now - row.unacked_since;
   if (row.sent > untraced_steps_max) {
-    const bool would_have_failed = row.verdict != Instant{};
+    const bool would_have_failed = row.decided_at != Instant{};
     shard.report.trace(
         now, would_have_failed ? TraceKind::dry_run_failure : TraceKind::heartbeat_resumed,
         {.name = shard.members.name(row.slot), .number = static_cast<std::uint64_t>(gap.count())},
         shard.counters);
   }
   if (row.sent > 1) row.longest = std::max(row.longest, gap);
-  row.verdict = {};
+  row.decided_at = {};
   row.sent = 0;
   row.failed_attempts = 0;
   row.cut = false;
-  row.judged = false;  // cancels a running quorum probe
-  row.heard = now;
+  row.quorum_running = false;  // cancels a running quorum probe
+  row.last_ack = now;
   schedule_regular_heartbeat(shard, now, row);
 }
 
 void update_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Duration trip) {
   // Adopt a lower sample immediately. Smooth a higher one, which may be due to a short pause.
-  const bool first = row.heard == Instant{};
+  const bool first = row.last_ack == Instant{};
   row.round_trip =
       first || trip < row.round_trip ? trip : row.round_trip + (trip - row.round_trip) / 8;
   // Do not warn on the first sample alone.
@@ -218,7 +218,7 @@ Duration min_detect_time(const ShardState& shard) {
   double pings = 0;
   for (std::uint32_t index = 0; index < shard.heartbeats.end(); ++index) {
     const HeartbeatTarget& row = shard.heartbeats.at(index);
-    if (!row.used || row.heard == Instant{}) continue;
+    if (!row.used || row.last_ack == Instant{}) continue;
     const DetectTime time = detect_time(shard, row.slot);
     if (!time) continue;
     ++shorter_than[static_cast<std::size_t>(
@@ -244,7 +244,7 @@ void ping_unverified(ShardState& shard, Instant now, HeartbeatTarget& row) {
       row.missed_at != Instant{} && now - row.missed_at < unverified_quorum_interval;
   if (row.sent >= unverified_pings && !asked_lately && may_start_quorum_probe(shard)) {
     row.missed_at = now;
-    row.judged =
+    row.quorum_running =
         start_quorum_probe(shard, now,
                            {.accused = row.slot,
                             .reason = QuorumReason::missed_heartbeats,
@@ -252,7 +252,7 @@ void ping_unverified(ShardState& shard, Instant now, HeartbeatTarget& row) {
                                                     unverified_quorum_step),
                             .steps = unverified_quorum_steps});
     row.weighed = false;
-    if (row.judged) return;
+    if (row.quorum_running) return;
   }
   send_heartbeat(shard, now, row);
   const bool soon = row.sent <= unverified_pings && !asked_lately;
@@ -260,16 +260,16 @@ void ping_unverified(ShardState& shard, Instant now, HeartbeatTarget& row) {
 }
 
 void load_detect_time(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  const TimerId due = shard.heartbeat_timer(shard.heartbeats.place_of(row));
+  const TimerId due = shard.heartbeat_timer(shard.heartbeats.index_of_row(row));
   const Duration before = row.time.within;
   row.time = detect_time(shard, row.slot);
   if (!row.time) {
-    row.judged = false;
+    row.quorum_running = false;
     return shard.wheel.cancel(due);
   }
   row.time.within = std::max(row.time.within, shard.successor_state.min_detect_time);
   const bool sooner = row.time.within < before;
-  if (!row.judged && (sooner || !shard.wheel.armed(due)))
+  if (!row.quorum_running && (sooner || !shard.wheel.armed(due)))
     schedule_regular_heartbeat(shard, now, row);
 }
 
@@ -301,12 +301,12 @@ void observe_new_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
 }
 
 void stop_heartbeats(ShardState& shard, const HeartbeatTarget& row) {
-  shard.wheel.cancel(shard.heartbeat_timer(shard.heartbeats.place_of(row)));
+  shard.wheel.cancel(shard.heartbeat_timer(shard.heartbeats.index_of_row(row)));
 }
 
 void heartbeat_now(ShardState& shard, Instant now, Slot slot) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
-  if (row != nullptr && row->time && !row->judged && row->sent == 0)
+  if (row != nullptr && row->time && !row->quorum_running && row->sent == 0)
     schedule_heartbeat(shard, *row, now);
 }
 
@@ -319,8 +319,8 @@ void resend_heartbeat(ShardState& shard, const HeartbeatTarget& row) {
 }
 
 void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row) {
-  row.judged = false;  // cancels a running quorum probe
-  row.verdict = now;
+  row.quorum_running = false;  // cancels a running quorum probe
+  row.decided_at = now;
   ++shard.counters.process_exits_detected;
   shard.report.trace(now, TraceKind::process_ended, {.name = shard.members.name(row.slot)},
                      shard.counters);
@@ -329,20 +329,20 @@ void process_ended(ShardState& shard, Instant now, HeartbeatTarget& row) {
 
 void heartbeat_due(ShardState& shard, Instant now, std::uint32_t index) {
   HeartbeatTarget& row = shard.heartbeats.at(index);
-  if (!row.used || !row.time || row.judged || !row_is_current(shard, row)) return;
+  if (!row.used || !row.time || row.quorum_running || !row_is_current(shard, row)) return;
   const MemberState state = shard.members.state(row.slot);
   if (state == MemberState::dead) return notify_dead_member(shard, now, row);
   if (!is_exposed(state)) return;
-  if (row.heard == Instant{}) return ping_unverified(shard, now, row);
+  if (row.last_ack == Instant{}) return ping_unverified(shard, now, row);
   const Steps steps = steps_of(row);
-  if (row.verdict != Instant{}) {
+  if (row.decided_at != Instant{}) {
     // In a dry run, keep pinging until the member acks. Otherwise the member has refuted, and
     // normal heartbeats resume.
     if (row.time.dry_run) {
       send_heartbeat(shard, now, row);
       return schedule_heartbeat(shard, row, now + row.time.within / 4);
     }
-    row.verdict = {};
+    row.decided_at = {};
     row.sent = 0;
     resync_recovered_host(shard, now, row.slot);
   }
@@ -350,8 +350,8 @@ void heartbeat_due(ShardState& shard, Instant now, std::uint32_t index) {
   if (now - row.due > steps.length + wheel_step) row.sent = 0;
   const bool others = (shard.alone() ? shard.live_others : shard.view->live_others()) > 1;
   const bool weak = others && std::popcount(row.missed) >= lossy_missed_min;
-  const bool doubtful = !others && missed_before(row) >= pair_missed_min;
-  const std::uint32_t alone = doubtful ? pair_timeout_factor * steps.alone : steps.alone;
+  const bool implausible = !others && missed_before(row) >= pair_missed_min;
+  const std::uint32_t alone = implausible ? pair_timeout_factor * steps.alone : steps.alone;
   if (steps.enough() && row.sent >= alone) {
     // If the direct path is broken, the quorum probe alone must span half the detection time.
     const Duration step =
@@ -364,7 +364,7 @@ void heartbeat_due(ShardState& shard, Instant now, std::uint32_t index) {
                     .reason = weak ? QuorumReason::lossy_link : QuorumReason::missed_heartbeats,
                     .step_length = step,
                     .steps = static_cast<std::uint8_t>(steps.quorum_probe)})) {
-      row.judged = true;
+      row.quorum_running = true;
       row.weighed = weak;
       return;
     }
@@ -382,16 +382,16 @@ void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence
   }
   ++shard.counters.acks_received;
   row->missed &= ~(1u << age);
-  if (row->heard != Instant{}) row->heard = now;
+  if (row->last_ack != Instant{}) row->last_ack = now;
   if (shard.members.state(row->slot) == MemberState::dead &&
       row->acks_while_dead < acks_while_dead_max) {
     // Wait briefly, because the refutation may follow the ack.
     if (++row->acks_while_dead == 1) schedule_heartbeat(shard, *row, now + row->time.within / 4);
   }
-  if (row->judged && row->weighed) return;
+  if (row->quorum_running && row->weighed) return;
   if (row->sent == 0 || !is_exposed(shard.members.state(row->slot))) return;
   // Unacked pings are sent one step apart.
-  const Duration apart = row->heard == Instant{} ? first_ack_interval : steps_of(*row).length;
+  const Duration apart = row->last_ack == Instant{} ? first_ack_interval : steps_of(*row).length;
   if (age < row->sent) update_round_trip(shard, now, *row, now - row->asked + age * apart);
   answered(shard, now, *row);
 }
@@ -399,8 +399,8 @@ void apply_heartbeat_ack(ShardState& shard, Instant now, SequenceNumber sequence
 void heartbeat_on_result(ShardState& shard, Instant now, Slot slot, QuorumResult result,
                          const QuorumTally& tally) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
-  if (row == nullptr || !row->judged) return;
-  row->judged = false;
+  if (row == nullptr || !row->quorum_running) return;
+  row->quorum_running = false;
   row->voters = static_cast<std::uint8_t>(tally.voters);
   row->there = static_cast<std::uint8_t>(tally.there);
   if (result == QuorumResult::gone || result == QuorumResult::lossy)
@@ -422,8 +422,8 @@ void heartbeat_on_result(ShardState& shard, Instant now, Slot slot, QuorumResult
 
 void heartbeat_on_no_result(ShardState& shard, Instant now, Slot slot) {
   HeartbeatTarget* const row = shard.heartbeats.find(slot);
-  if (row == nullptr || !row->judged) return;
-  row->judged = false;
+  if (row == nullptr || !row->quorum_running) return;
+  row->quorum_running = false;
   row->sent = 0;
   schedule_heartbeat(shard, *row, now);
 }

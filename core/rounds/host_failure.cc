@@ -82,15 +82,16 @@ void finish_host_scan(ShardState& shard, Instant now) {
 
 void check_host_failure(ShardState& shard, Instant now,
                         const shard_messages::HostSuspected& suspected) {
-  auto& places = shard.host_failures.entries;
-  const auto known = std::ranges::find_if(places, [&](const HostFailure& failure) {
+  auto& failures = shard.host_failures.entries;
+  const auto known = std::ranges::find_if(failures, [&](const HostFailure& failure) {
     return failure.phase != Phase::none && failure.at == suspected.at;
   });
   const bool gone = suspected.step == Duration::zero();
-  if (known != places.end() && !gone) return;
-  const auto failure =
-      known != places.end() ? known : std::ranges::find(places, Phase::none, &HostFailure::phase);
-  if (failure == places.end()) return;
+  if (known != failures.end() && !gone) return;
+  const auto failure = known != failures.end()
+                           ? known
+                           : std::ranges::find(failures, Phase::none, &HostFailure::phase);
+  if (failure == failures.end()) return;
   *failure = {.phase = gone ? Phase::gone : Phase::scanning,
               .at = suspected.at,
               .since = suspected.since,

@@ -40,7 +40,7 @@ constexpr Duration stall_threshold = milliseconds(20);
 
 // One connection covers all members at an address.
 bool needs_liveness(const ShardState& shard, const HeartbeatTarget& row) {
-  return row.used && row.speaks && row.time && !row.time.dry_run &&
+  return row.used && row.is_starling_peer && row.time && !row.time.dry_run &&
          shard.members.occupied(row.slot) && shard.members.hash(row.slot) == row.hash &&
          is_exposed(shard.members.state(row.slot)) &&
          speaks_extensions(shard.members.versions(row.slot));
@@ -55,9 +55,9 @@ HeartbeatTarget* heartbeat_row_of(ShardState& shard, NameHash member) {
 
 void check_refusal(ShardState& shard, Instant now, Refusal& refusal) {
   HeartbeatTarget* const row = heartbeat_row_of(shard, refusal.member);
-  const bool answered = row != nullptr && row->heard > refusal.since;
+  const bool answered = row != nullptr && row->last_ack > refusal.since;
   // Missing acks prove nothing about a member that has never acked.
-  if (row == nullptr || answered || row->heard == Instant{} || !needs_liveness(shard, *row)) {
+  if (row == nullptr || answered || row->last_ack == Instant{} || !needs_liveness(shard, *row)) {
     refusal = {};
     return;
   }

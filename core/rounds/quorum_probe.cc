@@ -37,8 +37,9 @@ bool is_still_needed(const ShardState& shard, const QuorumProbe& quorum_probe) {
     return is_exposed(shard.members.state(quorum_probe.accused));
   if (quorum_probe.reason != QuorumReason::suspicion) {
     const HeartbeatTarget* const row = shard.heartbeats.find(quorum_probe.accused);
-    return row != nullptr && row->judged && is_exposed(shard.members.state(quorum_probe.accused)) &&
-           (row->weighed || row->heard <= quorum_probe.began);
+    return row != nullptr && row->quorum_running &&
+           is_exposed(shard.members.state(quorum_probe.accused)) &&
+           (row->weighed || row->last_ack <= quorum_probe.began);
   }
   return shard.suspicions.running(quorum_probe.accused) &&
          shard.suspicions.started(quorum_probe.accused) == quorum_probe.suspected;
@@ -90,8 +91,8 @@ void sample_quorum(ShardState& shard, QuorumProbe& quorum_probe) {
     share = shard.view->distribute(&ShardView::live_others, shard.rng, voters_max, shard.id, 1);
   }
   std::array<Endpoint, voters_max> own;
-  const std::size_t wanted = share[static_cast<std::size_t>(shard.id)];
-  const std::size_t found = sample_voters(shard, accused, std::span(own).first(wanted));
+  const std::size_t requested = share[static_cast<std::size_t>(shard.id)];
+  const std::size_t found = sample_voters(shard, accused, std::span(own).first(requested));
   for (const Endpoint& at : std::span(own).first(found)) add_voter(quorum_probe, at);
   for (std::uint32_t i = 0; i < shard.shards; ++i) {
     const ShardId shard_id{static_cast<std::uint8_t>(i)};
@@ -185,7 +186,7 @@ bool send_quorum_step(ShardState& shard, QuorumProbe& quorum_probe) {
         quorum_probe.step + 1 == std::min<std::uint32_t>(quorum_probe.steps, request_steps) &&
         quorum_probe.asked <= voters_of_last_check;
     if (voter.there() && !counts(quorum_probe.reason) && !last_check) continue;
-    ++quorum_probe.questions;
+    ++quorum_probe.requests;
     send_pair(shard, voter.at(),
               IndirectPing{.sequence = target_sequence,
                            .target = accused.address.bytes(),
@@ -223,9 +224,9 @@ void end(ShardState& shard, Instant now, QuorumProbe& quorum_probe) {
       .voters = std::min(quorum_probe.voters + quorum_probe.missing + absent, voters_max),
       .there = 0,
       .reached = quorum_probe.reached,
-      .questions = quorum_probe.questions,
+      .requests = quorum_probe.requests,
       .replies = quorum_probe.replies,
-      .answers = quorum_probe.answers};
+      .acks = quorum_probe.acks};
   for (const Voter& voter : std::span(quorum_probe.voter).first(quorum_probe.voters)) {
     tally.there += voter.there() && responded_in_time(shard, now, quorum_probe, voter);
   }
@@ -330,7 +331,7 @@ void apply_quorum_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
     return quorum_probe->voter[responder].answered(now, quorum_probe->step_length / 2);
   }
   if (responder != QuorumProbes::target_responder) return;
-  ++quorum_probe->answers;
+  ++quorum_probe->acks;
   if (counts(quorum_probe->reason)) return;
   quorum_probe->reached = true;
   if (!is_still_needed(shard, *quorum_probe)) return drop(shard, now, *quorum_probe);
@@ -339,9 +340,9 @@ void apply_quorum_ack(ShardState& shard, Instant now, SequenceNumber sequence) {
 
 void select_voters(ShardState& shard, ShardId from, const shard_messages::VotersRequest& message) {
   shard_messages::Voters answer{.quorum_probe = message.quorum_probe, .requested = message.members};
-  const std::size_t wanted = std::min<std::size_t>(message.members, answer.at.size());
+  const std::size_t requested = std::min<std::size_t>(message.members, answer.at.size());
   answer.found = static_cast<std::uint32_t>(
-      sample_voters(shard, message.accused, std::span(answer.at).first(wanted)));
+      sample_voters(shard, message.accused, std::span(answer.at).first(requested)));
   post(shard, from, answer);
 }
 

@@ -9,7 +9,7 @@ namespace starling {
 namespace {
 
 // Mixes the query and the kind into the hash, so that one member's replies use different buckets.
-std::uint64_t key_of(const OpenQuery& query, AnswerKind kind, NameHash from) {
+std::uint64_t key_of(const OpenQuery& query, ReplyKind kind, NameHash from) {
   const std::uint64_t salt = std::uint64_t{query.index} * 2 + static_cast<std::uint64_t>(kind) + 1;
   return static_cast<std::uint64_t>(from) ^ (salt * 0x9e37'79b9'7f4a'7c15);
 }
@@ -23,7 +23,7 @@ std::size_t buckets_of(OpenQueryLimits limits) {
 std::size_t OpenQueries::footprint(OpenQueryLimits limits) {
   Footprint footprint;
   footprint.make_zeroed<OpenQuery>(limits.queries_max);
-  footprint.make<Answer>(limits.answers_max);
+  footprint.make<Reply>(limits.answers_max);
   footprint.make_zeroed<std::uint32_t>(buckets_of(limits));
   return footprint.total();
 }
@@ -31,7 +31,7 @@ std::size_t OpenQueries::footprint(OpenQueryLimits limits) {
 OpenQueries::OpenQueries(Arena& arena, OpenQueryLimits limits, HashKey key) : key_(key) {
   CHECK(limits.queries_max > 0 && limits.answers_max > 0);
   queries_ = arena.make_zeroed<OpenQuery>(limits.queries_max);
-  answers_ = arena.make<Answer>(limits.answers_max);
+  answers_ = arena.make<Reply>(limits.answers_max);
   buckets_ = arena.make_zeroed<std::uint32_t>(buckets_of(limits));
 }
 
@@ -74,18 +74,18 @@ bool OpenQueries::close_ended() {
   return false;
 }
 
-OpenQueries::Verdict OpenQueries::add_reply(OpenQuery& query, AnswerKind kind, NameHash from) {
+OpenQueries::Verdict OpenQueries::add_reply(OpenQuery& query, ReplyKind kind, NameHash from) {
   const std::uint64_t key = key_of(query, kind, from);
   std::uint32_t& first = buckets_[bucket(key)];
   for (std::uint32_t at = first; at != 0; at = answers_[at - 1].next) {
-    const Answer& answer = answers_[at - 1];
+    const Reply& answer = answers_[at - 1];
     if (answer.key == key && answer.index == query.index) return Verdict::duplicate;
   }
   while (free_ == 0 && fresh_ == answers_.size()) {
     if (query.ended || !close_ended()) return Verdict::no_space;
   }
   const std::uint32_t entry = free_ != 0 ? free_ : ++fresh_;
-  Answer& answer = answers_[entry - 1];
+  Reply& answer = answers_[entry - 1];
   if (free_ != 0) free_ = answer.next;
   answer = {.key = key, .next = first, .next_of_query = query.answers, .index = query.index};
   first = entry;
@@ -102,7 +102,7 @@ void OpenQueries::unlink(std::uint32_t entry) {
 void OpenQueries::close(OpenQuery& query) {
   CHECK(query.used);
   for (std::uint32_t at = query.answers; at != 0;) {
-    Answer& answer = answers_[at - 1];
+    Reply& answer = answers_[at - 1];
     unlink(at);
     answer.next = free_;
     free_ = at;

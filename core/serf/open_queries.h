@@ -37,7 +37,7 @@ struct OpenQuery {
   Instant deadline{};
 };
 
-enum class AnswerKind : std::uint8_t { ack, response };
+enum class ReplyKind : std::uint8_t { ack, response };
 
 class OpenQueries {
  public:
@@ -57,10 +57,10 @@ class OpenQueries {
   std::uint32_t capacity() const { return static_cast<std::uint32_t>(queries_.size()); }
 
   enum class Verdict : std::uint8_t { fresh, duplicate, no_space };
-  Verdict add_reply(OpenQuery& query, AnswerKind kind, NameHash from);
+  Verdict add_reply(OpenQuery& query, ReplyKind kind, NameHash from);
 
  private:
-  struct Answer {
+  struct Reply {
     std::uint64_t key;
     std::uint32_t next;           // next entry + 1, in the bucket or the free list
     std::uint32_t next_of_query;  // next entry + 1 of the same query
@@ -74,7 +74,7 @@ class OpenQueries {
 
   HashKey key_;
   std::span<OpenQuery> queries_;
-  std::span<Answer> answers_;
+  std::span<Reply> answers_;
   std::span<std::uint32_t> buckets_;  // first entry + 1
   std::uint32_t free_ = 0;            // head of the free list, as entry + 1
   std::uint32_t fresh_ = 0;           // entries from here on were never used

@@ -28,10 +28,10 @@ void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
   explanation.detect = detect_time(shard, slot);
   if (const HeartbeatTarget* const row = shard.heartbeats.find(slot); row != nullptr && row->time) {
     explanation.observed = true;
-    explanation.answered = row->heard;
+    explanation.last_ack = row->last_ack;
     explanation.round_trip = row->round_trip;
     explanation.longest_heartbeat_gap = row->longest;
-    explanation.verdict = row->verdict;
+    explanation.decided_at = row->decided_at;
     explanation.voters = row->voters;
     explanation.voters_responded = row->there;
   }

@@ -74,7 +74,7 @@ void leave_memberlist(ShardState& shard, Instant now, Hosted& member) {
 
 // Asks the shards that still have hosted members to start leaving. The next recheck finds members
 // that are added in the meantime.
-void ask_to_leave(ShardState& shard, Instant now) {
+void request_leave(ShardState& shard, Instant now) {
   if (shard.alone() || request_pending(shard, Purpose::leave)) return;
   std::uint32_t shards = 0;
   for_each_shard(other_shards(shard), [&](ShardId shard_id) {
@@ -83,8 +83,8 @@ void ask_to_leave(ShardState& shard, Instant now) {
   });
   if (shards == 0) return;
   request_from_shards(shard, now, Purpose::leave, shards,
-                      [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
-                        post(asker, shard_id, shard_messages::LeaveRequest{.request = number});
+                      [](ShardState& requester, ShardId shard_id, std::uint64_t number) {
+                        post(requester, shard_id, shard_messages::LeaveRequest{.request = number});
                       });
 }
 
@@ -134,7 +134,7 @@ void leave_more(ShardState& shard, Instant now) {
   }
   member_has_left(shard, now);
   const TimerId more = timer(FixedTimer::leave_more);
-  if (shard.leaving.all) ask_to_leave(shard, now);
+  if (shard.leaving.all) request_leave(shard, now);
   if (shard.hosted.staying() > 0) return shard.wheel.arm(more, now);
   if (shard.leaving.all) shard.wheel.arm(more, now + leave_recheck_interval);
 }

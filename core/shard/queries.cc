@@ -213,7 +213,7 @@ void report_query(ShardState& shard, Instant now, const Query& query, const Answ
                       .id = query.id,
                       .flags = query.flags,
                       .deadline = stored.deadline,
-                      .asker = stored.origin,
+                      .requester = stored.origin,
                       .from = query.source_node,
                       .name = query.name,
                       .payload = query.payload};
@@ -398,7 +398,7 @@ void apply_query_response(ShardState& shard, Instant now, const QueryResponse& r
   if (now > query->deadline) return;
   const bool is_ack = (response.flags & QueryResponse::flag_ack) != 0;
   if (is_ack && !query->want_acks) return;
-  const AnswerKind kind = is_ack ? AnswerKind::ack : AnswerKind::response;
+  const ReplyKind kind = is_ack ? ReplyKind::ack : ReplyKind::response;
   switch (shard.open_queries.add_reply(*query, kind, hash_name(response.from))) {
     case OpenQueries::Verdict::duplicate:
       ++(is_ack ? shard.counters.query_acks_duplicate : shard.counters.query_responses_duplicate);
@@ -437,7 +437,7 @@ void query_due(ShardState& shard, Instant now, std::uint32_t index) {
 
 void end_query(ShardState& shard, Instant now, std::uint64_t request_id,
                const commands::EndQuery& command) {
-  const OpenQuery* const query = shard.open_queries.find_by_request_id(command.asked_by);
+  const OpenQuery* const query = shard.open_queries.find_by_request_id(command.query_request_id);
   if (query != nullptr && !query->ended) {
     shard.wheel.arm(shard.query_timer(query->index),
                     std::min(query->deadline, now + query_end_delay));

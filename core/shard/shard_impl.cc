@@ -254,8 +254,8 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
       return shard_.sync ? sync_tick(shard_, now) : push_pull_tick(shard_, now);
     case FixedTimer::sync:
       return sync_due(shard_, now);
-    case FixedTimer::sync_ask:
-      return sync_ask_due(shard_, now);
+    case FixedTimer::sync_request:
+      return sync_request_due(shard_, now);
     case FixedTimer::reap:
       return reap_tick(shard_, now);
     case FixedTimer::reconnect:

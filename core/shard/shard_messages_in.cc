@@ -14,12 +14,12 @@
 #include "core/members/dead.h"
 #include "core/members/status.h"
 #include "core/members/suspect.h"
+#include "core/node/coded_symbols.h"
 #include "core/node/coordinate_update.h"
 #include "core/node/local_health.h"
 #include "core/node/probe_index.h"
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
-#include "core/node/sync_cells.h"
 #include "core/rounds/event_gossip.h"
 #include "core/rounds/gossip.h"
 #include "core/rounds/host_failure.h"
@@ -183,7 +183,7 @@ struct ShardMessageVisitor {
     if (shard.sync) send_unseen(shard, now, incoming);
   }
   void operator()(const shard_messages::SyncFailed& incoming) {
-    if (shard.sync) request_left_members_of_shard(shard, now, incoming.question, incoming.peer);
+    if (shard.sync) request_left_members_of_shard(shard, now, incoming.request, incoming.peer);
   }
   void operator()(const shard_messages::SyncBarrier& incoming) {
     post(shard, from, shard_messages::SyncBarrierAck{.number = incoming.number});

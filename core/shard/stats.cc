@@ -24,8 +24,8 @@ void begin_gathering(ShardState& shard, Instant now) {
   gathering.complete = false;
   gathering.sum = stats_of(shard);
   request_from_shards(shard, now, Purpose::stats, other_shards(shard),
-                      [](ShardState& asker, ShardId shard_id, std::uint64_t number) {
-                        post(asker, shard_id, shard_messages::StatsRequest{.request = number});
+                      [](ShardState& requester, ShardId shard_id, std::uint64_t number) {
+                        post(requester, shard_id, shard_messages::StatsRequest{.request = number});
                       });
 }
 

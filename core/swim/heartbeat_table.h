@@ -29,21 +29,21 @@ struct HeartbeatTarget {
   bool seen = false;     // included in the current rebuild
   bool counted = false;  // included in the per-address counts
   // Represents its address: an update sent to this member reaches all members there.
-  bool speaks = false;
-  bool judged = false;   // a quorum probe is running
-  bool weighed = false;  // that quorum probe counts acks, so one ack does not end it
-  bool far = false;      // the round-trip time is too long for the detection time
+  bool is_starling_peer = false;
+  bool quorum_running = false;  // a quorum probe is running
+  bool weighed = false;         // that quorum probe counts acks, so one ack does not end it
+  bool far = false;             // the round-trip time is too long for the detection time
   // For a representative: the other successors at its address, capped at `crowd`.
   std::uint8_t beside = 0;
   bool cut = false;                  // the last quorum probe reached it, but direct pings do not
   std::uint8_t acks_while_dead = 0;  // acks that brought no refutation
   Slot slot{};
-  NameHash hash{};    // detects that the slot was reused for another name
-  DetectTime time{};  // if empty, the member gets urgent updates but no heartbeats
-  Instant due{};      // when the timer was scheduled to fire
-  Instant asked{};    // time of the last ping
-  Instant unheard{};  // time of the first ping since the last ack
-  Instant heard{};    // time of the last ack
+  NameHash hash{};          // detects that the slot was reused for another name
+  DetectTime time{};        // if empty, the member gets urgent updates but no heartbeats
+  Instant due{};            // when the timer was scheduled to fire
+  Instant asked{};          // time of the last ping
+  Instant unacked_since{};  // time of the first ping since the last ack
+  Instant last_ack{};       // time of the last ack
   Duration round_trip{};
   Duration longest{};        // longest heartbeat gap that ended with an ack
   std::uint32_t missed = 0;  // one bit per unacked ping of the last 32; bit 0 is the newest
@@ -53,11 +53,11 @@ struct HeartbeatTarget {
   std::uint8_t failed_attempts = 0;  // consecutive quorum probes without a failure
   std::uint8_t voters = 0;           // voters asked in the last quorum probe
   std::uint8_t there = 0;            // voters that responded
-  Instant verdict{};                 // when the member was found to be down, or zero
+  Instant decided_at{};              // when the member was found to be down, or zero
   Instant missed_at{};               // start of the last quorum probe before the first ack
 
   static constexpr std::uint8_t crowd = 8;
-  bool lone() const { return speaks && beside < crowd; }
+  bool lone() const { return is_starling_peer && beside < crowd; }
 };
 
 class HeartbeatTable {
@@ -124,7 +124,7 @@ class HeartbeatTable {
     std::ranges::fill(representative_bits_, 0u);
     living_ = lone_ = addresses_ = 0;
     for (HeartbeatTarget& row : rows_.first(end_)) {
-      row.counted = row.speaks = false;
+      row.counted = row.is_starling_peer = false;
       if (row.used && is_live(row)) count_at_address(row, is_live, endpoint_of);
     }
   }
@@ -135,7 +135,7 @@ class HeartbeatTable {
                         const EndpointOf& endpoint_of) {
     // Keep at least one entry free, so that linear probing terminates.
     if (row.counted || addresses_ + 1 == representatives_.size()) return;
-    const std::uint32_t index = place_of(row);
+    const std::uint32_t index = index_of_row(row);
     const std::size_t mask = representatives_.size() - 1;
     const Endpoint& at = endpoint_of(row.slot);
     std::size_t probe = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
@@ -147,9 +147,9 @@ class HeartbeatTable {
     while (!is_free() && !(endpoint_of(rows_[representatives_[probe] - 1].slot) == at))
       probe = (probe + 1) & mask;
     row.counted = true;
-    row.speaks = is_free();
+    row.is_starling_peer = is_free();
     ++living_;
-    if (row.speaks) {
+    if (row.is_starling_peer) {
       representatives_[probe] = index + 1;
       representative_bits_[index / 64] |= std::uint64_t{1} << index % 64;
       row.beside = 0;
@@ -183,7 +183,7 @@ class HeartbeatTable {
   }
   HeartbeatTarget& at(std::uint32_t index) { return rows_[index]; }
   const HeartbeatTarget& at(std::uint32_t index) const { return rows_[index]; }
-  std::uint32_t place_of(const HeartbeatTarget& row) const {
+  std::uint32_t index_of_row(const HeartbeatTarget& row) const {
     return static_cast<std::uint32_t>(&row - rows_.data());
   }
   std::uint32_t size() const { return size_; }
@@ -197,7 +197,7 @@ class HeartbeatTable {
   static constexpr std::uint32_t sequence_bit = 1u << sequence_bits;
   static bool is_answer(SequenceNumber number) { return (to_number(number) & sequence_bit) != 0; }
   std::uint32_t sequence(const HeartbeatTarget& row) const {
-    return sequence_bit | place_of(row) << number_bits_ | row.numbers.front();
+    return sequence_bit | index_of_row(row) << number_bits_ | row.numbers.front();
   }
   // Picks a random number for the next ping, distinct from those that can still be acked.
   void pick_sequence_number(Rng& rng, HeartbeatTarget& row) {

@@ -22,7 +22,7 @@ struct QuorumTally {
   bool reached = false;      // the target acked, directly or through a voter
   // Totals for a quorum probe that counts acks instead of ending at the first one: requests sent to
   // voters, acks from the voters themselves, and acks relayed from the target.
-  std::uint32_t questions = 0, replies = 0, answers = 0;
+  std::uint32_t requests = 0, replies = 0, acks = 0;
 };
 
 enum class QuorumResult : std::uint8_t {
@@ -59,19 +59,19 @@ constexpr QuorumResult quorum_verdict(const QuorumTally& seen) {
   return seen.there >= quorum(seen.voters) ? QuorumResult::gone : QuorumResult::inconclusive;
 }
 
-// The decision when acks were counted. replies / questions estimates the success rate of one round
+// The decision when acks were counted. replies / requests estimates the success rate of one round
 // trip, and an indirect ping needs two. The target is lossy if it achieves less than a third of the
 // predicted rate.
 constexpr QuorumResult counted_quorum_verdict(const QuorumTally& seen) {
   if (seen.voters == 0 || seen.there < quorum(seen.voters)) return QuorumResult::inconclusive;
-  if (seen.answers == 0) return QuorumResult::gone;
-  const bool seldom = 3 * seen.answers * seen.questions < seen.replies * seen.replies;
+  if (seen.acks == 0) return QuorumResult::gone;
+  const bool seldom = 3 * seen.acks * seen.requests < seen.replies * seen.replies;
   return seldom ? QuorumResult::lossy : QuorumResult::alive;
 }
 
 // Returns true if a member that probed itself is reachable enough to refute (flap damping).
 constexpr bool is_reached(const QuorumTally& seen) {
-  return 4 * seen.answers >= seen.questions;
+  return 4 * seen.acks >= seen.requests;
 }
 
 // A voter in a quorum probe. It counts as responsive after two acks at least `apart` apart, which

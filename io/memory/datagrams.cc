@@ -8,22 +8,22 @@
 namespace starling::io {
 
 std::expected<std::unique_ptr<MemoryDatagrams>, std::string> MemoryDatagrams::create(
-    const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
+    const TransportOptions& options, Switchboard& switchboard, MemoryTransport& transport,
     TransportCounters& counters) {
   auto rx = SlotPool::create(
       {.slots = options.receive_slots + waiting_max, .slot_bytes = options.datagram_bytes_max});
   if (!rx) return std::unexpected(std::move(rx.error()));
   auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));
-  return std::unique_ptr<MemoryDatagrams>(
-      new MemoryDatagrams(options, switchboard, owner, std::move(*rx), std::move(*tx), counters));
+  return std::unique_ptr<MemoryDatagrams>(new MemoryDatagrams(
+      options, switchboard, transport, std::move(*rx), std::move(*tx), counters));
 }
 
 MemoryDatagrams::MemoryDatagrams(const TransportOptions& options, Switchboard& switchboard,
-                                 MemoryTransport& owner, SlotPool rx, SlotPool tx,
+                                 MemoryTransport& transport, SlotPool rx, SlotPool tx,
                                  TransportCounters& counters)
     : switchboard_(&switchboard),
-      owner_(&owner),
+      transport_(&transport),
       counters_(&counters),
       rx_slots_(std::move(rx)),
       tx_slots_(std::move(tx)),
@@ -71,7 +71,7 @@ std::size_t MemoryDatagrams::borrow(std::span<TxPacket> tx_buffers) {
 
 void MemoryDatagrams::send(std::span<const TxPacket> filled) {
   const std::lock_guard lock(switchboard_->mutex);
-  const Endpoint from = owner_->bound();
+  const Endpoint from = transport_->bound();
   for (const TxPacket& packet : filled) {
     tx_slots_.give(packet.user_data);
     if (packet.bytes == 0) continue;

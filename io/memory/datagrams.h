@@ -22,10 +22,10 @@ class MemoryDatagrams final : public DatagramTransport {
   // Queue capacity in datagrams, in addition to `receive_slots`. A full queue drops new datagrams.
   static constexpr std::size_t waiting_max = 16'384;
 
-  // Allocates the buffers. `switchboard`, `owner` and `counters` must outlive the result. Returns
-  // an error if the buffers cannot be mapped.
+  // Allocates the buffers. `switchboard`, `transport` and `counters` must outlive the result.
+  // Returns an error if the buffers cannot be mapped.
   static std::expected<std::unique_ptr<MemoryDatagrams>, std::string> create(
-      const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
+      const TransportOptions& options, Switchboard& switchboard, MemoryTransport& transport,
       TransportCounters& counters);
 
   std::size_t receive(std::span<RxPacket> burst) override;
@@ -46,11 +46,12 @@ class MemoryDatagrams final : public DatagramTransport {
     std::size_t slot = 0;
     std::size_t bytes = 0;
   };
-  MemoryDatagrams(const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
-                  SlotPool rx, SlotPool tx, TransportCounters& counters);
+  MemoryDatagrams(const TransportOptions& options, Switchboard& switchboard,
+                  MemoryTransport& transport, SlotPool rx, SlotPool tx,
+                  TransportCounters& counters);
 
   Switchboard* switchboard_;
-  MemoryTransport* owner_;
+  MemoryTransport* transport_;
   TransportCounters* counters_;
   SlotPool rx_slots_;
   SlotPool tx_slots_;

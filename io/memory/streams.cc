@@ -10,9 +10,9 @@
 namespace starling::io {
 
 MemoryStreams::MemoryStreams(const TransportOptions& options, Switchboard& switchboard,
-                             MemoryTransport& owner, TransportCounters& counters)
+                             MemoryTransport& transport, TransportCounters& counters)
     : switchboard_(&switchboard),
-      owner_(&owner),
+      transport_(&transport),
       counters_(&counters),
       streams_max_(options.streams_max),
       long_lived_max_(options.long_lived_max),
@@ -74,7 +74,7 @@ void MemoryStreams::connect(const StreamOp& op) {
   if (there.backlog_.size() == backlog_max) return refuse(ETIMEDOUT);
   auto connection = std::make_shared<Connection>();
   connection->side[0] = this;
-  connection->from = owner_->bound();
+  connection->from = transport_->bound();
   const std::size_t row = take_row();
   Stream& stream = streams_[row];
   stream.phase = Phase::open;
@@ -166,7 +166,7 @@ void MemoryStreams::abandon_all() {
     MemoryStreams* const dialer = waiting->side[0];
     if (dialer == nullptr) continue;
     dialer->attention_ = true;
-    dialer->owner_->notify();
+    dialer->transport_->notify();
   }
   backlog_.clear();
 }
@@ -175,7 +175,7 @@ void MemoryStreams::notify_peer(const Stream& stream) {
   MemoryStreams* const peer = stream.connection->side[1 - stream.side];
   if (peer == nullptr) return;
   peer->attention_ = true;
-  peer->owner_->notify();
+  peer->transport_->notify();
 }
 
 std::size_t MemoryStreams::take_row() {

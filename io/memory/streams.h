@@ -27,9 +27,9 @@ class MemoryStreams final : public StreamTransport {
   static constexpr std::size_t pipe_bytes = 4 * chunk_bytes;  // buffer size per direction
   static constexpr std::size_t backlog_max = 1'024;  // further connects fail with ETIMEDOUT
 
-  // `switchboard`, `owner` and `counters` must outlive this object.
-  MemoryStreams(const TransportOptions& options, Switchboard& switchboard, MemoryTransport& owner,
-                TransportCounters& counters);
+  // `switchboard`, `transport` and `counters` must outlive this object.
+  MemoryStreams(const TransportOptions& options, Switchboard& switchboard,
+                MemoryTransport& transport, TransportCounters& counters);
 
   void submit(std::span<const StreamOp> ops) override;
   std::size_t deliver(Sink& sink) override;
@@ -103,7 +103,7 @@ class MemoryStreams final : public StreamTransport {
   void notify_peer(const Stream& stream);
 
   Switchboard* switchboard_;
-  MemoryTransport* owner_;
+  MemoryTransport* transport_;
   TransportCounters* counters_;
   std::size_t streams_max_;
   std::size_t long_lived_max_;

@@ -103,8 +103,8 @@ EtcdStore::Json EtcdStore::writer_is(const std::string& value) const {
   return {{"key", writer_key_}, {"target", "VALUE"}, {"result", "EQUAL"}, {"value", value}};
 }
 
-EtcdStore::Answer EtcdStore::if_writer(Json then, Duration at_most) {
-  Answer answer = client_.call(
+EtcdStore::Response EtcdStore::if_writer(Json then, Duration at_most) {
+  Response answer = client_.call(
       "/v3/kv/txn", transaction(writer_is(writer_value_), std::move(then), writer_key_), at_most);
   if (answer) revision_ = std::max(revision_, number_at(member_at(*answer, "header"), "revision"));
   return answer;
@@ -210,7 +210,7 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
     const Json range = {
         {"request_range",
          {{"key", to_base64(from)}, {"range_end", end}, {"limit", std::to_string(limit)}}}};
-    const Answer answer = repeat_if_writer(Json::array({put, range}));
+    const Response answer = repeat_if_writer(Json::array({put, range}));
     if (!answer) return std::unexpected(answer.error().text);
     if (!succeeded(*answer)) return std::unexpected(why_not_writer(*answer));
     const Json& responses = member_at(*answer, "responses");
@@ -243,11 +243,11 @@ std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Conten
 }
 
 // Retries until a server gives a definite result.
-EtcdStore::Answer EtcdStore::repeat_if_writer(const Json& then) {
+EtcdStore::Response EtcdStore::repeat_if_writer(const Json& then) {
   const Instant end = io::MonotonicClock::now() + options_.give_up;
   bool unanswered = false;
   for (;;) {
-    Answer answer = if_writer(then, std::chrono::seconds(2));
+    Response answer = if_writer(then, std::chrono::seconds(2));
     if (answer) return answer;
     // Only a rejection of the first attempt proves that nothing was written.
     const bool full = answer.error().code == EtcdClient::resource_exhausted &&
@@ -287,7 +287,7 @@ Store::Appended EtcdStore::append(const Journal::Batch& batch) {
     const Json old = {{"key", to_base64(prefix_ + "batch/")}, {"range_end", until}};
     then.push_back(Json{{"request_delete_range", old}});
   }
-  const Answer answer = repeat_if_writer(then);
+  const Response answer = repeat_if_writer(then);
   if (!answer) {
     const bool full = answer.error().code == EtcdClient::resource_exhausted;
     if (!full) end_tenure();

@@ -52,13 +52,13 @@ class EtcdStore final : public Store {
     std::size_t bytes = 0;
   };
   using Json = nlohmann::json;
-  using Answer = std::expected<Json, EtcdClient::Error>;
+  using Response = std::expected<Json, EtcdClient::Error>;
 
   std::string batch_key(Hlc first) const;
   Json writer_is(const std::string& value) const;  // a transaction condition
   // Runs `then` if this store is still the writer. Otherwise the response names the writer.
-  Answer if_writer(Json then, Duration at_most);
-  Answer repeat_if_writer(const Json& then);
+  Response if_writer(Json then, Duration at_most);
+  Response repeat_if_writer(const Json& then);
   bool renew_lease(std::string& why);
   std::expected<std::string, std::string> take_over();  // returns the other writer's name, if any
   void end_tenure();

@@ -224,8 +224,8 @@ void Model::learn(Member member, std::uint8_t hop) {
 
 void Model::on_event(const Message& message) {
   if (!is(message.to, has)) return learn(message.to, message.hop);
-  std::uint8_t& heard = states_[message.to].progress.duplicates;
-  if (heard < 255) ++heard;
+  std::uint8_t& duplicates = states_[message.to].progress.duplicates;
+  if (duplicates < 255) ++duplicates;
 }
 
 void Model::on_id(const Message& message) {

@@ -78,8 +78,8 @@ TEST(AgentBackend, RejectsInvalidRequestsWithoutCallingEngine) {
   EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "not a name"}),
             validate_node_name("not a name").value_or("?"));
   std::string error;
-  EXPECT_EQ(f.service.ask({.name = "_serf_conflict", .payload = {}, .nodes = {}, .tags = {}}, {},
-                          [&](const std::string& why) { error = why; }),
+  EXPECT_EQ(f.service.send_query({.name = "_serf_conflict", .payload = {}, .nodes = {}, .tags = {}},
+                                 {}, [&](const std::string& why) { error = why; }),
             0U);
   EXPECT_NE(error, "");
 }

@@ -13,7 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/agent.h"
-#include "tests/agent/patience.h"
+#include "tests/agent/timeouts.h"
 
 namespace starling::agent {
 

@@ -77,7 +77,7 @@ struct EngineFixture {
     const Instant until = EventLoop::now() + time;
     while (!done()) {
       if (EventLoop::now() >= until) return false;
-      loop.turn(std::chrono::milliseconds(20));
+      loop.run_once(std::chrono::milliseconds(20));
     }
     return true;
   }

@@ -70,7 +70,7 @@ TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
   EventRouterFixture f;
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
-  encode_stamp({.topic = "web", .sender = "b", .mark = Hlc{5}, .first = Hlc{5}}, out);
+  encode_stamp({.topic = "web", .sender = "b", .hlc = Hlc{5}, .first = Hlc{5}}, out);
   f.router.on_event({.what = events::User{.name = "deploy", .stamp = out.written()}});
   EXPECT_TRUE(f.delivered.empty());
   ASSERT_EQ(f.ordered.size(), 1U);
@@ -82,7 +82,7 @@ TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
   EXPECT_EQ(f.delivered.back(), "user odd");
   HandlerEvent gap;
   gap.kind = HandlerEvent::Kind::gap;
-  gap.place = EventPosition{.topic = "web"};
+  gap.position = EventPosition{.topic = "web"};
   f.router.on_ordered(gap);
   EXPECT_TRUE(f.logged("[INFO] agent: Received event: gap in topic: web"));
 }

@@ -76,7 +76,7 @@ TEST(JoinManager, DoesNotRejoinWhenAutoRejoinIsDisabled) {
   Instant now = EventLoop::now();
   for (int second = 0; second < 10; ++second) join_manager.tick(now += 1s, 0);
   const Instant until = EventLoop::now() + 300ms;
-  while (EventLoop::now() < until) f.loop.turn(20ms);
+  while (EventLoop::now() < until) f.loop.run_once(20ms);
   EXPECT_EQ(f.joined.size(), 1U);
 }
 

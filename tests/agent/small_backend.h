@@ -48,7 +48,8 @@ struct FakeBackend : Backend {
   }
 
   // Member "a" acks the query and responds to it.
-  QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
+  QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
+                         Done done) override {
     record("query", request.name);
     done("");
     callbacks.on_ack("a");

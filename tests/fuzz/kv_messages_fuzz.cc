@@ -13,9 +13,9 @@ class Encoder {
   explicit Encoder(Writer& out) : out_(out) {}
 
   void operator()(const MapSums& sums) { put_map_sums(sums, out_); }
-  void operator()(const KeyVersions& marks) {
-    begin_kv_message(DirectMessageKind::key_versions, marks.full, out_);
-    marks.for_each([this](const MapRange& range) {
+  void operator()(const KeyVersions& message) {
+    begin_kv_message(DirectMessageKind::key_versions, message.full, out_);
+    message.for_each([this](const MapRange& range) {
       std::vector<KeyVersion> all;
       for (std::size_t i = 0; i < range.size(); ++i) all.push_back(range[i]);
       put_map_range(range.keys, all, out_);
@@ -26,10 +26,10 @@ class Encoder {
     for (std::size_t i = 0; i < request.size(); ++i) put_key_request(request[i], out_);
   }
   void operator()(const MapEntries& entries) {
-    begin_kv_message(DirectMessageKind::map_entries, entries.news, out_);
+    begin_kv_message(DirectMessageKind::kv_entries, entries.is_update, out_);
     entries.for_each([this](const MapEntry& entry) {
       CHECK(!entry.key.empty() && entry.key.size() <= map_key_bytes_max);
-      CHECK(entry.value.size() <= map_value_bytes_max && entry.mark <= key_versions_max);
+      CHECK(entry.value.size() <= map_value_bytes_max && entry.hlc <= key_versions_max);
       put_map_entry(entry, out_);
     });
   }

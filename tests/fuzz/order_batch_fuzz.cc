@@ -18,8 +18,8 @@ void check_order_batch(Bytes input) {
   }
   Hlc last{};
   archive.visit(Hlc{}, Hlc{UINT64_MAX}, [&](const SequencedEvent& event) {
-    CHECK(event.mark > last);
-    last = event.mark;
+    CHECK(event.hlc > last);
+    last = event.hlc;
     CHECK(archive.last_submitted(event.topic, event.sender) >= event.submitted);
     CHECK(archive.find(event.topic, event.sender, event.submitted) != nullptr);
   });

@@ -35,9 +35,9 @@ void check_order_message(Bytes input) {
   } else if (const auto* const heads_query = std::get_if<HeadsRequest>(&*message)) {
     begin_heads(DirectMessageKind::heads_request, out);
     put_all(heads_query->heads, out);
-  } else if (const auto* const early = std::get_if<OptimisticMessage>(&*message)) {
-    begin_optimistic(*early, out);
-    put_all(early->events, out);
+  } else if (const auto* const optimistic = std::get_if<OptimisticMessage>(&*message)) {
+    begin_optimistic(*optimistic, out);
+    put_all(optimistic->events, out);
   } else if (const auto* const failed_query = std::get_if<FailedSequencersRequest>(&*message)) {
     put_failed_request(*failed_query, out);
   } else if (const auto* const failed = std::get_if<Failed>(&*message)) {

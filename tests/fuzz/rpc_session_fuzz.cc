@@ -37,7 +37,7 @@ void publish_all(RpcSession& session) {
 
 // Runs the session until it is idle. On a busy machine its time slice can expire immediately.
 void run_until_idle(RpcSession& session) {
-  while (session.unfinished()) session.go_on();
+  while (session.unfinished()) session.continue_work();
 }
 
 SessionResult run_session(Bytes input, bool with_token, std::uint8_t chunk_seed, bool whole) {

@@ -11,8 +11,8 @@ void check_stamp(Bytes input) {
   const auto stamp = decode_stamp(input);
   if (!stamp) return;
   CHECK(stamp->topic.size() <= topic_bytes_max && stamp->token.size() <= token_bytes_max);
-  CHECK(stamp->before < stamp->mark || stamp->before == Hlc{});
-  for (const Dependency& dependency : stamp->dependencies()) CHECK(dependency.mark <= stamp->mark);
+  CHECK(stamp->before < stamp->hlc || stamp->before == Hlc{});
+  for (const Dependency& dependency : stamp->dependencies()) CHECK(dependency.hlc <= stamp->hlc);
   std::vector<std::byte> buffer(input.size() + 1);
   Writer out(buffer);
   encode_stamp(*stamp, out);

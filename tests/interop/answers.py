@@ -5,7 +5,7 @@ import json
 from harness import Failure
 
 
-def acks_and_answers(agent, *arguments, by=None):
+def acks_and_responses(agent, *arguments, by=None):
     """Sends a query. Returns the sorted names of the members that acked, and the responses by name.
 
     A Serf agent closes a query's channels shortly before it ends the stream. In between it can read hundreds of acks and
@@ -19,14 +19,14 @@ def acks_and_answers(agent, *arguments, by=None):
     return sorted(acks), responses
 
 
-def expect_answers(agent, arguments, acks, answers, what, seconds=1.5, by=None):
+def expect_responses(agent, arguments, acks, answers, what, seconds=1.5, by=None):
     """Expects a query to get exactly these acks and responses. `answers` is a dict from name to text, or a list of names.
 
     Gossip can miss a member and a busy member can respond late, so an incomplete result is retried with a longer timeout.
     An unexpected ack or response fails immediately.
     """
     for timeout in (seconds, 10, 30):
-        seen_acks, seen = acks_and_answers(agent, f"-timeout={timeout * 1000:.0f}ms", *arguments, by=by)
+        seen_acks, seen = acks_and_responses(agent, f"-timeout={timeout * 1000:.0f}ms", *arguments, by=by)
         if isinstance(answers, dict):
             wrong = not seen.items() <= answers.items()
         else:

@@ -3,7 +3,7 @@ import json
 import threading
 import time
 
-from answers import acks_and_answers, expect_answers
+from answers import acks_and_responses, expect_responses
 from harness import BOTH_WAYS, EACH_KIND, OTHER, Failure, check, expect, expect_equal, new_key
 from rpc import Rpc
 
@@ -53,7 +53,7 @@ def expect_events_once(stage, agents, expected, seconds=35):
             raise Failure(f"{agent.name}: expected each event once, got {len(seen)} of {len(expected)}, with wrong counts: {extra[:4]}")
 
 
-@check(40, EACH_KIND, about_time=True)
+@check(40, EACH_KIND, timing_sensitive=True)
 def join_event_has_tags_set_right_after_join(stage, kind):
     """A member that changes a tag right after joining produces a member-join event with the new tag."""
     viewer = stage.started("starling", "viewer")
@@ -90,7 +90,7 @@ def join_command_forms_cluster(stage, joiner, target):
             expect_equal(record["protocol"], {"max": 5, "min": 2, "version": 5}, f"protocol of {agent.name} at {viewer.name}")
 
 
-@check(40, BOTH_WAYS, about_time=True)
+@check(40, BOTH_WAYS, timing_sensitive=True)
 def join_at_startup_is_reported_once(stage, joiner, target):
     """-join and -retry-join connect at startup, and each agent reports every member-join once."""
     one = stage.started(target, "target")
@@ -152,7 +152,7 @@ def basic_operations_work(stage, first, setting):
 def expect_query_answered(agents, origin, by=None):
     """Expects an ack and a handler response from every agent to an unfiltered query."""
     names = [agent.name for agent in agents]
-    expect_answers(origin, ["whoami"], names, {name: f"i am {name}\n" for name in names}, f"a query by {origin.name}", seconds=2, by=by)
+    expect_responses(origin, ["whoami"], names, {name: f"i am {name}\n" for name in names}, f"a query by {origin.name}", seconds=2, by=by)
 
 
 @check(90, BOTH_WAYS)
@@ -173,7 +173,7 @@ def events_are_delivered_once(stage, sender, receiver):
     expect_events_once(stage, [one, two, three], expected)
 
 
-@check(90, BOTH_WAYS, about_time=True)
+@check(90, BOTH_WAYS, timing_sensitive=True)
 def coalesced_events_deliver_only_the_last(stage, sender, receiver):
     """Of several coalescable events with the same name, only the last is delivered."""
     one, two = stage.pair(sender, receiver)
@@ -189,7 +189,7 @@ def coalesced_events_deliver_only_the_last(stage, sender, receiver):
     expect_equal(user_events(two), [("restart", "5;")], "events at the receiver")
 
 
-@check(90, BOTH_WAYS, about_time=True)
+@check(90, BOTH_WAYS, timing_sensitive=True)
 def past_events_are_delivered_only_with_replay(stage, joiner, target):
     """A join with -replay delivers each past event once. A join without -replay delivers none."""
     one = stage.started(target, "target")
@@ -219,7 +219,7 @@ def query_reaches_serf_members_through_starling(stage):
     stage.expect_all_alive([one, through, two])
 
     def both_respond():
-        acks, responses = acks_and_answers(one, "-timeout=2s", "whoami")
+        acks, responses = acks_and_responses(one, "-timeout=2s", "whoami")
         return {"one", "two"} <= set(acks) and {"one": "i am one\n", "two": "i am two\n"}.items() <= responses.items(), (acks, responses)
     stage.wait("both Serf members respond", both_respond, 5)
 
@@ -239,7 +239,7 @@ def query_filters_and_relays_work(stage, origin, other):
             ("to one node", ["-node=two"], ["two"], ["two"]), ("by tag", ["-tag=role=web"], ["one", "three"], ["one", "three"]),
             ("with no match", ["-tag=role=missing"], [], []), ("without acks", ["-no-ack", "-node=three"], [], ["three"]),
             ("with relays", ["-relay-factor=1"], ["one", "three", "two"], ["one", "three", "two"])):
-        expect_answers(one, [*arguments, "whoami"], acks, answers, f"query {what}")
+        expect_responses(one, [*arguments, "whoami"], acks, answers, f"query {what}")
 
     # The handlers of both kinds receive the query's name and payload.
     def delivered():

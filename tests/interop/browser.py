@@ -37,7 +37,7 @@ def start_fake_agent(stage, members, scene="quiet", changes=0, token=None):
     return server.address
 
 
-def says(stage, page, text, seconds):
+def expect_headline(stage, page, text, seconds):
     stage.wait(f"the headline contains {text!r}", lambda: (text in (seen := page.run(HEADLINE)), seen), seconds)
 
 
@@ -77,7 +77,7 @@ def page_shows_failure_without_reload(stage):
     address = f"http://{one.address}:7380/"
     page = browser_for(stage).page()
     page.open(address)
-    says(stage, page, "All 3 members are alive.", 10)
+    expect_headline(stage, page, "All 3 members are alive.", 10)
     page.run("window.opened = 'once'")
     expect_equal(page.wait("[...document.querySelectorAll('#tiles b')].map((name) => name.textContent).sort().join()"),
                  ",".join(sorted([HOSTILE, "one", "two"])), "the names in the cells")
@@ -89,7 +89,7 @@ def page_shows_failure_without_reload(stage):
                    lambda: (shown in (seen := page.run("document.getElementById('chosen').textContent")), seen), 10)
     take_screenshots(stage, page, "alive")
     hostile.kill()
-    says(stage, page, f"{HOSTILE} has failed.", 40)
+    expect_headline(stage, page, f"{HOSTILE} has failed.", 40)
     expect_equal(page.run("document.querySelector('#tiles .s4 b').textContent"), HOSTILE, "the cell of the failed member")
     expect_equal(page.run("window.opened"), "once", "the marker that a reload would clear")
     expect_equal(page.run("document.querySelectorAll('img').length"), 0, "img elements injected through a name")
@@ -103,7 +103,7 @@ def page_paints_a_million_members_quickly(stage):
     """With a million simulated members and a thousand changes per second, the page paints quickly and stays responsive."""
     address = start_fake_agent(stage, 1_000_000, "trouble", changes=1000)
     page = browser_for(stage).page()
-    with stage.about_time(patience=0):
+    with stage.timing_sensitive(extra_timeout=0):
         page.open(address)
         painted = page.wait("typeof ready !== 'undefined' && ready && bands.length && performance.now()", 60) / 1000
         busy = max(1, os.getloadavg()[0] / len(os.sched_getaffinity(0)))
@@ -129,7 +129,7 @@ def page_updates_while_cluster_grows(stage):
     address = f"http://{one.address}:7380/"
     page = browser_for(stage).page()
     page.open(address)
-    says(stage, page, "one is the only member.", 20)
+    expect_headline(stage, page, "one is the only member.", 20)
     expect(page.wait("axes.length"), "the page never computed the axes of the distance plot")
     pid_file = stage.directory / "pid"
 
@@ -142,19 +142,19 @@ def page_updates_while_cluster_grows(stage):
         file = stage.directory / f"{zone}.json"
         file.write_text(json.dumps([{"name": f"{zone}-{number}", "tags": {"zone": zone}} | more for number in range(15)]))
         stage.started("starling", zone, join=[one], args=[f"-host-members={file}"], handle="")
-    says(stage, page, "All 33 members are alive.", 30)
+    expect_headline(stage, page, "All 33 members are alive.", 30)
     expect(page.wait("ready && groups.includes('west')"), "zones that were added later are not shown as groups")
     expect(page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5),
            "all members have the same angle in the distance plot")
     expect(page.wait("past.length"), "the page has no history")
     west.kill()
-    says(stage, page, "No live members in west.", 20)
+    expect_headline(stage, page, "No live members in west.", 20)
     page.run("failures = []; renderStatus()")  # simulate a page that is opened after the failure
     expect_equal(page.run(HEADLINE), "No live members in west.", "the headline of a page opened after the failure")
     page.run("failures = [[now(), 15]]")
     take_screenshots(stage, page, "outage")
     start_west()
-    says(stage, page, "All 33 members are alive.", 30)
+    expect_headline(stage, page, "All 33 members are alive.", 30)
     expect_clean(page, address)
 
 
@@ -167,7 +167,7 @@ def page_prompts_until_token_is_correct(stage):
         expect(page.wait("document.getElementById('token-dialog').open"), "the page does not ask for a token")
         page.run(f"document.querySelector('#token-dialog input').value = {token!r}; document.querySelector('#token-dialog form').requestSubmit()")
         page.listen(0.5)
-    says(stage, page, "All 5 members are alive.", 10)
+    expect_headline(stage, page, "All 5 members are alive.", 10)
     expect(not page.run("document.getElementById('token-dialog').open"), "the page still asks for the token")
 
 
@@ -179,10 +179,10 @@ def page_reports_lost_connection(stage):
     one.start()
     page = browser_for(stage).page()
     page.open(f"http://{one.address}:7380/")
-    says(stage, page, "one is the only member.", 10)
+    expect_headline(stage, page, "one is the only member.", 10)
     hide = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))"
     page.run(hide % "true")
     one.kill()
     expect(page.wait("document.title.startsWith('?')"), "the title of a background tab does not show the lost connection")
     page.run(hide % "false")
-    says(stage, page, "No connection to this agent.", 30)
+    expect_headline(stage, page, "No connection to this agent.", 30)

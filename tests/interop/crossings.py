@@ -269,13 +269,13 @@ def rpc_auth_requires_the_token(stage, kind):
     expect_same(both(agent, "event", "x"), "event without a token", without_product_name)
 
 
-@check(45, about_time=True)
+@check(45, timing_sensitive=True)
 def harness_fails_on_wrong_expectations(stage):
     """Tests the harness: deliberately wrong expectations about a running pair must raise Failure."""
     one, two = stage.pair()
     one.do("event", "-coalesce=false", "deploy", "v1")
     stage.wait("the event arrives", lambda: (len(two.events("user")) == 1, two.events("user")), 35)
-    stage.patience = 0
+    stage.extra_timeout = 0
     from basics import expect_events_once, expect_tags
     for what, wrong in {
         "status": lambda: stage.expect_status([two], one.name, "failed", 1),

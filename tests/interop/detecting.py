@@ -74,7 +74,7 @@ def cluster(stage, kinds, make=None, within=f"{WITHIN:g}s", profile="wan"):
     agents = [make(kind, f"{kind}-{number}", **options) for number, kind in enumerate(kinds, 1)]
     start_all(agents)
     if within:
-        get_acquainted(stage, agents)
+        await_heartbeats(stage, agents)
     return agents
 
 
@@ -97,7 +97,7 @@ def start_all(agents):
     logs.wait("EventMemberJoin", names_of(agents), 40)
 
 
-def get_acquainted(stage, agents):
+def await_heartbeats(stage, agents):
     """Waits until every starling agent sends heartbeats. An agent picks its first targets one probe interval after startup."""
     for agent in agents:
         if agent.kind == "starling":
@@ -137,7 +137,7 @@ def expect_pause_detected(agents, victim):
     return f"then {victim.name} was paused and detected after {time_to_fail(agents, [victim], victim.pause):.1f} s"
 
 
-@check(60, EACH_KIND, about_time=True)
+@check(60, EACH_KIND, timing_sensitive=True)
 def detect_paused_process_and_its_recovery(stage, kind):
     """All members mark a paused process as failed within its detection time, and as alive soon after it resumes."""
     agents = cluster(stage, ["starling", "serf"] * 4)
@@ -151,7 +151,7 @@ def detect_paused_process_and_its_recovery(stage, kind):
     return f"detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
-@check(60, {profile: (profile,) for profile in PROFILES}, about_time=True)
+@check(60, {profile: (profile,) for profile in PROFILES}, timing_sensitive=True)
 def detect_sends_urgent_updates(stage, profile):
     """Each starling agent forwards a failure to its ring successors as an urgent update, regardless of what gossip has sent."""
     agents = cluster(stage, ["starling"] * 3 + ["serf"] * 5, profile=profile)
@@ -163,7 +163,7 @@ def detect_sends_urgent_updates(stage, profile):
     return f"detected after {took:.1f} s, urgent packets sent: {sent}"
 
 
-@check(70, about_time=True)
+@check(70, timing_sensitive=True)
 def detect_tolerates_short_pauses(stage):
     """Twenty pauses, each shorter than half the detection time, cause no failure."""
     agents = cluster(stage, ["starling", "serf"] * 3)
@@ -184,7 +184,7 @@ def detect_tolerates_short_pauses(stage):
     return f"the longest pause was {longest:.2f} s; " + expect_pause_detected(agents, sleepers[0])
 
 
-@check(70, EACH_KIND, about_time=True)
+@check(70, EACH_KIND, timing_sensitive=True)
 def detect_killed_process_and_its_restart(stage, kind):
     """All members detect a crash within the detection time, and see the restart soon afterward."""
     agents = cluster(stage, ["starling", "serf"] * 4)
@@ -194,14 +194,14 @@ def detect_killed_process_and_its_restart(stage, kind):
     return f"detected after {failed:.1f} s, recovered {back:.1f} s after the restart"
 
 
-@check(60, {"tag": (True,), "detect-others": (False,)}, about_time=True)
+@check(60, {"tag": (True,), "detect-others": (False,)}, timing_sensitive=True)
 def detect_serf_failures_with_three_observers(stage, tagged):
     """Three starling agents can monitor twelve Serf agents, through either the `detect` tag or -detect-others."""
     def make(kind, name, **options):
         return stage.agent(kind, name, args=[] if tagged or kind == "serf" else [f"-detect-others={WITHIN:g}s"], **options)
     agents = cluster(stage, ["starling"] * 3 + ["serf"] * 12, make, f"{WITHIN:g}s" if tagged else None)
     if not tagged:
-        get_acquainted(stage, agents)
+        await_heartbeats(stage, agents)
     times = []
     for _ in range(3):
         victim = agents.pop()
@@ -209,7 +209,7 @@ def detect_serf_failures_with_three_observers(stage, tagged):
     return f"detected after {', '.join(times)} s"
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def detect_exit_by_liveness_connection(stage):
     """A closed liveness connection reveals the exit of a starling process long before its heartbeats time out."""
     agents = cluster(stage, ["starling", "serf"] * 3, within="12s")
@@ -220,7 +220,7 @@ def detect_exit_by_liveness_connection(stage):
     return f"detected after {took:.2f} s"
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def detect_hosted_process_crashes(stage):
     """Two hosted processes crash and one restarts. An immediate handler reports both; a delayed handler reports only the
     other.
@@ -252,7 +252,7 @@ def detect_hosted_process_crashes(stage):
     return f"detected after {took:.2f} s"
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def detect_mass_crash_without_quorum(stage):
     """Six of nine members crash at once, which leaves too few voters for a quorum. Each is marked failed until it restarts."""
     agents = cluster(stage, ["starling"] * 9, profile="lan")
@@ -267,7 +267,7 @@ def detect_mass_crash_without_quorum(stage):
     return f"six of nine detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
-@check(60, EACH_KIND, about_time=True)
+@check(60, EACH_KIND, timing_sensitive=True)
 def detect_false_dead_message_is_refuted(stage, kind):
     """A dead message without a quorum probe, as Serf or any key holder can send, is accepted and then quickly refuted."""
     agents = cluster(stage, ["starling", "serf"] * 3)
@@ -277,7 +277,7 @@ def detect_false_dead_message_is_refuted(stage, kind):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
             sender.sendto(b"\x05" + pack({"From": agents[1].name, "Incarnation": 100, "Node": victim.name}), (agents[0].address, 7946))
     back = time_to_return(agents[:1], [victim], accuse)
-    stage.patience = 0
+    stage.extra_timeout = 0
     stage.expect_all_alive(agents, 2 * WITHIN + SLOW_SECONDS)
     return f"recovered after {back:.2f} s"
 
@@ -288,14 +288,14 @@ def detect_time_is_raised_to_the_minimum(stage):
     observer = stage.started("starling", handle=None)
     start = time.monotonic()
     target = stage.started("serf", join=[observer], tags={"detect": "1ns,dry-run"}, handle=None)
-    get_acquainted(stage, [observer])
+    await_heartbeats(stage, [observer])
     explained = observer.do("explain", target.name)
     expect("within 20ms" in explained, f"unexpected output of explain: {explained}")
     rate = counter(observer, "heartbeats_sent") / (time.monotonic() - start)
     expect(rate <= 16 / 0.02, f"{rate:.0f} heartbeats per second")  # the rate while acks are missing
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def detect_crash_despite_address_reuse(stage):
     """A new process at the address of a crashed member does not keep that member alive."""
     agents = cluster(stage, ["starling", "serf"] * 3)
@@ -307,7 +307,7 @@ def detect_crash_despite_address_reuse(stage):
     return f"detected after {time_to_fail(agents, [victim], replace):.1f} s"
 
 
-@check(60, {"crash": (signal.SIGKILL,), "power-loss": (signal.SIGSTOP,)}, about_time=True)
+@check(60, {"crash": (signal.SIGKILL,), "power-loss": (signal.SIGSTOP,)}, timing_sensitive=True)
 def detect_rack_failure(stage, how):
     """A third of the members fail at once. SIGSTOP simulates a power loss, in which no kernel closes the liveness connections."""
     agents = cluster(stage, ["starling", "serf"] * 6)
@@ -356,7 +356,7 @@ class CpuLimit:
             (self.directory / "cpu.max").write_text("max")
 
 
-@check(80, about_time=True)
+@check(80, timing_sensitive=True)
 def detect_starved_observer_fails_no_peer(stage):
     """A starling agent that is starved of CPU marks no peer as failed. Its peers may mark it as failed."""
     group = CpuLimit(stage)
@@ -375,7 +375,7 @@ def detect_starved_observer_fails_no_peer(stage):
     return f"the starved agent was{'' if accused else ' not'} marked failed; " + expect_pause_detected(others(agents, starved), victim)
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def detect_dry_run_only_logs(stage):
     """In a dry run, missed heartbeats are logged but no member is marked failed."""
     agents = cluster(stage, ["starling", "serf"] * 3, within=f"{WITHIN:g}s,dry-run")
@@ -388,13 +388,13 @@ def detect_dry_run_only_logs(stage):
 
     def logged():
         return any(line in all_logs.of(agent.name) for agent in agents), "no such line"
-    stage.patience = 0
+    stage.extra_timeout = 0
     stage.wait(f"an agent logs {line!r}", logged, WITHIN + SLOW_SECONDS)
     all_logs.expect_failed_only()
     return re.search(rf"{re.escape(line)} \S+", "".join(all_logs.of(agent.name) for agent in agents))[0]
 
 
-@check(60, EACH_KIND, about_time=True)
+@check(60, EACH_KIND, timing_sensitive=True)
 def detect_tag_takes_effect_at_run_time(stage, kind):
     """The `detect` tag takes effect when it is set, and only for the member that has it."""
     agents = cluster(stage, ["starling", "serf"] * 3, within=None)
@@ -402,7 +402,7 @@ def detect_tag_takes_effect_at_run_time(stage, kind):
     logs = Logs(others(agents, victim))
     victim.do("tags", "-set", f"detect={WITHIN:g}s")
     logs.wait("EventMemberUpdate", [victim.name], 10)
-    get_acquainted(stage, others(agents, victim))
+    await_heartbeats(stage, others(agents, victim))
     untagged.pause()
     took = time_to_fail(others(agents, untagged), [victim], victim.pause)
     return f"detected after {took:.1f} s; {untagged.name}, paused as long but without the tag, was not marked failed"

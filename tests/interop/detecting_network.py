@@ -7,12 +7,12 @@ import time
 
 from detecting import (WARMUP_SECONDS, SLOW_SECONDS, WITHIN, Logs, cluster, counter, expect_pause_detected, names_of, others, time_to_fail,
                        time_to_return)
-from failures import Islands
+from failures import PartitionedNetwork
 from harness import EACH_KIND, KINDS, check, expect, expect_equal
 from lost_path import Switch
 
 
-@check(60, EACH_KIND, about_time=True)
+@check(60, EACH_KIND, timing_sensitive=True)
 def detect_unplugged_host(stage, kind):
     """An unplugged host is marked failed within the detection time, and alive soon after it is plugged in again."""
     switch = Switch(stage)
@@ -25,7 +25,7 @@ def detect_unplugged_host(stage, kind):
 
 def two_sided_cluster(stage, on_b, on_a):
     """Starts a cluster that can be partitioned into `on_b` and `on_a` members. Returns (network, agents, agents by side)."""
-    network = Islands(stage)
+    network = PartitionedNetwork(stage)
     sides = {}
 
     def make(kind, name, **options):
@@ -37,7 +37,7 @@ def two_sided_cluster(stage, on_b, on_a):
     return network, cluster(stage, ["starling", "serf"] * ((on_a + on_b) // 2), make), sides
 
 
-@check(90, about_time=True)
+@check(90, timing_sensitive=True)
 def detect_uneven_split_fails_only_the_minority(stage):
     """In a partition, the majority marks the minority as failed but not vice versa. A brief partition causes no failure."""
     network, agents, sides = two_sided_cluster(stage, 8, 4)
@@ -62,7 +62,7 @@ def detect_uneven_split_fails_only_the_minority(stage):
     return f"the minority was detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
-@check(90, about_time=True)
+@check(90, timing_sensitive=True)
 def detect_tolerates_short_even_split(stage):
     """Neither half of an even partition reaches a quorum, so a short partition causes no failures."""
     network, agents, _ = two_sided_cluster(stage, 10, 10)  # with up to 17 members, half of the voters would be a quorum
@@ -77,7 +77,7 @@ def detect_tolerates_short_even_split(stage):
     return f"{quorum_probes} quorum probes were inconclusive; " + expect_pause_detected(agents, agents[-1])
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def detect_broken_link_in_a_pair(stage):
     """In a cluster of two there are no voters, so each member marks the other as failed when the link breaks."""
     switch = Switch(stage)
@@ -96,7 +96,7 @@ def detect_broken_link_in_a_pair(stage):
     return f"detected after {failed:.1f} s, recovered after {time.monotonic() - start:.1f} s"
 
 
-@check(70, {"one-way": (False,), "both-ways": (True,)}, about_time=True)
+@check(70, {"one-way": (False,), "both-ways": (True,)}, timing_sensitive=True)
 def detect_tolerates_one_broken_link(stage, both):
     """An observer that cannot reach one member learns from a quorum probe that the member is alive."""
     switch = Switch(stage)
@@ -122,7 +122,7 @@ def lose_packets(switch, agent, percent, direction="input"):
                f"add rule inet loss {direction}s {cable} numgen random mod 100 offset 1 <= {percent} drop" if percent else "delete table inet loss")
 
 
-@check(90, {f"{word}-{kind}": (kind, direction) for kind in KINDS for word, direction in (("inbound", "input"), ("outbound", "output"))}, about_time=True)
+@check(90, {f"{word}-{kind}": (kind, direction) for kind in KINDS for word, direction in (("inbound", "input"), ("outbound", "output"))}, timing_sensitive=True)
 def detect_each_link_flap_once(stage, kind, direction):
     """One direction of a member's link flaps. Each outage causes exactly one failure and recovery, and only of that member."""
     switch = Switch(stage)
@@ -141,7 +141,7 @@ def detect_each_link_flap_once(stage, kind, direction):
     return f"failed and recovered after {', '.join(times)}"
 
 
-@check(80, about_time=True)
+@check(80, timing_sensitive=True)
 def detect_tolerates_uniform_packet_loss(stage):
     """With 20% packet loss everywhere, no member is marked failed and a real failure is still detected in time."""
     switch = Switch(stage)
@@ -154,7 +154,7 @@ def detect_tolerates_uniform_packet_loss(stage):
     return expect_pause_detected(agents, agents[-1])
 
 
-@check(100, about_time=True)
+@check(100, timing_sensitive=True)
 def detect_lossy_member_stays_mostly_failed(stage):
     """A member with 80% inbound packet loss is marked failed most of the time, and marks no other member as failed."""
     switch = Switch(stage)

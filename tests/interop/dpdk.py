@@ -10,7 +10,7 @@ import pathlib
 import secrets
 
 from basics import expect_events_once, expect_query_answered, expect_tags
-from detecting import WITHIN, get_acquainted, time_to_fail, time_to_return
+from detecting import WITHIN, await_heartbeats, time_to_fail, time_to_return
 from harness import Failure, Skip, Space, check, detection_bound, expect, expect_equal, new_key
 
 PREFIX_BITS = 24
@@ -180,15 +180,15 @@ def af_packet_leave_is_not_a_failure(stage, leaver):
     gone.do("leave")
     gone.expect_exit(0, 12)
     stage.expect_status([viewer], gone.name, "left", 10)
-    with stage.about_time():  # a member that stalls for long is correctly declared dead
+    with stage.timing_sensitive():  # a member that stalls for long is correctly declared dead
         expect(("member-failed", gone.name) not in viewer.member_events(), "the leaving member was marked failed")
 
 
-@check(90, about_time=True)
+@check(90, timing_sensitive=True)
 def af_packet_heartbeats_detect_a_pause(stage):
     """Heartbeat detection works on a DPDK device. bench/detection measures the shortest usable detection time."""
     agents = _, serf = pair(stage, AF_PACKET, "star", profile="wan", tags={"detect": f"{WITHIN:g}s"})
-    get_acquainted(stage, agents)
+    await_heartbeats(stage, agents)
     failed = time_to_fail(agents, [serf], serf.pause)
     return f"detected after {failed:.1f} s, recovered after {time_to_return(agents, [serf], serf.resume):.1f} s"
 

@@ -170,7 +170,7 @@ class Target:
                 answered = peer.recv(1)
             except OSError:
                 answered = b""
-        with self.stage.about_time():  # if this process stalls, the agent treats the stream as idle
+        with self.stage.timing_sensitive():  # if this process stalls, the agent treats the stream as idle
             expect(answered, "no response to a legitimate push/pull")
         return time.monotonic() - start
 
@@ -198,9 +198,9 @@ class Target:
               f"; pings answered {self.pings[1]} of {self.pings[0]}, CPU {self.cpu() - self.cpu_before:.1f} s in {seconds:.1f} s", flush=True)
         # Check durations last: only they can be retried, and a retry must not hide another violation.
         for name, (seen, bound) in sorted(held.items(), key=lambda item: item[0].startswith("s ")):
-            with self.stage.about_time() if name.startswith("s ") else contextlib.nullcontext():
+            with self.stage.timing_sensitive() if name.startswith("s ") else contextlib.nullcontext():
                 expect(seen <= bound, f"{seen} {name}, expected at most {bound}")
-        with self.stage.about_time():
+        with self.stage.timing_sensitive():
             expect(self.pings[1] * 4 >= self.pings[0], f"pings answered: {self.pings[1]} of {self.pings[0]}")
 
     def increase(self, counter):

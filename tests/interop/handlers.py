@@ -5,7 +5,7 @@ import os
 import signal
 import time
 
-from answers import acks_and_answers, expect_answers
+from answers import acks_and_responses, expect_responses
 from harness import BINARIES, BOTH_WAYS, EACH_KIND, Skip, check, expect, expect_equal, new_key
 from rpc import Rpc
 
@@ -28,7 +28,7 @@ def event_names(agent, kind):
     return [name for _, name, _, _ in agent.events(kind)]
 
 
-@check(60, BOTH_WAYS, about_time=True)
+@check(60, BOTH_WAYS, timing_sensitive=True)
 def delivery_preserves_send_order(stage, first, last):
     """Events and queries sent in quick succession reach the handlers and RPC streams of starling agents in send order."""
     one = stage.started(first, "one")
@@ -103,7 +103,7 @@ def handler_outlives_agent(stage, kind, signals, status, handler, event):
         one.expect_logged("Gracefully shutting down")  # the kernel merges two pending signals into one
         one.signal(number)
     # If the second signal is delayed, the agent has already left gracefully.
-    with stage.about_time() if signals[1:] else contextlib.nullcontext():
+    with stage.timing_sensitive() if signals[1:] else contextlib.nullcontext():
         one.expect_exit(status, 10)  # the agent does not wait for the handler
     expect_text(stage, marker, "begun\n")
     end.touch()
@@ -117,7 +117,7 @@ STOPS = {f"{kind}-{name}": (kind, *stop) for kind in EACH_KIND for name, stop in
 check(60, STOPS | {"starling-own-leave": ("starling", [signal.SIGINT], 0, "member-leave", False)})(handler_outlives_agent)
 
 
-@check(60, about_time=True)
+@check(60, timing_sensitive=True)
 def query_ends_when_all_have_responded(stage):
     """A query ends as soon as all expected responses have arrived. If a member does not respond, it runs until its timeout."""
     one = stage.started("starling", "one")
@@ -127,12 +127,12 @@ def query_ends_when_all_have_responded(stage):
     all_names = ["one", "three", "two"]
     for by in EACH_KIND:
         # The command timeout is below two minutes, so these queries must end early.
-        acks, responses = acks_and_answers(one, "-timeout=2m", "whoami", by=by)
+        acks, responses = acks_and_responses(one, "-timeout=2m", "whoami", by=by)
         expect_equal((acks, sorted(responses)), (all_names, all_names), f"responses with the {by} client")
-        acks, responses = acks_and_answers(one, "-timeout=2m", "-node=two", "-relay-factor=1", "whoami", by=by)
+        acks, responses = acks_and_responses(one, "-timeout=2m", "-node=two", "-relay-factor=1", "whoami", by=by)
         expect_equal((acks, sorted(responses)), (["two"], ["two"]), f"responses to a filtered query with the {by} client")
     start = time.monotonic()
-    expect_equal(acks_and_answers(one, "-timeout=2s", "no-responder")[0], all_names, "acks")
+    expect_equal(acks_and_responses(one, "-timeout=2s", "no-responder")[0], all_names, "acks")
     expect(time.monotonic() - start >= 2, "the query ended before its timeout, although a handler could still have responded")
     expect("non-running query" not in one.log(), "a late duplicate response was logged as unmatched")
 
@@ -153,7 +153,7 @@ def slow_handler_does_not_block_queries(stage):
         return text_of(marker).count("begun") > 1, text_of(marker)
     stage.wait("the query handler starts too", both_begin, 10)
     for _ in range(2):
-        expect_answers(two, ["-node=one", "whoami"], ["one"], {"one": "i am one\n"}, "a query during slow handlers")
+        expect_responses(two, ["-node=one", "whoami"], ["one"], {"one": "i am one\n"}, "a query during slow handlers")
 
 
 @check(60)
@@ -212,7 +212,7 @@ def agent_as_pid_1_reaps_orphans(stage):
     (agent, _), = children_of(one.process.pid)
     one.do("event", "-coalesce=false", "go")
     stage.wait("the agent adopts the orphans", lambda: (len(children_of(agent)) == 5, children_of(agent)), 10)
-    expect_answers(one, ["late"], ["one"], {"one": "late\n"}, "a query while orphans exit", seconds=5)
+    expect_responses(one, ["late"], ["one"], {"one": "late\n"}, "a query while orphans exit", seconds=5)
     stage.wait("the orphans are reaped", lambda: (not children_of(agent), children_of(agent)), 10)
 
 
@@ -222,7 +222,7 @@ def agent_works_with_inherited_signal_mask(stage, kind):
     one = stage.agent(kind, "one")
     one.command = ["env", "--ignore-signal=CHLD,INT,HUP,PIPE", "--block-signal=TERM,CHLD", *one.command]
     one.start()
-    expect_answers(one, ["whoami"], ["one"], {"one": "i am one\n"}, "a query")
+    expect_responses(one, ["whoami"], ["one"], {"one": "i am one\n"}, "a query")
     one.signal(signal.SIGINT)
     one.expect_exit(0, 15)
 

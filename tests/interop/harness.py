@@ -31,7 +31,7 @@ KINDS = ("starling", "serf")
 OTHER = {"starling": "serf", "serf": "starling"}
 POLL_SECONDS = 0.2
 # Added to the timeouts in checks, which assume an idle machine. Other load can slow a machine tenfold or stall a process.
-PATIENCE_SECONDS = 40.0
+EXTRA_TIMEOUT_SECONDS = 40.0
 # Added to a bound that the protocol guarantees, to allow for a stalled machine. More slack would hide a violation.
 SLACK_SECONDS = 10.0
 # The maximum number of attempts for a check that fails because of timing.
@@ -42,7 +42,7 @@ class Failure(Exception):
     """The product did not do what the check expects."""
 
 
-class Untimely(Failure):
+class TimingFailure(Failure):
     """A failure that a stalled machine may have caused. The check is retried with new agents."""
 
 
@@ -118,7 +118,7 @@ class Stage:
     def _begin(self, directory):
         self.directory = directory
         self.directory.mkdir(parents=True, exist_ok=True)
-        self.patience = PATIENCE_SECONDS
+        self.extra_timeout = EXTRA_TIMEOUT_SECONDS
         self.deadline = time.monotonic() + 4 * self._seconds + 60  # a hard limit, so that every check terminates
         self._processes = []
         self._undo = []
@@ -130,19 +130,19 @@ class Stage:
         self._begin(self.directory.with_name(f"{self.directory.name}-again"))
 
     @contextlib.contextmanager
-    def about_time(self, patience=PATIENCE_SECONDS):
-        """Turns each Failure in the block into Untimely, which retries the check.
+    def timing_sensitive(self, extra_timeout=EXTRA_TIMEOUT_SECONDS):
+        """Turns each Failure in the block into TimingFailure, which retries the check.
 
-        `patience` is the number of seconds added to each timeout in the block. Use 0 for bounds that the product
+        `extra_timeout` is the number of seconds added to each timeout in the block. Use 0 for bounds that the product
         guarantees.
         """
-        before, self.patience = self.patience, patience
+        before, self.extra_timeout = self.extra_timeout, extra_timeout
         try:
             yield
         except Failure as failure:
-            raise Untimely(str(failure)) from None
+            raise TimingFailure(str(failure)) from None
         finally:
-            self.patience = before
+            self.extra_timeout = before
 
     def agent(self, kind, name=None, **options):
         """Returns a new agent that is not started yet."""
@@ -182,7 +182,7 @@ class Stage:
 
     def run(self, command, seconds=15, **options):
         """Runs a command to completion and returns its CompletedProcess."""
-        limit = max(1.0, min(seconds + PATIENCE_SECONDS, self.remaining()))
+        limit = max(1.0, min(seconds + EXTRA_TIMEOUT_SECONDS, self.remaining()))
         try:
             return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=limit, **options)
         except subprocess.TimeoutExpired:
@@ -191,7 +191,7 @@ class Stage:
     def wait(self, what, probe, seconds):
         """Polls probe() until it returns (True, _). The second value is the observed state, for the failure message."""
         start = time.monotonic()
-        limit = min(start + seconds + self.patience, self.deadline)
+        limit = min(start + seconds + self.extra_timeout, self.deadline)
         while True:
             late = time.monotonic() > limit  # fail only on a probe that starts after the limit: this process may stall too
             try:
@@ -373,9 +373,9 @@ class Agent:
 
     def expect_exit(self, status, seconds):
         try:
-            code = self.process.wait(timeout=max(0.1, min(seconds + self.stage.patience, self.stage.remaining())))
+            code = self.process.wait(timeout=max(0.1, min(seconds + self.stage.extra_timeout, self.stage.remaining())))
         except subprocess.TimeoutExpired:
-            raise Failure(f"{self.name} is still running after {seconds + self.stage.patience:.0f} s") from None
+            raise Failure(f"{self.name} is still running after {seconds + self.stage.extra_timeout:.0f} s") from None
         if code != status and not (self.kind == "serf" and code == 2 and "\ngoroutine " in self.log()):  # Serf sometimes panics on exit
             raise Failure(f"{self.name} exited with status {code}, expected {status}: {self.log_tail()}")
 
@@ -384,7 +384,7 @@ class Agent:
 
     def expect_logged(self, text, seconds=10):
         """Waits until the log contains `text`. Logging is asynchronous, and an exiting agent waits only one second for it."""
-        with self.stage.about_time():
+        with self.stage.timing_sensitive():
             self.stage.wait(f"{self.name} logs {text!r}", lambda: (text in self.log(), self.log_tail()), seconds)
 
     def log_tail(self):
@@ -454,13 +454,13 @@ class Check:
 CHECKS = []
 
 
-def check(seconds, cases=None, about_time=False):
+def check(seconds, cases=None, timing_sensitive=False):
     """Registers a function as a check with a time limit. `cases`, as {label: arguments}, registers one check per entry.
 
-    A check that raises Untimely is retried. With `about_time`, every failure is retried, because a member on a stalled
+    A check that raises TimingFailure is retried. With `timing_sensitive`, every failure is retried, because a member on a stalled
     machine is correctly declared dead.
     """
-    retryable = (Failure, OSError) if about_time else Untimely
+    retryable = (Failure, OSError) if timing_sensitive else TimingFailure
 
     def run(function, stage, arguments):
         before = ""

@@ -1,5 +1,5 @@
 """Queries across a one-way network failure, where only relays can deliver the response. Needs root."""
-from answers import expect_answers
+from answers import expect_responses
 from harness import KINDS, Space, check, expect_equal
 
 # Every combination of originator, responder and relay kinds that includes starling.
@@ -52,10 +52,10 @@ def query_relayed_around_a_broken_path(stage, originator, responder, relay):
     stage.expect_all_alive([one, two, *others])
     switch.lose(two, one)
     # A relay factor of 3 selects all three other members, which makes the result deterministic.
-    expect_answers(one, ["-node=two", "-relay-factor=3", "whoami"], ["two"], {"two": "i am two\n"}, "with relays", seconds=3)
-    expect_answers(one, ["-node=two", "whoami"], [], {}, "without relays", seconds=3)
+    expect_responses(one, ["-node=two", "-relay-factor=3", "whoami"], ["two"], {"two": "i am two\n"}, "with relays", seconds=3)
+    expect_responses(one, ["-node=two", "whoami"], [], {}, "without relays", seconds=3)
     # Indirect probes also bypass the broken path, so no member fails.
-    with stage.about_time():
+    with stage.timing_sensitive():
         for viewer in (one, two):
             states = {name: member["status"] for name, member in viewer.members().items()}
             expect_equal(set(states.values()), {"alive"}, f"member states at {viewer.name}")

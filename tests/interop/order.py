@@ -17,7 +17,7 @@ import urllib.request
 
 import rpc
 from servers import socket_directory
-from failures import Islands
+from failures import PartitionedNetwork
 from harness import BINARIES, SLACK_SECONDS, check, expect, expect_equal, needs
 
 ORDER_CHECK = pathlib.Path(BINARIES["starling"]).parents[1] / "sim/order_check"
@@ -58,11 +58,11 @@ class Members:
     def agent(self, name, handle=None, **options):
         return self.stage.agent("starling", name, handle=handle, rpc=str(self.sockets / name), **options)
 
-    def in_partition(self, islands, side, number, make, *arguments):
+    def in_partition(self, partitions, side, number, make, *arguments):
         """Creates an agent with `make` (self.agent or self.sequencer) on one side of a link that can be cut."""
         address = f"10.77.{'ab'.index(side) + 1}.{number}"
-        islands.spaces[side].ip(f"addr add {address}/16 dev eth0")
-        return make(f"{side}-{number}", *arguments, address=address, prefix=islands.spaces[side].prefix)
+        partitions.spaces[side].ip(f"addr add {address}/16 dev eth0")
+        return make(f"{side}-{number}", *arguments, address=address, prefix=partitions.spaces[side].prefix)
 
     def sequencer(self, name, journal=None, topics="all", config=None, **options):
         """Creates a sequencer. The default journal is a directory in the stage's directory."""
@@ -304,7 +304,7 @@ def order_survives_sequencer_and_etcd_failures(stage):
         etcd.signal(paused, signal.SIGCONT)
         record.expect_progress("ordering continues after the paused etcd server resumes")
     record.verify()
-    with stage.about_time():
+    with stage.timing_sensitive():
         expect(pause < PAUSE_SECONDS + SLACK_SECONDS, f"no event was ordered for {pause:.1f} s")
     return f"{len(record.published)} events, longest pause {pause:.1f} s"
 
@@ -341,15 +341,15 @@ def order_continues_in_majority_partition(stage):
 
     Events from the minority are refused, or delivered in FIFO order if they request the fallback.
     """
-    islands = Islands(stage)
+    partitions = PartitionedNetwork(stage)
     hosts = []
     for side, address in (("a", "10.77.1.101"), ("b", "10.77.2.101"), ("b", "10.77.2.102")):
-        islands.spaces[side].ip(f"addr add {address}/16 dev eth0")
-        hosts.append((address, islands.spaces[side].prefix))
+        partitions.spaces[side].ip(f"addr add {address}/16 dev eth0")
+        hosts.append((address, partitions.spaces[side].prefix))
     etcd = Etcd(stage, hosts)
     members = Members(stage)
-    minor, major = (members.in_partition(islands, side, 1, members.sequencer, etcd.journal) for side in "ab")
-    small, large = (members.in_partition(islands, side, 2, members.agent) for side in "ab")
+    minor, major = (members.in_partition(partitions, side, 1, members.sequencer, etcd.journal) for side in "ab")
+    small, large = (members.in_partition(partitions, side, 2, members.agent) for side in "ab")
     members.start([minor, small, large])
     members.wait_serving([minor])
     members.start([major], others=[minor, small, large])
@@ -359,14 +359,14 @@ def order_continues_in_majority_partition(stage):
     for publisher in (small, large):
         record.must_publish(publisher, f"{publisher.name} before")
 
-    islands.cut()
+    partitions.cut()
     fallbacks = [f"fallback-{number}" for number in range(3)]
     for payload in fallbacks:
         expect_equal(record.publish(small, payload, seconds=1, Fallback=True).get("fallback_order"), "fifo", "the order in the minority")
         expect(record.publish(small, f"not {payload}", seconds=1)["outcome"] != "acknowledged", "the minority sequenced an event")
     for number in range(5):
         record.must_publish(large, f"{large.name} {number}")
-    islands.heal()
+    partitions.heal()
     for publisher in (small, large):
         record.must_publish(publisher, f"{publisher.name} after")
     record.verify()
@@ -470,7 +470,7 @@ def optimistic_events_are_confirmed_or_voided(stage):
         sequencer.resume()
         for client in clients:
             client.join()
-    with stage.about_time():  # a longer pause marks the sequencer failed, which voids its optimistic events
+    with stage.timing_sensitive():  # a longer pause marks the sequencer failed, which voids its optimistic events
         shown(record, ["tentative", "ordered"])
     record.verify()
 

@@ -1,5 +1,5 @@
 """Queries beyond the basics: regex filters, rejected responses, relays, size limits and unreachable members."""
-from answers import acks_and_answers, expect_answers
+from answers import acks_and_responses, expect_responses
 from harness import BOTH_WAYS, EACH_KIND, OTHER, check, expect, expect_equal
 
 
@@ -14,7 +14,7 @@ def query_filters_select_members(stage, originator, other):
             (["-tag=role=^web"], ["one", "three"]), (["-tag=role=b-f"], ["one"]), (["-tag=role=db|front"], ["one", "two"]),
             (["-tag=dc=^$"], ["two"]), (["-tag=dc=.+"], ["one", "three"]), (["-tag=role=web", "-tag=dc=west"], ["three"]),
             (["-node=one", "-node=two", "-tag=role=web"], ["one"]), (["-tag=role=("], []), (["-node=unknown"], [])]:
-        expect_answers(one, [*filters, "whoami"], names, names, f"query with {filters}", seconds=0.9)
+        expect_responses(one, [*filters, "whoami"], names, names, f"query with {filters}", seconds=0.9)
 
 
 @check(60, EACH_KIND)
@@ -29,12 +29,12 @@ def query_response_needs_successful_handler(stage, kind):
     stage.expect_all_alive([one, two])
     for agent in (two, one):
         for name in ("fails", "silent", "large"):
-            expect_answers(agent, [name], ["one", "two"], {}, f"responses to {name}", seconds=0.9)
-        expect_answers(agent, ["fits"], ["one", "two"], {"one": "B" * 900}, "a long response")
+            expect_responses(agent, [name], ["one", "two"], {}, f"responses to {name}", seconds=0.9)
+        expect_responses(agent, ["fits"], ["one", "two"], {"one": "B" * 900}, "a long response")
         answers = {}
 
         def echoes():
-            answers.update(acks_and_answers(agent, "-timeout=1500ms", "echo", "hello")[1])
+            answers.update(acks_and_responses(agent, "-timeout=1500ms", "echo", "hello")[1])
             return "one" in answers, answers
         stage.wait("the handler echoes its input", echoes, 5)
         expect(answers["one"].startswith("hello\nquery echo "), f"unexpected handler input: {answers}")
@@ -51,7 +51,7 @@ def query_relays_are_deduplicated(stage, kind):
     stage.expect_all_alive(agents)
     all_names = sorted(agent.name for agent in agents)
     for agent in agents:
-        expect_answers(agent, ["-relay-factor=2", "whoami"], all_names, all_names, f"query with relays by {agent.name}")
+        expect_responses(agent, ["-relay-factor=2", "whoami"], all_names, all_names, f"query with relays by {agent.name}")
     stage.wait("a relay logs the relayed response", lambda: (any("Relaying response to addr" in agent.log() for agent in agents), None), 5)
 
 
@@ -62,7 +62,7 @@ def query_over_size_limit_is_rejected(stage, kind):
     for by in (kind, OTHER[kind]):
         done = one.cli("query", "load", "x" * 1000, by=by)
         expect_equal((done.returncode, done.stdout), (1, "Error sending query: query exceeds limit of 1024 bytes\n"), f"by {by}")
-    expect_answers(one, ["whoami", "x" * 800], ["one"], ["one"], "a long query")
+    expect_responses(one, ["whoami", "x" * 800], ["one"], ["one"], "a long query")
 
 
 @check(60, EACH_KIND)

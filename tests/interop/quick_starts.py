@@ -251,7 +251,7 @@ def kubernetes_example_forms_cluster(stage):
                 expect_equal(stage.run(curl).returncode, 0, f"curl {url}")
 
 
-@check(90, about_time=True)
+@check(90, timing_sensitive=True)
 def demo_serves_page_until_stopped(stage):
     """scripts/demo --keep serves the web page at the printed address, and stops all agents when it is terminated."""
     demo = stage.spawn([ROOT / "scripts/demo", "--keep"], "demo", env=os.environ | {"STARLING": BINARIES["starling"]})

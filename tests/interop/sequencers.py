@@ -6,7 +6,7 @@ import contextlib
 import json
 
 from basics import change_keys, user_events
-from failures import Islands
+from failures import PartitionedNetwork
 from harness import BINARIES, check, expect, expect_equal, new_key
 from order import Members, Record, call, publish
 
@@ -62,10 +62,10 @@ def directory_sequencer_hands_over_but_never_fails_over(stage):
 @check(90)
 def isolated_directory_sequencer_is_not_replaced(stage):
     """A partitioned sequencer keeps serving its side. A standby with its own directory must not serve the other side."""
-    islands = Islands(stage)
+    partitions = PartitionedNetwork(stage)
     members = Members(stage)
-    first, second = (members.in_partition(islands, side, 1, members.sequencer, str(directory_of(stage, side))) for side in "ab")
-    near, far = (members.in_partition(islands, side, 2, members.agent) for side in "ab")
+    first, second = (members.in_partition(partitions, side, 1, members.sequencer, str(directory_of(stage, side))) for side in "ab")
+    near, far = (members.in_partition(partitions, side, 2, members.agent) for side in "ab")
     members.start([first, near, far])
     members.wait_serving([first])
     second.start(wait=False)
@@ -79,7 +79,7 @@ def isolated_directory_sequencer_is_not_replaced(stage):
     for publisher in (near, far):
         record.must_publish(publisher, f"{publisher.name} before")
 
-    islands.cut()
+    partitions.cut()
     stage.expect_status([second], first.name, "failed", 40)
 
     def orders_nothing():
@@ -88,7 +88,7 @@ def isolated_directory_sequencer_is_not_replaced(stage):
     stage.hold("no event is ordered on the other side", orders_nothing, RETURN_SECONDS)
     for number in range(5):
         record.must_publish(near, f"{near.name} {number}")
-    islands.heal()
+    partitions.heal()
     for publisher in (near, far):
         record.must_publish(publisher, f"{publisher.name} after")
     record.verify()

@@ -11,7 +11,7 @@ import threading
 import time
 
 import rpc
-from answers import acks_and_answers
+from answers import acks_and_responses
 from harness import EACH_KIND, KINDS, ROOT, Skip, check, expect, expect_equal
 
 LINE = re.compile(r"(?P<name>[^:|]+):(?P<value>-?[0-9]+\.[0-9]{6})\|(?P<type>g|c|ms)(\|@(?P<rate>0\.[0-9]+))?")
@@ -155,7 +155,7 @@ def run_scenario(stage, subjects):
     stage.expect_all_alive(all_agents)
     for number, subject in enumerate(subjects):
         subject.do("event", "-coalesce=false", "deploy", f"v{number}")
-        acks, _ = acks_and_answers(subject, "-timeout=2s", "-relay-factor=2", "load", "now")
+        acks, _ = acks_and_responses(subject, "-timeout=2s", "-relay-factor=2", "load", "now")
         expect_equal(len(acks), len(all_agents), f"acks of the query of {subject.name}")
     two.do("query", "-node=one", "-timeout=1s", "elsewhere")
     two.do("tags", "-set", "role=db")
@@ -168,7 +168,7 @@ def run_scenario(stage, subjects):
     stage.expect_status(subjects, "two", "left", 30)
 
 
-@check(240, about_time=True)  # a stalled member causes an extra failure
+@check(240, timing_sensitive=True)  # a stalled member causes an extra failure
 def metrics_match_serf(stage):
     """In one cluster, both kinds send the same metric names, types and counts, except for the listed differences."""
     collectors, subjects = {}, []

@@ -16,9 +16,9 @@ import time
 import consumers
 from balancers import LAST_REQUEST_SECONDS, Load, WebServer, start_haproxy
 from basics import change_keys
-from browser import browser_for, expect_clean, says
-from detecting import SLOW_SECONDS, WITHIN, Logs, get_acquainted, names_of, others, start_all, time_to_fail
-from failures import Islands
+from browser import browser_for, expect_clean, expect_headline
+from detecting import SLOW_SECONDS, WITHIN, Logs, await_heartbeats, names_of, others, start_all, time_to_fail
+from failures import PartitionedNetwork
 from harness import BINARIES, Space, check, expect, expect_equal, new_key
 from hosted import hosted_names
 from order import Members, Record, call
@@ -62,13 +62,13 @@ def together_order_survives_split_and_flood(stage):
 
     The side without the sequencer must then catch up on events whose tokens were made with a key that has been removed.
     """
-    islands, members = Islands(stage), Members(stage)
+    partitions, members = PartitionedNetwork(stage), Members(stage)
     old, new = new_key(), new_key()
-    sequencer = members.in_partition(islands, "b", 1, members.sequencer)
-    near = members.in_partition(islands, "b", 2, members.agent)
-    far = members.in_partition(islands, "a", 1, functools.partial(members.agent, args=["-shards=2"]))
-    reader = members.in_partition(islands, "a", 2, members.agent)
-    serfs = [islands.agent(side, 3, "serf", profile="lan", handle=None) for side in "ab"]
+    sequencer = members.in_partition(partitions, "b", 1, members.sequencer)
+    near = members.in_partition(partitions, "b", 2, members.agent)
+    far = members.in_partition(partitions, "a", 1, functools.partial(members.agent, args=["-shards=2"]))
+    reader = members.in_partition(partitions, "a", 2, members.agent)
+    serfs = [partitions.agent(side, 3, "serf", profile="lan", handle=None) for side in "ab"]
     starlings = [sequencer, near, far, reader]
     for agent in starlings + serfs:
         (agent.directory / "keys").write_text(json.dumps([old]))
@@ -91,7 +91,7 @@ def together_order_survives_split_and_flood(stage):
 
     with record.publishing([near, far]):
         record.expect_progress("events are ordered")
-        islands.cut()
+        partitions.cut()
         with flooded(stage, sequencer):
             record.expect_progress("events are ordered on the sequencer's side")
             change_on_both_sides("-use", new, [new, old])
@@ -100,14 +100,14 @@ def together_order_survives_split_and_flood(stage):
         behind = len(record.acknowledged()) - len(record.payloads(reader))
         expect(behind > 0, "the partitioned reader missed no events")
         with flooded(stage, far):
-            islands.heal()
+            partitions.heal()
             record.must_publish(reader, "after")
     record.verify()
     stage.expect_all_alive(starlings + serfs)
     return f"{len(record.acknowledged())} events, {behind} recovered after the partition"
 
 
-@check(90, about_time=True)
+@check(90, timing_sensitive=True)
 def together_haproxy_drops_failed_zone(stage):
     """Twelve web servers in three zones, half of them with Serf agents. One zone's agents are paused and later restarted.
 
@@ -122,7 +122,7 @@ def together_haproxy_drops_failed_zone(stage):
     agents, zone = [beside, *webs], webs[::3]
     start_all(agents)
     start_haproxy(stage, address)
-    get_acquainted(stage, agents)
+    await_heartbeats(stage, agents)
     everything = Logs(agents)
     load = Load(stage, address, 8000, clients=1)
 
@@ -181,10 +181,10 @@ def together_new_gateway_restores_devices(stage, same_address):
         expect_in_dns([gateway.address, *ports.values()])
         expect_equal(hosted_names(gateway), sorted(ports), f"members hosted by {gateway.name}")
     expect_behind(first)
-    get_acquainted(stage, viewers)
+    await_heartbeats(stage, viewers)
     logs = Logs(viewers)
     first.pause()
-    with stage.about_time():
+    with stage.timing_sensitive():
         failed = logs.wait("EventMemberFailed", [first.name, *ports], 2 * WITHIN + SLOW_SECONDS)
     expect_in_dns([])
     first.kill()
@@ -193,7 +193,7 @@ def together_new_gateway_restores_devices(stage, same_address):
     expect_behind(second)
     back = time.monotonic() - start
     stage.expect_status(viewers, first.name, "failed", 5)
-    with stage.about_time():
+    with stage.timing_sensitive():
         logs.expect_failed_only([first.name, *ports])
     return f"failed everywhere after {failed:.1f} s, back after {back:.1f} s"
 
@@ -243,7 +243,7 @@ def together_in_a_swarm(stage):
     address = "http://127.0.0.1:7380/"
     page.open(address)
     page.wait("typeof ready !== 'undefined' && ready", SWARM_SECONDS)
-    says(stage, page, f"All {page.run(f'count({SWARM_MEMBERS + len(agents)})')} members are alive.", 10)
+    expect_headline(stage, page, f"All {page.run(f'count({SWARM_MEMBERS + len(agents)})')} members are alive.", 10)
     record_time("page rendered in")
 
     sender.do("event", "-coalesce=false", "deploy", "v42")
@@ -257,7 +257,7 @@ def together_in_a_swarm(stage):
     record_time(f"{len(record.acknowledged())} ordered events everywhere in")
 
     sender.kill()
-    says(stage, page, "sender has failed.", 10)
+    expect_headline(stage, page, "sender has failed.", 10)
     record_time("a crash shown in")
     page.picture(stage.directory / "swarm.png")
     expect_clean(page, address)

@@ -10,7 +10,7 @@ using Positions = AntiEntropy::Positions;
 
 struct Comparing : testing::Test, DirectSender {
   void send(std::string_view, Bytes) override { ADD_FAILURE(); }
-  void answer(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
+  void reply(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
   void send_to_random_peer(Bytes message) override {
     sent.emplace_back(message.begin(), message.end());
   }
@@ -18,18 +18,18 @@ struct Comparing : testing::Test, DirectSender {
   // Runs one exchange from an unverified member at `here` to a peer at `there`. Returns the overdue
   // heads.
   Positions further(const Positions& here, const Positions& there) {
-    for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [&] { return here; });
+    for (sent.clear(); sent.empty();) rounds.poll(now += 15s, [&] { return here; });
     std::vector<std::byte> buffer(sent.back().size());
     Writer out(buffer);
     put_heads(std::get<HeadsRequest>(*decode_order_message(sent.back())), there, out);
-    const auto has = [&](std::string_view topic, Hlc mark) {
+    const auto has = [&](std::string_view topic, Hlc hlc) {
       return std::ranges::any_of(
-          here, [&](const auto& head) { return head.first == topic && head.second >= mark; });
+          here, [&](const auto& head) { return head.first == topic && head.second >= hlc; });
     };
     rounds.take(now, std::get<Heads>(*decode_order_message(out.written())), 2s, 0, has);
-    EXPECT_EQ(rounds.turn(now += 4s, [&] { return here; }), Positions{})
+    EXPECT_EQ(rounds.poll(now += 4s, [&] { return here; }), Positions{})
         << "gossip may still deliver it";
-    return rounds.turn(now += 1s, [&] { return here; });
+    return rounds.poll(now += 1s, [&] { return here; });
   }
 
   AntiEntropy rounds{*this, 1};
@@ -39,7 +39,7 @@ struct Comparing : testing::Test, DirectSender {
 
 TEST_F(Comparing, RunsAboutEveryTenSeconds) {
   EXPECT_EQ(rounds.next_due(), Instant::max());
-  for (; now < Instant{1'000s}; now += 100ms) rounds.turn(now, [] { return Positions{}; });
+  for (; now < Instant{1'000s}; now += 100ms) rounds.poll(now, [] { return Positions{}; });
   EXPECT_NEAR(static_cast<double>(sent.size()), 100, 10);
   EXPECT_LT(sent.back().size(), 200u);
 }
@@ -66,14 +66,14 @@ TEST_F(Comparing, DeliveredHeadDoesNotBlockNewerOne) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   // The first head is still awaited when the second is reported.
   for (const Hlc head : {Hlc{8}, Hlc{9}}) {
-    for (sent.clear(); sent.empty();) rounds.turn(now += 15s, [] { return Positions{}; });
+    for (sent.clear(); sent.empty();) rounds.poll(now += 15s, [] { return Positions{}; });
     Writer out(buffer);
     begin_heads(DirectMessageKind::heads, out);
     put(TopicHead{.topic = "bill", .last = head}, out);
     rounds.take(now, std::get<Heads>(*decode_order_message(out.written())), 1min, 0,
-                [&](std::string_view, Hlc mark) { return mark < head; });
+                [&](std::string_view, Hlc hlc) { return hlc < head; });
   }
-  EXPECT_EQ(rounds.turn(now + 2min, [] { return Positions{}; }), (Positions{{"bill", Hlc{9}}}));
+  EXPECT_EQ(rounds.poll(now + 2min, [] { return Positions{}; }), (Positions{{"bill", Hlc{9}}}));
 }
 
 TEST_F(Comparing, IgnoresUnsolicitedResponse) {

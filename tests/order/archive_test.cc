@@ -11,7 +11,7 @@ namespace {
 
 struct Entry {
   std::string topic, sender;
-  std::uint64_t submitted = 0, mark = 0, before = 0;
+  std::uint64_t submitted = 0, hlc = 0, before = 0;
   std::string payload = "p";
 };
 
@@ -26,7 +26,7 @@ Journal::Content batch_of(const Archive& archive, const std::vector<Entry>& entr
     encode_stamp({.order = Order::total,
                   .topic = entry.topic,
                   .sender = entry.sender,
-                  .mark = Hlc{entry.mark},
+                  .hlc = Hlc{entry.hlc},
                   .before = Hlc{entry.before},
                   .submitted = Hlc{entry.submitted}},
                  stamp);
@@ -41,12 +41,12 @@ Journal::Content batch_of(const Archive& archive, const std::vector<Entry>& entr
   return std::make_shared<const std::vector<std::byte>>(written.begin(), written.end());
 }
 
-std::vector<std::uint64_t> marks_between(const Archive& archive, std::uint64_t after,
-                                         std::uint64_t until) {
-  std::vector<std::uint64_t> marks;
+std::vector<std::uint64_t> hlcs_between(const Archive& archive, std::uint64_t after,
+                                        std::uint64_t until) {
+  std::vector<std::uint64_t> hlcs;
   archive.visit(Hlc{after}, Hlc{until},
-                [&](const SequencedEvent& event) { marks.push_back(to_number(event.mark)); });
-  return marks;
+                [&](const SequencedEvent& event) { hlcs.push_back(to_number(event.hlc)); });
+  return hlcs;
 }
 
 TEST(Archives, FindEventsByTopicAndBySubmission) {
@@ -63,16 +63,16 @@ TEST(Archives, FindEventsByTopicAndBySubmission) {
 
   const SequencedEvent* const found = archive.find("db", "a", Hlc{5});
   ASSERT_NE(found, nullptr);
-  EXPECT_EQ(found->mark, Hlc{101});
+  EXPECT_EQ(found->hlc, Hlc{101});
   EXPECT_EQ(found->name, "e");
   EXPECT_TRUE(equal(found->payload, as_bytes("p")));
   EXPECT_TRUE(found->coalesce);
   EXPECT_EQ(archive.find("db", "a", Hlc{6}), nullptr);
   EXPECT_EQ(archive.find("db", "b", Hlc{5}), nullptr);
 
-  EXPECT_EQ(marks_between(archive, 0, 1'000), (std::vector<std::uint64_t>{100, 101, 102}));
-  EXPECT_EQ(marks_between(archive, 100, 101), (std::vector<std::uint64_t>{101}));
-  EXPECT_EQ(marks_between(archive, 102, 1'000), (std::vector<std::uint64_t>{}));
+  EXPECT_EQ(hlcs_between(archive, 0, 1'000), (std::vector<std::uint64_t>{100, 101, 102}));
+  EXPECT_EQ(hlcs_between(archive, 100, 101), (std::vector<std::uint64_t>{101}));
+  EXPECT_EQ(hlcs_between(archive, 102, 1'000), (std::vector<std::uint64_t>{}));
 }
 
 TEST(Archives, TrackLastSubmissionPerSender) {
@@ -92,13 +92,13 @@ TEST(Archives, EvictOldestAndKeepWatermark) {
   Archive archive({.bytes_max = 10'000});
   std::vector<Journal::Content> all;
   std::uint64_t before = 0;
-  for (std::uint64_t mark = 100; mark < 150; ++mark) {
+  for (std::uint64_t hlc = 100; hlc < 150; ++hlc) {
     all.push_back(
-        batch_of(archive, {{"web", "n" + std::to_string(mark), mark - 50, mark, before, large}}));
+        batch_of(archive, {{"web", "n" + std::to_string(hlc), hlc - 50, hlc, before, large}}));
     ASSERT_TRUE(archive.add(all.back()));
-    before = mark;
+    before = hlc;
   }
-  const auto kept = marks_between(archive, 0, 1'000);
+  const auto kept = hlcs_between(archive, 0, 1'000);
   EXPECT_GE(kept.size(), 7u);
   EXPECT_LE(kept.size(), 9u);
   EXPECT_EQ(kept.back(), 149u);
@@ -120,9 +120,9 @@ TEST(Archives, HeadsOutliveTheEventsOfAQuietTopic) {
   ASSERT_TRUE(archive.add(all.back()));
   EXPECT_EQ(archive.needed(), Hlc{100});
   const std::string large(60'000, 'x');
-  for (std::uint64_t mark = 101; archive.needed() == Hlc{100}; ++mark) {
-    ASSERT_LT(mark, 1'000u);
-    all.push_back(batch_of(archive, {{"web", "a", mark, mark, mark == 101 ? 0 : mark - 1, large}}));
+  for (std::uint64_t hlc = 101; archive.needed() == Hlc{100}; ++hlc) {
+    ASSERT_LT(hlc, 1'000u);
+    all.push_back(batch_of(archive, {{"web", "a", hlc, hlc, hlc == 101 ? 0 : hlc - 1, large}}));
     ASSERT_TRUE(archive.add(all.back()));
   }
   Archive restarted({});
@@ -150,13 +150,13 @@ TEST(Archives, AdoptHigherHeadsFromPeers) {
 
 TEST(Archives, EvictLongestIdleTopicAtLimit) {
   Archive archive({.bytes_max = 2'000, .topics_max = 3});
-  std::uint64_t mark = 100;
+  std::uint64_t hlc = 100;
   for (const char* const topic : {"a", "b", "c", "a", "d", "b", "a", "b", "c", "d"}) {
     const Archive::Topic* const known = archive.topic(topic);
     const std::uint64_t before = known == nullptr ? 0 : to_number(known->last);
-    ASSERT_TRUE(archive.add(batch_of(archive, {{topic, "n", mark, mark, before}})));
+    ASSERT_TRUE(archive.add(batch_of(archive, {{topic, "n", hlc, hlc, before}})));
     EXPECT_LE(archive.topics().size(), 3u);
-    ++mark;
+    ++hlc;
   }
   EXPECT_EQ(archive.topic("a"), nullptr);
   EXPECT_NE(archive.topic("d"), nullptr);

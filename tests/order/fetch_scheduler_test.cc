@@ -8,11 +8,11 @@ namespace {
 using namespace std::chrono_literals;
 
 TEST(FetchScheduler, RetriesWithExponentialBackoff) {
-  FetchScheduler questions;
+  FetchScheduler scheduler;
   const std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{7}}};
   std::vector<Duration> asked;
   for (Duration at = 0s; at < 15s; at += 100ms) {
-    questions.turn(Instant{at}, missing,
+    scheduler.poll(Instant{at}, missing,
                    [&](const HoldbackQueue::Missing& lack, std::uint32_t attempt) {
                      EXPECT_EQ(lack.after, Hlc{7});
                      EXPECT_EQ(attempt, asked.size());
@@ -21,24 +21,24 @@ TEST(FetchScheduler, RetriesWithExponentialBackoff) {
   }
   EXPECT_EQ(asked,
             (std::vector<Duration>{100ms, 300ms, 700ms, 1500ms, 3100ms, 6100ms, 9100ms, 12100ms}));
-  EXPECT_EQ(questions.next_due(), Instant{15100ms});
+  EXPECT_EQ(scheduler.next_due(), Instant{15100ms});
   // More events exist, so the next request follows shortly.
-  questions.answered(Instant{15s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
-  EXPECT_EQ(questions.next_due(), Instant{15005ms});
-  questions.turn(Instant{15s}, {},
+  scheduler.answered(Instant{15s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
+  EXPECT_EQ(scheduler.next_due(), Instant{15005ms});
+  scheduler.poll(Instant{15s}, {},
                  [](const HoldbackQueue::Missing&, std::uint32_t) { ADD_FAILURE(); });
-  EXPECT_FALSE(questions.is_open("bill"));
-  EXPECT_EQ(questions.next_due(), Instant::max());
+  EXPECT_FALSE(scheduler.is_open("bill"));
+  EXPECT_EQ(scheduler.next_due(), Instant::max());
 }
 
 TEST(FetchScheduler, MultipartResponseTriggersOneRequestToSameSequencer) {
-  FetchScheduler questions;
+  FetchScheduler scheduler;
   std::vector<HoldbackQueue::Missing> missing{{.topic = "bill", .after = Hlc{100}}};
   std::vector<std::uint32_t> attempts;
   Instant now{};
   const auto pass = [&](Duration time) {
     for (const Instant end = now + time; now < end;) {
-      questions.turn(now += 100us, missing,
+      scheduler.poll(now += 100us, missing,
                      [&](const HoldbackQueue::Missing&, std::uint32_t attempt) {
                        attempts.push_back(attempt);
                      });
@@ -47,7 +47,7 @@ TEST(FetchScheduler, MultipartResponseTriggersOneRequestToSameSequencer) {
   const auto answer = [&] {
     for (std::uint64_t until = 101; until <= 116; ++until) {
       missing[0].after = std::max(missing[0].after, Hlc{until});
-      questions.answered(now, {.topic = "bill", .until = Hlc{until}, .last = Hlc{999}});
+      scheduler.answered(now, {.topic = "bill", .until = Hlc{until}, .last = Hlc{999}});
       pass(100us);
     }
     pass(20ms);
@@ -76,17 +76,17 @@ TEST(FetchScheduler, RetriesUnusableResponsesForThirtySeconds) {
   std::array<std::byte, direct_message_bytes_max> buffer, stamp_buffer;
   Writer out(buffer), stamp(stamp_buffer);
   encode_stamp(
-      {.order = Order::total, .topic = "bill", .sender = "a", .mark = Hlc{8}, .submitted = Hlc{7}},
+      {.order = Order::total, .topic = "bill", .sender = "a", .hlc = Hlc{8}, .submitted = Hlc{7}},
       stamp);
   begin_events({.topic = "bill", .until = Hlc{8}, .last = Hlc{8}}, out);
   put(StampedEvent{.name = "charge", .stamp = stamp.written()}, out);
   const auto answer = std::get<Events>(*decode_order_message(out.written()));
-  FetchScheduler questions;
-  questions.turn(Instant{}, {{.topic = "bill"}},
+  FetchScheduler scheduler;
+  scheduler.poll(Instant{}, {{.topic = "bill"}},
                  [](const HoldbackQueue::Missing&, std::uint32_t) {});
-  const auto counts = [&](Duration at, bool came, Hlc lost_until = Hlc{8}) {
-    return questions.counts(Instant{at}, answer, lost_until,
-                            [&](std::string_view, Hlc) { return came; });
+  const auto counts = [&](Duration at, bool arrived, Hlc lost_until = Hlc{8}) {
+    return scheduler.counts(Instant{at}, answer, lost_until,
+                            [&](std::string_view, Hlc) { return arrived; });
   };
   EXPECT_FALSE(counts(100s, false));
   EXPECT_TRUE(counts(110s, true));
@@ -94,7 +94,7 @@ TEST(FetchScheduler, RetriesUnusableResponsesForThirtySeconds) {
   EXPECT_FALSE(counts(121s, true, Hlc{})) << "a later part whose events gossip has delivered";
   EXPECT_FALSE(counts(149s, false));
   EXPECT_TRUE(counts(150s, false));
-  questions.answered(Instant{150s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
+  scheduler.answered(Instant{150s}, {.topic = "bill", .until = Hlc{8}, .last = Hlc{9}});
   EXPECT_TRUE(counts(150s, false)) << "the timeout does not restart for each part";
 }
 

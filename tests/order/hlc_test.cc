@@ -8,8 +8,8 @@ namespace starling::order {
 namespace {
 
 constexpr Hlc now{1'700'000'000'000'000};
-constexpr Hlc after(Hlc mark, std::int64_t us) {
-  return Hlc{to_number(mark) + static_cast<std::uint64_t>(us)};
+constexpr Hlc after(Hlc hlc, std::int64_t us) {
+  return Hlc{to_number(hlc) + static_cast<std::uint64_t>(us)};
 }
 
 TEST(HybridClock, FollowsWallClockAndAlwaysAdvances) {
@@ -35,13 +35,13 @@ TEST(HybridClock, IgnoresTimestampsFarAhead) {
 }
 
 TEST(Chains, ArePerSenderRunOrPerTopic) {
-  const Stamp stamp{.topic = "web", .sender = "a", .mark = Hlc{9}, .first = Hlc{5}};
+  const Stamp stamp{.topic = "web", .sender = "a", .hlc = Hlc{9}, .first = Hlc{5}};
   const auto changed = [&](auto change) {
     Stamp other = stamp;
     change(other);
     return chain_of(other) != chain_of(stamp);
   };
-  EXPECT_FALSE(changed([](Stamp& other) { other.mark = Hlc{12}; }));
+  EXPECT_FALSE(changed([](Stamp& other) { other.hlc = Hlc{12}; }));
   EXPECT_TRUE(changed([](Stamp& other) { other.first = Hlc{6}; }));
   EXPECT_TRUE(changed([](Stamp& other) { other.sender = "b"; }));
   EXPECT_TRUE(changed([](Stamp& other) { other.topic = "db"; }));

@@ -15,13 +15,13 @@ using namespace std::chrono_literals;
 class Reading : public testing::Test, public HoldbackQueue::Reader {
  protected:
   void on_event(const OrderedEvent& event) override {
-    delivered.push_back((event.late ? "late " : "") + text(to_number(event.stamp.mark)));
+    delivered.push_back((event.late ? "late " : "") + text(to_number(event.stamp.hlc)));
   }
   void on_gap(const Gap& gap) override {
     delivered.push_back("gap " + std::to_string(to_number(gap.after)) + "-" +
                         std::to_string(to_number(gap.before)));
   }
-  static std::string text(std::uint64_t mark) { return std::to_string(mark); }
+  static std::string text(std::uint64_t hlc) { return std::to_string(hlc); }
   void send(const Stamp& what, HoldbackQueue& to) {
     std::array<std::byte, stamp_bytes_max> buffer;
     Writer out(buffer);
@@ -29,30 +29,30 @@ class Reading : public testing::Test, public HoldbackQueue::Reader {
     const auto stamp = decode_stamp(out.written());
     to.take(now, clock, {.raw_stamp = out.written(), .stamp = *stamp, .name = "charge"});
   }
-  void take(std::uint64_t mark, std::uint64_t before, std::uint64_t submitted, HoldbackQueue& to) {
+  void take(std::uint64_t hlc, std::uint64_t before, std::uint64_t submitted, HoldbackQueue& to) {
     send({.order = Order::total,
           .topic = "bill",
           .sender = "a",
-          .mark = Hlc{mark},
+          .hlc = Hlc{hlc},
           .before = Hlc{before},
           .submitted = Hlc{submitted}},
          to);
   }
-  void take(std::uint64_t mark, std::uint64_t before) { take(mark, before, mark, holdback); }
+  void take(std::uint64_t hlc, std::uint64_t before) { take(hlc, before, hlc, holdback); }
   // Receives an event from `sender` in timestamp order.
-  void take_by_time(std::uint64_t mark, std::string_view sender = "a") {
+  void take_by_time(std::uint64_t hlc, std::string_view sender = "a") {
     send({.order = Order::time,
           .topic = "t",
           .sender = sender,
-          .mark = Hlc{mark},
-          .before = Hlc{mark - 1},
+          .hlc = Hlc{hlc},
+          .before = Hlc{hlc - 1},
           .first = Hlc{1}},
          holdback);
   }
   void pass(Duration time) {
     now += time;
     clock = Hlc{to_number(clock) + static_cast<std::uint64_t>(time / 1us)};
-    holdback.turn(now, clock);
+    holdback.poll(now, clock);
   }
   using Delivered = std::vector<std::string>;
 
@@ -123,7 +123,7 @@ TEST_F(Reading, ReportsGapsForEventsTheSequencerEvicted) {
 
 TEST_F(Reading, FallbackEventSequencedLaterIsDeliveredOnce) {
   holdback.joined(clock);
-  send({.order = Order::fifo, .topic = "bill", .sender = "a", .mark = Hlc{7}, .first = Hlc{7}},
+  send({.order = Order::fifo, .topic = "bill", .sender = "a", .hlc = Hlc{7}, .first = Hlc{7}},
        holdback);
   take(50, 0, 7, holdback);
   take(60, 50);
@@ -220,11 +220,11 @@ class WrongClocks : public Reading, public testing::WithParamInterface<std::int6
     pass(1s);
     there = to_number(clock) + static_cast<std::uint64_t>(GetParam() * 3'600'000'000);
   }
-  void take_from_sender(std::uint64_t mark, std::uint64_t before) {
+  void take_from_sender(std::uint64_t hlc, std::uint64_t before) {
     send({.order = Order::fifo,
           .topic = "web",
           .sender = "a",
-          .mark = Hlc{mark},
+          .hlc = Hlc{hlc},
           .before = Hlc{before},
           .first = Hlc{there - 600'000'000}},
          holdback);
@@ -326,8 +326,8 @@ TEST_F(Reading, TotalOrderStaysWithinHeldBytesLimit) {
   HoldbackQueue small{{.held_bytes_max = held_bytes_max}, *this};
   small.resume("bill", Hlc{10});
   small.ends("bill", Hlc{10});
-  for (std::uint64_t mark = 30; mark <= 300; mark += 10) {
-    take(mark, mark - 10, mark, small);
+  for (std::uint64_t hlc = 30; hlc <= 300; hlc += 10) {
+    take(hlc, hlc - 10, hlc, small);
     EXPECT_LE(small.held_bytes(), held_bytes_max);
   }
   EXPECT_EQ(delivered, Delivered{});
@@ -340,7 +340,7 @@ TEST_F(Reading, TotalOrderStaysWithinHeldBytesLimit) {
     take(after + 10, after, after + 10, small);
   }
   Delivered all;
-  for (std::uint64_t mark = 20; mark <= 300; mark += 10) all.push_back(text(mark));
+  for (std::uint64_t hlc = 20; hlc <= 300; hlc += 10) all.push_back(text(hlc));
   EXPECT_EQ(delivered, all);
 }
 
@@ -349,10 +349,10 @@ TEST_F(Reading, EvictedTopicIsRemovedAfterItsLastTimedEvent) {
   small.joined(clock);
   for (std::uint64_t i = 0; i < 100; ++i) {
     const std::string topic = "t" + std::to_string(i);
-    const Hlc mark{to_number(clock) + i};
-    send({.order = Order::time, .topic = topic, .sender = "a", .mark = mark, .first = mark}, small);
+    const Hlc hlc{to_number(clock) + i};
+    send({.order = Order::time, .topic = topic, .sender = "a", .hlc = hlc, .first = hlc}, small);
   }
-  small.turn(now + 2s, clock);
+  small.poll(now + 2s, clock);
   EXPECT_EQ(delivered.size(), 100u);
   EXPECT_LE(small.topics().size(), 4u);
 }
@@ -361,7 +361,7 @@ TEST_P(WrongClocks, DoNotAffectStartOfReportedTopic) {
   pass(60s);
   const Hlc joined{there}, last{there + 30'000'000}, there_now{there + 60'000'000};
   holdback.joined(Hlc{to_number(clock) - 60'000'000});
-  holdback.heard_of("bill", last);
+  holdback.hint_head("bill", last);
   ASSERT_EQ(holdback.missing().size(), 1u);
   EXPECT_EQ(holdback.missing()[0].after, clock_request_hlc);
   holdback.begins(now, clock, "bill", there_now, last);
@@ -370,9 +370,9 @@ TEST_P(WrongClocks, DoNotAffectStartOfReportedTopic) {
   EXPECT_TRUE(holdback.heads().empty()) << "a new sequencer would mistake it for an event id";
   take(to_number(last), 0);
   EXPECT_EQ(delivered, Delivered{text(to_number(last))});
-  holdback.heard_of("bill", last);
+  holdback.hint_head("bill", last);
   EXPECT_TRUE(holdback.missing().empty());
-  holdback.heard_of("bill", there_now);
+  holdback.hint_head("bill", there_now);
   EXPECT_EQ(holdback.missing().size(), 1u);
 }
 
@@ -383,7 +383,7 @@ TEST_F(Reading, ClockStepFetchesNoPastEventsOfReportedTopic) {
   now += 1s;
   clock = Hlc{to_number(clock) + 3'600'000'000};
   const Hlc last{to_number(clock) - 300'000'000};
-  holdback.heard_of("bill", last);
+  holdback.hint_head("bill", last);
   holdback.begins(now, clock, "bill", clock, Hlc{5});
   ASSERT_EQ(holdback.missing().size(), 1u);
   EXPECT_EQ(holdback.missing()[0].after, last);
@@ -391,13 +391,13 @@ TEST_F(Reading, ClockStepFetchesNoPastEventsOfReportedTopic) {
 
 TEST_F(Reading, UnknownReportedTopicsAreBounded) {
   holdback.joined(clock);
-  holdback.heard_of("bill", clock);
+  holdback.hint_head("bill", clock);
   holdback.begins(now, clock, "bill", clock, Hlc{});
   holdback.begins(now, clock, "unasked", clock, clock);
   EXPECT_TRUE(holdback.missing().empty());
   EXPECT_TRUE(holdback.topics().empty());
-  for (int i = 0; i < 1'000; ++i) holdback.heard_of("made up " + std::to_string(i), clock);
-  holdback.heard_of("bill", clock);
+  for (int i = 0; i < 1'000; ++i) holdback.hint_head("made up " + std::to_string(i), clock);
+  holdback.hint_head("bill", clock);
   EXPECT_LE(holdback.missing().size(), 256u);
   EXPECT_EQ(holdback.missing().at(0).topic, "bill");
   holdback.skip("bill");
@@ -405,8 +405,8 @@ TEST_F(Reading, UnknownReportedTopicsAreBounded) {
 }
 
 // The stamp of a sender's first causal event.
-Stamp causal_by(std::string_view sender, Hlc mark, std::vector<Dependency> seen = {}) {
-  Stamp stamp{.order = Order::causal, .topic = "t", .sender = sender, .mark = mark, .first = mark};
+Stamp causal_by(std::string_view sender, Hlc hlc, std::vector<Dependency> seen = {}) {
+  Stamp stamp{.order = Order::causal, .topic = "t", .sender = sender, .hlc = hlc, .first = hlc};
   std::ranges::sort(seen, {}, &Dependency::chain);
   for (const Dependency& one : seen) stamp.named[stamp.named_count++] = one;
   return stamp;
@@ -414,14 +414,14 @@ Stamp causal_by(std::string_view sender, Hlc mark, std::vector<Dependency> seen 
 
 // An event from a fast clock cannot be named, so it must not cover its own dependencies.
 TEST_F(Reading, FastClockDoesNotBreakCausalOrderOfOthers) {
-  const Stamp question = causal_by("a", clock);
-  send(question, holdback);
+  const Stamp request = causal_by("a", clock);
+  send(request, holdback);
   send(causal_by("fast", Hlc{to_number(clock) + 2 * hlc_lead_max},
-                 {{chain_of(question), question.mark}}),
+                 {{chain_of(request), request.hlc}}),
        holdback);
   ASSERT_EQ(delivered.size(), 2u);
   EXPECT_TRUE(std::ranges::any_of(holdback.frontier("t", clock), [&](const Dependency& seen) {
-    return seen.chain == chain_of(question);
+    return seen.chain == chain_of(request);
   }));
 }
 

@@ -30,28 +30,28 @@ class KvMessages : public testing::Test {
 };
 
 TEST_F(KvMessages, CarrySums) {
-  put_map_sums({.asks = true, .total = 7, .parts = {}}, out_);
+  put_map_sums({.is_request = true, .total = 7, .parts = {}}, out_);
   EXPECT_EQ(written().size(), 10U);
-  const auto question = decoded<MapSums>();
-  EXPECT_TRUE(question.asks);
-  EXPECT_EQ(question.total, 7U);
-  EXPECT_FALSE(question.parts);
+  const auto request = decoded<MapSums>();
+  EXPECT_TRUE(request.is_request);
+  EXPECT_EQ(request.total, 7U);
+  EXPECT_FALSE(request.parts);
 
   out_.rewind(0);
   MapParts parts{};
   parts[63] = 9;
   put_map_sums({.total = 9, .parts = parts}, out_);
-  EXPECT_FALSE(decoded<MapSums>().asks);
+  EXPECT_FALSE(decoded<MapSums>().is_request);
   EXPECT_EQ(decoded<MapSums>().parts, parts);
   out_.u8(0);
   EXPECT_EQ(fault(), WireFault::malformed);
 }
 
 TEST_F(KvMessages, CarryKeyVersions) {
-  const std::vector<KeyVersion> marks{{KeyNumber{5}, Hlc{50}, 1}, {KeyNumber{9}, Hlc{40}, 2}};
+  const std::vector<KeyVersion> versions{{KeyNumber{5}, Hlc{50}, 1}, {KeyNumber{9}, Hlc{40}, 2}};
   begin_kv_message(DirectMessageKind::key_versions, true, out_);
   put_map_range({KeyNumber{1}, KeyNumber{4}}, {}, out_);
-  put_map_range({KeyNumber{5}, KeyNumber{9}}, marks, out_);
+  put_map_range({KeyNumber{5}, KeyNumber{9}}, versions, out_);
   const auto message = decoded<KeyVersions>();
   EXPECT_TRUE(message.full);
   std::vector<MapRange> ranges;
@@ -60,8 +60,8 @@ TEST_F(KvMessages, CarryKeyVersions) {
   EXPECT_EQ(ranges[0].size(), 0U);
   EXPECT_EQ(ranges[0].keys.to, KeyNumber{4});
   ASSERT_EQ(ranges[1].size(), 2U);
-  EXPECT_EQ(ranges[1][0], marks[0]);
-  EXPECT_EQ(ranges[1][1], marks[1]);
+  EXPECT_EQ(ranges[1][0], versions[0]);
+  EXPECT_EQ(ranges[1][1], versions[1]);
 }
 
 TEST_F(KvMessages, RejectUnorderedRanges) {
@@ -83,9 +83,9 @@ TEST_F(KvMessages, RejectUnorderedRanges) {
 
 TEST_F(KvMessages, ComputeHowManyVersionsFit) {
   begin_kv_message(DirectMessageKind::key_versions, false, out_);
-  const std::vector<KeyVersion> marks(key_versions_in(out_.space()).value());
-  EXPECT_EQ(marks.size(), 59U);
-  put_map_range({KeyNumber{0}, KeyNumber{0}}, marks, out_);
+  const std::vector<KeyVersion> versions(key_versions_in(out_.space()).value());
+  EXPECT_EQ(versions.size(), 59U);
+  put_map_range({KeyNumber{0}, KeyNumber{0}}, versions, out_);
   EXPECT_TRUE(out_.ok());
   EXPECT_LT(out_.space(), 20U);
   EXPECT_EQ(key_versions_in(17), 0U);
@@ -107,13 +107,13 @@ TEST_F(KvMessages, CarryKeyRequests) {
 TEST_F(KvMessages, CarryEntries) {
   const std::string longest(map_value_bytes_max, 'v');
   const std::vector<MapEntry> entries{
-      {.key = "a", .value = "", .writer = "one", .mark = Hlc{1}},
-      {.key = "b", .writer = "", .mark = key_versions_max, .deleted = true},
-      {.key = "c", .value = longest, .writer = "two", .mark = Hlc{3}}};
-  begin_kv_message(DirectMessageKind::map_entries, true, out_);
+      {.key = "a", .value = "", .writer = "one", .hlc = Hlc{1}},
+      {.key = "b", .writer = "", .hlc = key_versions_max, .deleted = true},
+      {.key = "c", .value = longest, .writer = "two", .hlc = Hlc{3}}};
+  begin_kv_message(DirectMessageKind::kv_entries, true, out_);
   for (const MapEntry& entry : entries) put_map_entry(entry, out_);
   const auto message = decoded<MapEntries>();
-  EXPECT_TRUE(message.news);
+  EXPECT_TRUE(message.is_update);
   std::vector<MapEntry> read;
   message.for_each([&](const MapEntry& entry) { read.push_back(entry); });
   EXPECT_EQ(read, entries);
@@ -122,7 +122,7 @@ TEST_F(KvMessages, CarryEntries) {
 TEST_F(KvMessages, FitTheLargestEntry) {
   const std::string key(map_key_bytes_max, 'k'), value(map_value_bytes_max, 'v');
   const std::string writer(map_entry_bytes_max - key.size() - value.size(), 'w');
-  begin_kv_message(DirectMessageKind::map_entries, false, out_);
+  begin_kv_message(DirectMessageKind::kv_entries, false, out_);
   put_map_entry({.key = key, .value = value, .writer = writer}, out_);
   EXPECT_TRUE(out_.ok());
   EXPECT_TRUE(decode_kv_message(out_.written()));
@@ -131,21 +131,21 @@ TEST_F(KvMessages, FitTheLargestEntry) {
 TEST_F(KvMessages, RejectInvalidEntries) {
   const auto fault_of = [&](const MapEntry& entry) {
     out_.rewind(0);
-    begin_kv_message(DirectMessageKind::map_entries, false, out_);
+    begin_kv_message(DirectMessageKind::kv_entries, false, out_);
     put_map_entry(entry, out_);
     return fault();
   };
   const std::string key(map_key_bytes_max + 1, 'k'), value(map_value_bytes_max + 1, 'v');
   const std::string writer(200, 'w');
   EXPECT_EQ(fault_of({.key = ""}), WireFault::out_of_range);
-  EXPECT_EQ(fault_of({.key = "k", .mark = Hlc{to_number(key_versions_max) + 1}}),
+  EXPECT_EQ(fault_of({.key = "k", .hlc = Hlc{to_number(key_versions_max) + 1}}),
             WireFault::out_of_range);
   EXPECT_EQ(fault_of({.key = key}), WireFault::too_large);
   EXPECT_EQ(fault_of({.key = "k", .value = value}), WireFault::too_large);
 }
 
 TEST_F(KvMessages, RejectTruncatedInputAndOtherKinds) {
-  begin_kv_message(DirectMessageKind::map_entries, false, out_);
+  begin_kv_message(DirectMessageKind::kv_entries, false, out_);
   put_map_entry({.key = "key", .value = "value", .writer = "writer"}, out_);
   const Bytes whole = written();
   for (std::size_t size = 0; size < whole.size(); ++size) {

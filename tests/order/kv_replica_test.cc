@@ -87,7 +87,7 @@ class Cluster {
         deliver(messages_.top());
       for (const auto& member : members_) {
         if (member->sync->next_deadline() > now) continue;
-        EXPECT_GT(member->sync->turn(time_of(*member)), now)
+        EXPECT_GT(member->sync->poll(time_of(*member)), now)
             << "the next deadline must be in the future";
       }
     }
@@ -137,8 +137,8 @@ class Cluster {
       while (to == at.port) to = cluster.rng_.below(cluster.size());
       cluster.send(*this, to, {}, message);
     }
-    void answer(const ReplyTo& asker, Bytes message) override {
-      cluster.send(*this, asker.at.port, asker.cookie, message);
+    void reply(const ReplyTo& requester, Bytes message) override {
+      cluster.send(*this, requester.at.port, requester.cookie, message);
     }
 
     Cluster& cluster;
@@ -153,7 +153,7 @@ class Cluster {
   struct DirectMessage {
     Instant at;
     std::size_t from, to;
-    SyncCookie shown;
+    SyncCookie echoed_cookie;
     std::vector<std::byte> content;
     bool operator<(const DirectMessage& other) const { return at > other.at; }
   };
@@ -169,7 +169,7 @@ class Cluster {
     return all;
   }
   static Id id_of(const MapEntry& entry) {
-    return {entry.mark, std::string(entry.writer), std::string(entry.value)};
+    return {entry.hlc, std::string(entry.writer), std::string(entry.value)};
   }
   Hlc clock_of(const Member& member) const {
     const auto passed = std::chrono::duration_cast<std::chrono::microseconds>(now - Instant{});
@@ -193,7 +193,7 @@ class Cluster {
         now);
     member.sync->set_members(size(), now);
   }
-  void send(const Member& from, std::size_t to, SyncCookie shown, Bytes content) {
+  void send(const Member& from, std::size_t to, SyncCookie echoed_cookie, Bytes content) {
     EXPECT_LE(content.size(), direct_message_bytes_max);
     if (from.group != members_[to]->group) return;
     for (int copies = rng_.chance(faults.repeated) ? 2 : 1; copies > 0; --copies) {
@@ -201,7 +201,7 @@ class Cluster {
       messages_.push({.at = now + Duration(1 + rng_.below(faults.delay_max.count())),
                       .from = from.at.port,
                       .to = to,
-                      .shown = shown,
+                      .echoed_cookie = echoed_cookie,
                       .content = {content.begin(), content.end()}});
     }
   }
@@ -209,7 +209,7 @@ class Cluster {
     Member& to = *members_[message.to];
     to.sync->take({.at = members_[message.from]->at,
                    .cookie = cookie(message.to, message.from),
-                   .proven = message.shown == cookie(message.from, message.to)},
+                   .proven = message.echoed_cookie == cookie(message.from, message.to)},
                   message.content, time_of(to));
   }
 
@@ -249,7 +249,7 @@ TEST(KvReplica, FillsJoiningMember) {
   for (int i = 0; i < 4'000; ++i) {
     const std::string key = std::to_string(i);
     for (std::size_t member = 0; member < cluster.size(); ++member) {
-      cluster.map(member).merge({.key = key, .value = value, .mark = map_sync_noon}, map_sync_noon);
+      cluster.map(member).merge({.key = key, .value = value, .hlc = map_sync_noon}, map_sync_noon);
     }
   }
   cluster.restart(2, false);
@@ -327,8 +327,8 @@ TEST(KvReplica, StaysWithinItsLimitsWhenOthersHaveTooMuch) {
 class MapSyncAlone : public testing::Test, public DirectSender {
  protected:
   void send(std::string_view, Bytes) override { FAIL(); }
-  void send_to_random_peer(Bytes) override { ++questions_; }
-  void answer(const ReplyTo&, Bytes message) override {
+  void send_to_random_peer(Bytes) override { ++requests_; }
+  void reply(const ReplyTo&, Bytes message) override {
     answers_.emplace_back(message.begin(), message.end());
   }
 
@@ -351,58 +351,58 @@ class MapSyncAlone : public testing::Test, public DirectSender {
                   {},
                   [this](const MapEntry& entry) { changed_.emplace_back(entry.key); },
                   Instant{}};
-  std::size_t questions_ = 0;
+  std::size_t requests_ = 0;
   std::vector<std::vector<std::byte>> answers_;
 };
 
 TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
-  const auto ask = [](Writer& out) { put_map_sums({.asks = true, .parts = {}}, out); };
+  const auto ask = [](Writer& out) { put_map_sums({.is_request = true, .parts = {}}, out); };
   const auto answer = [](Writer& out) { put_map_sums({.total = 5, .parts = {}}, out); };
   const auto parts = [](Writer& out) { put_map_sums({.parts = MapParts{}}, out); };
-  const auto marks = [](Writer& out) {
+  const auto put_versions = [](Writer& out) {
     begin_kv_message(DirectMessageKind::key_versions, false, out);
     put_map_range({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}}, {}, out);
   };
-  const auto wanted = [](Writer& out) {
+  const auto put_request = [](Writer& out) {
     begin_kv_message(DirectMessageKind::key_request, false, out);
     put_key_request(number_of("key"), out);
   };
   EXPECT_EQ(answered_bytes(false, ask), 10U) << "as long as the request";
   EXPECT_EQ(answered_bytes(false, answer), 0U);
   EXPECT_EQ(answered_bytes(false, parts), 0U);
-  EXPECT_EQ(answered_bytes(false, marks), 0U);
-  EXPECT_EQ(answered_bytes(false, wanted), 0U);
+  EXPECT_EQ(answered_bytes(false, put_versions), 0U);
+  EXPECT_EQ(answered_bytes(false, put_request), 0U);
   EXPECT_EQ(answered_bytes(true, answer), 522U);
   EXPECT_GT(answered_bytes(true, parts), 0U);
-  EXPECT_GT(answered_bytes(true, marks), 0U);
-  EXPECT_GT(answered_bytes(true, wanted), 0U);
+  EXPECT_GT(answered_bytes(true, put_versions), 0U);
+  EXPECT_GT(answered_bytes(true, put_request), 0U);
 }
 
 TEST_F(MapSyncAlone, ComparesAsSoonAsPeersExist) {
-  sync_.turn(time_);
-  EXPECT_EQ(questions_, 0U);
+  sync_.poll(time_);
+  EXPECT_EQ(requests_, 0U);
   sync_.set_members(2, time_.now);
   EXPECT_EQ(sync_.next_deadline(), time_.now);
-  sync_.turn(time_);
-  EXPECT_EQ(questions_, 1U);
+  sync_.poll(time_);
+  EXPECT_EQ(requests_, 1U);
   EXPECT_LE(sync_.next_deadline(), time_.now + milliseconds(250));
 }
 
 TEST_F(MapSyncAlone, PushesNothingAfterAllPeersAreGone) {
   sync_.set_members(2, time_.now);
-  sync_.turn(time_);
+  sync_.poll(time_);
   ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
   sync_.set_members(0, time_.now);  // this member leaves, too
-  sync_.turn(time_);
-  EXPECT_EQ(questions_, 1U) << "only the earlier request";
+  sync_.poll(time_);
+  EXPECT_EQ(requests_, 1U) << "only the earlier request";
   EXPECT_GT(sync_.next_deadline(), time_.now + seconds(1));
 }
 
 TEST_F(MapSyncAlone, ReportsEachChangeOnce) {
   const auto entry = [](Writer& out) {
-    begin_kv_message(DirectMessageKind::map_entries, true, out);
-    put_map_entry({.key = "theirs", .value = "value", .writer = "b", .mark = map_sync_noon}, out);
+    begin_kv_message(DirectMessageKind::kv_entries, true, out);
+    put_map_entry({.key = "theirs", .value = "value", .writer = "b", .hlc = map_sync_noon}, out);
   };
   answered_bytes(false, entry);
   answered_bytes(false, entry);

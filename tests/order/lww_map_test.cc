@@ -10,8 +10,8 @@ namespace starling::order {
 namespace {
 
 constexpr Hlc midday{1'700'000'000'000'000};
-constexpr Hlc later(std::uint64_t us, Hlc mark = midday) {
-  return Hlc{to_number(mark) + us};
+constexpr Hlc later(std::uint64_t us, Hlc hlc = midday) {
+  return Hlc{to_number(hlc) + us};
 }
 
 std::vector<std::string> keys_in(const LwwMap& map, std::string_view prefix = "") {
@@ -30,11 +30,11 @@ std::vector<MapEntry> all_of(const LwwMap& map) {
 
 TEST(LwwMap, MergeIsCommutativeAndIdempotent) {
   std::vector<MapEntry> universe;
-  for (const Hlc mark : {Hlc{1}, Hlc{2}}) {
+  for (const Hlc hlc : {Hlc{1}, Hlc{2}}) {
     for (const std::string_view writer : {"a", "b"}) {
-      universe.push_back({.key = "k", .value = "x", .writer = writer, .mark = mark});
-      universe.push_back({.key = "k", .value = "y", .writer = writer, .mark = mark});
-      universe.push_back({.key = "k", .writer = writer, .mark = mark, .deleted = true});
+      universe.push_back({.key = "k", .value = "x", .writer = writer, .hlc = hlc});
+      universe.push_back({.key = "k", .value = "y", .writer = writer, .hlc = hlc});
+      universe.push_back({.key = "k", .writer = writer, .hlc = hlc, .deleted = true});
     }
   }
   const auto merged = [](std::initializer_list<MapEntry> entries) {
@@ -61,12 +61,12 @@ TEST(LwwMap, MergeIsCommutativeAndIdempotent) {
 TEST(LwwMap, WriteSupersedesKnownVersion) {
   LwwMap map({});
   const Hlc hour_ahead = later(3'600'000'000);
-  map.merge({.key = "k", .value = "old", .writer = "z", .mark = hour_ahead}, midday);
+  map.merge({.key = "k", .value = "old", .writer = "z", .hlc = hour_ahead}, midday);
   const auto entry = map.write({.key = "k", .value = "new", .writer = "a"}, midday);
   ASSERT_TRUE(entry);
-  EXPECT_EQ(entry->mark, later(1, hour_ahead));
+  EXPECT_EQ(entry->hlc, later(1, hour_ahead));
   EXPECT_EQ(map.find("k")->value, "new");
-  EXPECT_EQ(map.write({.key = "other", .writer = "a"}, midday)->mark, midday);
+  EXPECT_EQ(map.write({.key = "other", .writer = "a"}, midday)->hlc, midday);
 }
 
 TEST(LwwMap, ListsInOrderBelowAPrefix) {
@@ -101,21 +101,21 @@ TEST(LwwMap, SumsIntegerValues) {
 
 TEST(LwwMap, RejectsInvalidWritesWithAnError) {
   LwwMap map({});
-  const auto problem = [&](const std::string& key, std::size_t value, std::size_t writer = 1) {
+  const auto error_of = [&](const std::string& key, std::size_t value, std::size_t writer = 1) {
     const std::string text(value, 'v'), name(writer, 'w');
     const auto written = map.write({.key = key, .value = text, .writer = name}, midday);
     return written ? "" : written.error();
   };
-  EXPECT_EQ(problem("", 0), "key must not be empty");
-  EXPECT_EQ(problem(std::string(129, 'k'), 0), "key must be at most 128 bytes, not 129");
-  EXPECT_EQ(problem("k", 1001), "value must be at most 1000 bytes, not 1001");
-  EXPECT_EQ(problem(std::string(128, 'k'), 1000, 57),
+  EXPECT_EQ(error_of("", 0), "key must not be empty");
+  EXPECT_EQ(error_of(std::string(129, 'k'), 0), "key must be at most 128 bytes, not 129");
+  EXPECT_EQ(error_of("k", 1001), "value must be at most 1000 bytes, not 1001");
+  EXPECT_EQ(error_of(std::string(128, 'k'), 1000, 57),
             "key, value and member name together must be at most 1184 bytes, not 1185");
-  EXPECT_EQ(problem(std::string(128, 'k'), 1000, 56), "");
+  EXPECT_EQ(error_of(std::string(128, 'k'), 1000, 56), "");
   EXPECT_EQ(map.write({.key = "none", .writer = "a", .deletes = true}, midday).error(),
             "key not found: 'none'");
-  map.merge({.key = "end", .mark = key_versions_max}, midday);
-  EXPECT_EQ(problem("end", 1), "timestamp overflow for key 'end'");
+  map.merge({.key = "end", .hlc = key_versions_max}, midday);
+  EXPECT_EQ(error_of("end", 1), "timestamp overflow for key 'end'");
 }
 
 TEST(LwwMap, RejectsLocalWritesAtLimitAndRemoteAtTwice) {
@@ -137,11 +137,11 @@ TEST(LwwMap, RejectsLocalWritesAtLimitAndRemoteAtTwice) {
 
   const auto merge = [&](std::string_view key, std::size_t bytes) {
     const std::string value(bytes, 'x');
-    return map.merge({.key = key, .value = value, .mark = later(9)}, midday);
+    return map.merge({.key = key, .value = value, .hlc = later(9)}, midday);
   };
-  EXPECT_EQ(merge("c", 30), LwwMap::Merged::news);
+  EXPECT_EQ(merge("c", 30), LwwMap::Merged::stored);
   EXPECT_EQ(merge("d", 50), LwwMap::Merged::refused) << "too many bytes";
-  EXPECT_EQ(merge("d", 30), LwwMap::Merged::news);
+  EXPECT_EQ(merge("d", 30), LwwMap::Merged::stored);
   EXPECT_EQ(merge("e", 0), LwwMap::Merged::refused) << "too many keys";
   EXPECT_EQ(write("d", "short"), "") << "a shrinking write is allowed";
   EXPECT_LE(map.bytes(), 80U);
@@ -153,18 +153,18 @@ TEST(LwwMap, DropsTombstonesAfterADay) {
   ASSERT_TRUE(map.write({.key = "k", .value = "v", .writer = "a"}, midday));
   ASSERT_TRUE(map.write({.key = "lives", .value = "v", .writer = "a"}, midday));
   const MapParts before = map.parts();
-  const MapEntry was{.key = "k", .value = "v", .writer = "a", .mark = midday};
+  const MapEntry was{.key = "k", .value = "v", .writer = "a", .hlc = midday};
   const MapEntry gone = map.write({.key = "k", .writer = "a", .deletes = true}, midday).value();
-  EXPECT_EQ(gone.mark, later(1));
+  EXPECT_EQ(gone.hlc, later(1));
   EXPECT_EQ(map.merge(was, midday), LwwMap::Merged::known) << "stays deleted";
   map.forget_deleted(later(map_deleted_us));
   EXPECT_EQ(map.deleted(), 1U);
   map.forget_deleted(later(map_deleted_us + 2));
   EXPECT_EQ(map.deleted(), 0U);
   EXPECT_EQ(map.keys(), 1U);
-  const MapEntry old{.key = "k", .writer = "a", .mark = later(1), .deleted = true};
+  const MapEntry old{.key = "k", .writer = "a", .hlc = later(1), .deleted = true};
   EXPECT_EQ(map.merge(old, later(map_deleted_us + 2)), LwwMap::Merged::known);
-  EXPECT_EQ(map.merge(was, midday), LwwMap::Merged::news);
+  EXPECT_EQ(map.merge(was, midday), LwwMap::Merged::stored);
   EXPECT_EQ(map.parts(), before);
 }
 
@@ -185,7 +185,7 @@ TEST(LwwMap, ChecksumsDependOnlyOnEntries) {
   std::uint64_t total = 0;
   std::vector<MapEntry> all = all_of(map);
   rng.shuffle(std::span(all));
-  for (const MapEntry& entry : all) ASSERT_EQ(other.merge(entry, midday), LwwMap::Merged::news);
+  for (const MapEntry& entry : all) ASSERT_EQ(other.merge(entry, midday), LwwMap::Merged::stored);
   EXPECT_GT(all.size(), 100U);
   EXPECT_EQ(other.parts(), map.parts());
   EXPECT_EQ(other.total(), map.total());
@@ -194,9 +194,9 @@ TEST(LwwMap, ChecksumsDependOnlyOnEntries) {
   EXPECT_EQ(all_of(other), all_of(map));
   for (std::size_t part = 0; part < map_parts; ++part) {
     total += map.parts()[part];
-    map.visit(range_of_part(part), [&](const KeyVersion& mark, const MapEntry& entry) {
-      EXPECT_EQ(mark.number, number_of(entry.key));
-      EXPECT_EQ(to_number(mark.number) >> 58, part);
+    map.visit(range_of_part(part), [&](const KeyVersion& hlc, const MapEntry& entry) {
+      EXPECT_EQ(hlc.number, number_of(entry.key));
+      EXPECT_EQ(to_number(hlc.number) >> 58, part);
     });
   }
   EXPECT_EQ(total, map.total());

@@ -50,16 +50,16 @@ std::string wrong_field(std::string digits) {
 TEST(OrderMessages, OptimisticMessageHasSubmissionLayout) {
   const ByteVector message = encoded_by([&](Writer& out) {
     begin_optimistic({.withdrawn = true, .topic = "web", .sender = "n1"}, out);
-    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}}, out));
+    EXPECT_TRUE(put(SubmittedEvent{.hlc = Hlc{5}}, out));
   });
   EXPECT_EQ(message, message_hex("09 03 776562 02 6e31 01 0000000000000005 00 00"));
   const auto read = read_direct_message<OptimisticMessage>(message);
   EXPECT_TRUE(read.withdrawn);
   EXPECT_EQ(read.sender, "n1");
-  EXPECT_EQ(read.events.begin()->mark, Hlc{5});
-  ByteVector early = message;
-  early[0] = std::byte{8};
-  EXPECT_FALSE(read_direct_message<OptimisticMessage>(early).withdrawn);
+  EXPECT_EQ(read.events.begin()->hlc, Hlc{5});
+  ByteVector optimistic = message;
+  optimistic[0] = std::byte{8};
+  EXPECT_FALSE(read_direct_message<OptimisticMessage>(optimistic).withdrawn);
 }
 
 TEST(OrderMessages, FailedSequencerRequestAndResponseRoundTrip) {
@@ -85,8 +85,8 @@ TEST(OrderMessages, SubmissionHasDocumentedLayout) {
   const ByteVector payload = message_hex("0102");
   const ByteVector message = encoded_by([&](Writer& out) {
     begin_submission("web", "n1", out);
-    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{5}, .name = "go", .payload = payload}, out));
-    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{6}, .name = "on", .coalesce = true}, out));
+    EXPECT_TRUE(put(SubmittedEvent{.hlc = Hlc{5}, .name = "go", .payload = payload}, out));
+    EXPECT_TRUE(put(SubmittedEvent{.hlc = Hlc{6}, .name = "on", .coalesce = true}, out));
     pad_to(40, out);
   });
   EXPECT_EQ(message, message_hex("01 03 776562 02 6e31"
@@ -100,11 +100,11 @@ TEST(OrderMessages, SubmissionHasDocumentedLayout) {
   std::vector<SubmittedEvent> events;
   for (const SubmittedEvent& event : read.events) events.push_back(event);
   ASSERT_EQ(events.size(), 2u);
-  EXPECT_EQ(events[0].mark, Hlc{5});
+  EXPECT_EQ(events[0].hlc, Hlc{5});
   EXPECT_EQ(events[0].name, "go");
   EXPECT_TRUE(equal(events[0].payload, payload));
   EXPECT_FALSE(events[0].coalesce);
-  EXPECT_EQ(events[1].mark, Hlc{6});
+  EXPECT_EQ(events[1].hlc, Hlc{6});
   EXPECT_TRUE(events[1].coalesce);
 }
 
@@ -112,13 +112,13 @@ TEST(OrderMessages, AcceptedAndRefusedRoundTrip) {
   const ByteVector token = message_hex("a1a2");
   const auto accepted = encoded_by([&](Writer& out) {
     begin_accepted("web", out);
-    put(AcceptedEvent{.submitted = Hlc{5}, .mark = Hlc{300}, .key = 7, .token = token}, out);
-    put(AcceptedEvent{.submitted = Hlc{6}, .mark = Hlc{301}, .before = Hlc{300}}, out);
+    put(AcceptedEvent{.submitted = Hlc{5}, .hlc = Hlc{300}, .key = 7, .token = token}, out);
+    put(AcceptedEvent{.submitted = Hlc{6}, .hlc = Hlc{301}, .before = Hlc{300}}, out);
   });
   const auto read = read_direct_message<Accepted>(accepted);
   auto event = read.events.begin();
   EXPECT_EQ(event->submitted, Hlc{5});
-  EXPECT_EQ(event->mark, Hlc{300});
+  EXPECT_EQ(event->hlc, Hlc{300});
   EXPECT_EQ(event->before, Hlc{});
   EXPECT_EQ(event->key, 7);
   EXPECT_TRUE(equal(event->token, token));
@@ -139,10 +139,10 @@ TEST(OrderMessages, AcceptedAndRefusedRoundTrip) {
 
 TEST(OrderMessages, FetchRequestAndResponseRoundTrip) {
   const ByteVector request =
-      encoded_by([](Writer& out) { put_after({.topic = "web", .mark = Hlc{9}}, out); });
+      encoded_by([](Writer& out) { put_after({.topic = "web", .hlc = Hlc{9}}, out); });
   const auto after = read_direct_message<FetchRequest>(request);
   EXPECT_EQ(after.topic, "web");
-  EXPECT_EQ(after.mark, Hlc{9});
+  EXPECT_EQ(after.hlc, Hlc{9});
 
   const ByteVector stamp = message_hex("0102030405");
   const Events head{.topic = "web", .after = Hlc{9}, .until = Hlc{20}, .last = Hlc{30}};
@@ -233,7 +233,7 @@ TEST(OrderMessages, LargestSequencedEventFitsInAMessage) {
   encode_stamp({.order = Order::total,
                 .topic = topic,
                 .sender = sender,
-                .mark = Hlc{UINT64_MAX},
+                .hlc = Hlc{UINT64_MAX},
                 .before = Hlc{1},
                 .submitted = Hlc{UINT64_MAX},
                 .token = token},
@@ -244,14 +244,14 @@ TEST(OrderMessages, LargestSequencedEventFitsInAMessage) {
   });
   encoded_by([&](Writer& out) {
     begin_submission(topic, sender, out);
-    EXPECT_TRUE(put(SubmittedEvent{.mark = Hlc{1}, .name = name}, out));
+    EXPECT_TRUE(put(SubmittedEvent{.hlc = Hlc{1}, .name = name}, out));
   });
   const ByteVector sum(token_bytes_max);
   const std::size_t entry =
       encoded_by([&](Writer& out) {
         put(
             AcceptedEvent{
-                .submitted = Hlc{1}, .mark = Hlc{UINT64_MAX}, .before = Hlc{1}, .token = sum},
+                .submitted = Hlc{1}, .hlc = Hlc{UINT64_MAX}, .before = Hlc{1}, .token = sum},
             out);
       }).size();
   EXPECT_EQ(entry, accepted_bytes_max);

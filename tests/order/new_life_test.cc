@@ -23,21 +23,21 @@ Hlc clock_at(Instant now) {
 }
 
 // A payload is "RUN.INDEX".
-std::string life_of(std::string_view payload) {
+std::string run_of(std::string_view payload) {
   return "life " + std::string(payload.substr(0, 1));
 }
 
-class LifeReader final : public HoldbackQueue::Reader {
+class RunReader final : public HoldbackQueue::Reader {
  public:
-  LifeReader(std::string name, sim::OrderChecker& checker)
+  RunReader(std::string name, sim::OrderChecker& checker)
       : name_(std::move(name)), checker_(&checker) {
     holdback.joined(clock_at(begin));
-    checker_->lives(name_, 0);
+    checker_->running_since(name_, 0);
   }
   void on_event(const OrderedEvent& event) override {
     checker_->ordered({.member = name_,
-                       .topic = life_of(as_text(event.payload)),
-                       .id = to_number(event.stamp.mark),
+                       .topic = run_of(as_text(event.payload)),
+                       .id = to_number(event.stamp.hlc),
                        .sender = std::string(event.stamp.sender),
                        .payload = std::string(as_text(event.payload))});
   }
@@ -65,38 +65,38 @@ struct Arrival {
 std::vector<std::string> violations(std::uint64_t seed, bool keeps_chain) {
   Rng rng(seed);
   sim::OrderChecker checker;
-  std::vector<std::unique_ptr<LifeReader>> readers;
+  std::vector<std::unique_ptr<RunReader>> readers;
   for (const char* const name : {"b", "c", "d"}) {
-    readers.push_back(std::make_unique<LifeReader>(name, checker));
+    readers.push_back(std::make_unique<RunReader>(name, checker));
   }
-  LifeReader itself("a", checker);
+  RunReader itself("a", checker);
   std::optional<Stamper> stamper;
   std::vector<Sent> sent;
   std::vector<Arrival> arrivals;
   Instant now = begin;
   Hlc first{};
-  for (int life = 1; life <= 3; ++life) {
+  for (int run = 1; run <= 3; ++run) {
     stamper.emplace(std::string(sender), static_cast<std::uint16_t>(rng.below(65'536)));
     for (int number = 0; number < 10; ++number) {
       now += 1ms * (1 + rng.below(50));
       auto stamp = stamper->stamp(Order::fifo, "web", clock_at(now), itself.holdback);
       EXPECT_TRUE(stamp);
-      if (first == Hlc{}) first = stamp->mark;
+      if (first == Hlc{}) first = stamp->hlc;
       if (keeps_chain) {
         stamp->first = first;
-        if (stamp->before == Hlc{} && stamp->mark != first) stamp->before = first;
+        if (stamp->before == Hlc{} && stamp->hlc != first) stamp->before = first;
       }
       std::array<std::byte, stamp_bytes_max> buffer;
       Writer out(buffer);
       encode_stamp(*stamp, out);
-      const std::string payload = std::to_string(life) + "." + std::to_string(number);
+      const std::string payload = std::to_string(run) + "." + std::to_string(number);
       const auto at = static_cast<std::uint64_t>((now - begin) / 1us);
       checker.published({.member = std::string(sender),
-                         .topic = life_of(payload),
+                         .topic = run_of(payload),
                          .payload = payload,
                          .begin_us = at,
                          .end_us = at,
-                         .id = to_number(stamp->mark)});
+                         .id = to_number(stamp->hlc)});
       for (std::size_t reader = 0; reader < readers.size(); ++reader) {
         arrivals.push_back({now + 1ms * rng.below(400), reader, sent.size()});
       }

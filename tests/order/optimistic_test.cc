@@ -29,13 +29,13 @@ class OptimisticMembers {
     }
 
     void send(std::string_view, Bytes) override { ADD_FAILURE(); }
-    void answer(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
+    void reply(const ReplyTo&, Bytes) override { ADD_FAILURE(); }
     void send_to_random_peer(Bytes message) override {
       world.wire.emplace(world.rng.below(world.members.size()),
                          std::vector<std::byte>(message.begin(), message.end()));
     }
-    bool is_delivered(std::string_view, std::string_view, Hlc mark) override {
-      return delivered.contains(mark);
+    bool is_delivered(std::string_view, std::string_view, Hlc hlc) override {
+      return delivered.contains(hlc);
     }
     void on_tentative(const OptimisticDelivery::Event& event) override {
       reported.push_back("tentative " + std::string(event.name));
@@ -81,7 +81,7 @@ class OptimisticMembers {
 };
 
 SubmittedEvent event_of(std::uint64_t number, std::string_view name) {
-  return {.mark = Hlc{to_number(clock_now) + number}, .name = name, .payload = as_bytes(name)};
+  return {.hlc = Hlc{to_number(clock_now) + number}, .name = name, .payload = as_bytes(name)};
 }
 
 TEST(OptimisticDelivery, ReachesNearlyAllMembersOnce) {
@@ -97,8 +97,8 @@ TEST(OptimisticDelivery, WithdrawnEventBecomesVoid) {
   all[0].optimistic.publish(all.now, "bill", event_of(1, "charge"));
   all.deliver();
   const std::size_t shown = all.reported("tentative charge");
-  all[0].optimistic.withdraw(all.now, "bill", event_of(1, "").mark);
-  all[0].optimistic.withdraw(all.now, "bill", event_of(1, "").mark);
+  all[0].optimistic.withdraw(all.now, "bill", event_of(1, "").hlc);
+  all[0].optimistic.withdraw(all.now, "bill", event_of(1, "").hlc);
   all.deliver();
   EXPECT_GT(all.reported("void charge"), shown - 5);
   EXPECT_EQ(all.members[0]->reported,
@@ -112,12 +112,12 @@ TEST(OptimisticDelivery, LaterEventOfSameSenderVoidsIt) {
     all[0].optimistic.publish(all.now, "bill", event_of(number, std::to_string(number)));
   }
   all[0].optimistic.publish(all.now, "web", event_of(1, "other topic"));
-  EXPECT_TRUE(all[0].optimistic.settle("bill", "n0", event_of(2, "").mark));
+  EXPECT_TRUE(all[0].optimistic.settle("bill", "n0", event_of(2, "").hlc));
   EXPECT_EQ(all[0].reported.back(), "void 1");
-  EXPECT_FALSE(all[0].optimistic.settle("bill", "n0", event_of(2, "").mark));
-  EXPECT_FALSE(all[0].optimistic.settle("bill", "n9", event_of(3, "").mark));
+  EXPECT_FALSE(all[0].optimistic.settle("bill", "n0", event_of(2, "").hlc));
+  EXPECT_FALSE(all[0].optimistic.settle("bill", "n9", event_of(3, "").hlc));
   // An unsequenced event implies nothing about the others.
-  EXPECT_FALSE(all[0].optimistic.settle("bill", "n0", event_of(9, "").mark, false));
+  EXPECT_FALSE(all[0].optimistic.settle("bill", "n0", event_of(9, "").hlc, false));
   EXPECT_EQ(all[0].reported.size(), 5u);
 }
 
@@ -126,10 +126,10 @@ TEST(OptimisticDelivery, TimeoutVoidsEventAndFreesMemory) {
   all[0].optimistic.publish(all.now, "bill", event_of(1, "lost"));
   all[0].optimistic.publish(all.now, "bill", event_of(2, "kept"));
   EXPECT_EQ(all[0].optimistic.next_due(), all.now + 1min);
-  all[0].optimistic.turn(all.now + 59s);
+  all[0].optimistic.poll(all.now + 59s);
   EXPECT_TRUE(all[0].optimistic.settle("web", "n0", Hlc{1}) == false);
   EXPECT_EQ(all[0].reported.size(), 2u);
-  all[0].optimistic.turn(all.now + 1min);
+  all[0].optimistic.poll(all.now + 1min);
   EXPECT_EQ(all[0].reported.size(), 4u);
   EXPECT_EQ(all[0].optimistic.bytes(), 0u);
   EXPECT_EQ(all[0].optimistic.next_due(), Instant::max());
@@ -137,11 +137,11 @@ TEST(OptimisticDelivery, TimeoutVoidsEventAndFreesMemory) {
 
 TEST(OptimisticDelivery, IgnoresDeliveredOldAndFutureEvents) {
   OptimisticMembers all(1);
-  const auto take = [&](Hlc mark) {
+  const auto take = [&](Hlc hlc) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     begin_optimistic({.topic = "bill", .sender = "n5"}, out);
-    ASSERT_TRUE(put(SubmittedEvent{.mark = mark, .name = "x"}, out));
+    ASSERT_TRUE(put(SubmittedEvent{.hlc = hlc, .name = "x"}, out));
     const auto read = decode_order_message(out.written());
     all[0].optimistic.take(all.now, clock_now, std::get<OptimisticMessage>(*read), out.written());
   };
@@ -165,7 +165,7 @@ TEST(OptimisticDelivery, FloodUsesBoundedMemoryAndBandwidth) {
   EXPECT_GT(all[0].optimistic.bytes(), 90'000u);
   EXPECT_LE(all[0].optimistic.bytes(), 100'000u);
   EXPECT_LE(all.wire.size(), 5'000 / 20) << "unlimited, each of 380 events would take 8 messages";
-  all[0].optimistic.turn(all.now + 1min);
+  all[0].optimistic.poll(all.now + 1min);
   EXPECT_EQ(all[0].optimistic.bytes(), 0u);
 }
 

@@ -28,7 +28,7 @@ class OrderWorld {
   struct Sent {
     std::string topic, sender;
     Order order{};
-    Hlc mark{}, before{};
+    Hlc hlc{}, before{};
     Instant at{};
     std::set<std::size_t> seen;  // causal: the topic's events that the sender had delivered
     std::vector<std::byte> raw;
@@ -92,7 +92,7 @@ class OrderWorld {
     Sent event{.topic = topic,
                .sender = sender.name,
                .order = order,
-               .mark = stamp->mark,
+               .hlc = stamp->hlc,
                .before = stamp->before,
                .at = now_,
                .seen = {},
@@ -134,7 +134,7 @@ class OrderWorld {
         arrive(arrival.to, arrival.event);
       }
       for (const auto& member : members_) {
-        member->holdback.turn(now_, clock_of(*member));
+        member->holdback.poll(now_, clock_of(*member));
         EXPECT_LE(member->holdback.held_bytes(), limits_.held_bytes_max);
       }
     }
@@ -182,7 +182,7 @@ class OrderWorld {
   // Checks a delivery against the model's own records.
   void on_event(Member& member, const OrderedEvent& event) {
     std::size_t number = 0;
-    while (sent_[number].mark != event.stamp.mark || sent_[number].sender != event.stamp.sender) {
+    while (sent_[number].hlc != event.stamp.hlc || sent_[number].sender != event.stamp.sender) {
       ASSERT_LT(++number, sent_.size()) << "this event was never sent";
     }
     const Sent& sent = sent_[number];
@@ -196,7 +196,7 @@ class OrderWorld {
     if (sent.order != Order::time && sent.before != Hlc{}) {
       for (std::size_t other = 0; other < sent_.size(); ++other) {
         if (sent_[other].sender == sent.sender && sent_[other].order == sent.order &&
-            sent_[other].topic == sent.topic && sent_[other].mark <= sent.before) {
+            sent_[other].topic == sent.topic && sent_[other].hlc <= sent.before) {
           must_come_first(other);
         }
       }
@@ -205,8 +205,8 @@ class OrderWorld {
     if (sent.order == Order::time && !event.late) {
       for (const std::size_t other : member.delivered) {
         if (sent_[other].order != Order::time || sent_[other].topic != sent.topic) continue;
-        EXPECT_LT(std::pair(sent_[other].mark, sent_[other].sender),
-                  std::pair(sent.mark, sent.sender));
+        EXPECT_LT(std::pair(sent_[other].hlc, sent_[other].sender),
+                  std::pair(sent.hlc, sent.sender));
       }
     }
     member.delivered.push_back(number);

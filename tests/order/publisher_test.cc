@@ -22,7 +22,7 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
       const auto read = decode_order_message(message);
       std::vector<std::uint64_t> hlcs;
       for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
-        hlcs.push_back(to_number(event.mark));
+        hlcs.push_back(to_number(event.hlc));
       }
       return hlcs;
     }
@@ -34,7 +34,7 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
   void send_to_random_peer(Bytes) override {
     ADD_FAILURE() << "a publisher sends only to sequencers";
   }
-  void answer(const ReplyTo&, Bytes) override { ADD_FAILURE() << "a publisher sends no responses"; }
+  void reply(const ReplyTo&, Bytes) override { ADD_FAILURE() << "a publisher sends no responses"; }
 
   std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
     return sequencers.empty() ? std::string_view() : sequencers[attempt % sequencers.size()];
@@ -44,7 +44,7 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
     ASSERT_TRUE(stamp);
     EXPECT_EQ(stamp->order, Order::total);
     EXPECT_EQ(stamp->sender, "me");
-    sequenced.push_back({token, to_number(stamp->mark)});
+    sequenced.push_back({token, to_number(stamp->hlc)});
     last_name = event.name;
   }
   void on_failure(std::uint64_t token, Publisher::Failure failure, std::string_view why) override {
@@ -53,13 +53,13 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
   }
 
   // Acknowledges the last submission with consecutive ids from the given one.
-  std::vector<std::byte> accepted(std::uint64_t mark) const {
+  std::vector<std::byte> accepted(std::uint64_t hlc) const {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     const auto read = decode_order_message(sent.back().message);
     begin_accepted(std::get<Submission>(*read).topic, out);
     for (const SubmittedEvent& event : std::get<Submission>(*read).events) {
-      EXPECT_TRUE(put(AcceptedEvent{.submitted = event.mark, .mark = Hlc{mark++}}, out));
+      EXPECT_TRUE(put(AcceptedEvent{.submitted = event.hlc, .hlc = Hlc{hlc++}}, out));
     }
     EXPECT_LE(out.size(), sent.back().message.size()) << "the request is at least as long";
     return {out.written().begin(), out.written().end()};
@@ -80,17 +80,17 @@ class PublisherFixture final : public DirectSender, public Publisher::Delegate {
 
 class Publishers : public testing::Test {
  protected:
-  void publish(std::uint64_t mark, std::string_view payload = "p", Instant now = begin_at) {
-    const auto taken = publisher.publish(now, {.token = mark,
+  void publish(std::uint64_t hlc, std::string_view payload = "p", Instant now = begin_at) {
+    const auto taken = publisher.publish(now, {.token = hlc,
                                                .topic = "web",
                                                .name = "go",
                                                .payload = as_bytes(payload),
-                                               .mark = Hlc{mark}});
+                                               .hlc = Hlc{hlc}});
     ASSERT_TRUE(taken) << taken.error();
   }
   void answer(Instant now, const std::vector<std::byte>& message) {
     EXPECT_TRUE(publisher.on_direct_message(now, message));
-    publisher.turn(now);
+    publisher.poll(now);
   }
 
   PublisherFixture recorder;
@@ -102,10 +102,10 @@ using Hlcs = std::vector<std::uint64_t>;
 TEST_F(Publishers, SubmitOneDatagramAtATime) {
   publish(5);
   EXPECT_LE(publisher.next_due(), begin_at);
-  publisher.turn(begin_at);
+  publisher.poll(begin_at);
   publish(6);
   publish(7);
-  publisher.turn(begin_at);
+  publisher.poll(begin_at);
   ASSERT_EQ(recorder.sent.size(), 1u) << "the first is not acknowledged yet";
   EXPECT_EQ(recorder.sent[0].to, "s0");
   EXPECT_EQ(recorder.sent[0].hlcs(), (Hlcs{5}));
@@ -123,12 +123,12 @@ TEST_F(Publishers, SubmitOneDatagramAtATime) {
 
 TEST_F(Publishers, RetryFromOldestEvent) {
   publish(5);
-  publisher.turn(begin_at);
+  publisher.poll(begin_at);
   publish(6);
-  publisher.turn(begin_at + 199ms);
+  publisher.poll(begin_at + 199ms);
   EXPECT_EQ(recorder.sent.size(), 1u);
   EXPECT_EQ(publisher.next_due(), begin_at + 200ms);
-  publisher.turn(begin_at + 200ms);
+  publisher.poll(begin_at + 200ms);
   ASSERT_EQ(recorder.sent.size(), 2u);
   EXPECT_EQ(recorder.sent[1].hlcs(), (Hlcs{5, 6}));
   const auto answered = recorder.accepted(100);
@@ -140,14 +140,14 @@ TEST_F(Publishers, RetryFromOldestEvent) {
 TEST_F(Publishers, TryAnotherSequencerAfterRetriesFail) {
   publish(5);
   Instant now = begin_at;
-  for (; recorder.sent.size() < 6; now += 200ms) publisher.turn(now);
+  for (; recorder.sent.size() < 6; now += 200ms) publisher.poll(now);
   EXPECT_EQ(recorder.sent[4].to, "s0");
   EXPECT_EQ(recorder.sent[5].to, "s1");
 }
 
 TEST_F(Publishers, FollowRedirects) {
   publish(5);
-  publisher.turn(begin_at);
+  publisher.poll(begin_at);
   answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::elsewhere, "s9"));
   ASSERT_EQ(recorder.sent.size(), 2u);
   EXPECT_EQ(recorder.sent[1].to, "s9");
@@ -162,21 +162,21 @@ TEST_F(Publishers, FollowRedirects) {
 
 TEST_F(Publishers, DistinguishUnknownFromRefused) {
   publish(5);
-  publisher.turn(begin_at);
-  publisher.turn(begin_at + 5s);
+  publisher.poll(begin_at);
+  publisher.poll(begin_at + 5s);
   EXPECT_EQ(recorder.unknown, (Hlcs{5}));
   EXPECT_EQ(recorder.reason, "timed out waiting for the sequencer");
 
   publish(6, "p", begin_at + 5s);
-  publisher.turn(begin_at + 5s);
+  publisher.poll(begin_at + 5s);
   answer(begin_at + 6s, PublisherFixture::refusal(Hlc{6}, Refusal::full));
-  publisher.turn(begin_at + 10s);
+  publisher.poll(begin_at + 10s);
   EXPECT_EQ(recorder.unknown, (Hlcs{5, 6}));
   EXPECT_EQ(recorder.reason, to_text(Refusal::full));
 
   recorder.sequencers.clear();
   publish(7, "p", begin_at + 10s);
-  for (Instant now = begin_at + 10s; now <= begin_at + 15s; now += 100ms) publisher.turn(now);
+  for (Instant now = begin_at + 10s; now <= begin_at + 15s; now += 100ms) publisher.poll(now);
   EXPECT_EQ(recorder.refused, (Hlcs{7}));
   EXPECT_TRUE(recorder.reason.starts_with("no sequencer is known for this topic"))
       << recorder.reason;
@@ -186,7 +186,7 @@ TEST_F(Publishers, DistinguishUnknownFromRefused) {
 TEST_F(Publishers, DoNotRetryAfterFinalRefusal) {
   publish(5);
   publish(6);
-  publisher.turn(begin_at);
+  publisher.poll(begin_at);
   answer(begin_at, PublisherFixture::refusal(Hlc{5}, Refusal::too_large));
   EXPECT_EQ(recorder.refused, (Hlcs{5}));
   ASSERT_EQ(recorder.sent.size(), 2u) << "the next event is sent immediately";
@@ -202,26 +202,26 @@ TEST_F(Publishers, AreBounded) {
   EXPECT_FALSE(publisher.publish(begin_at, {.topic = std::string(topic_bytes_max + 1, 't')}));
 
   const std::string payload(900, 'x');
-  std::uint64_t mark = 0;
+  std::uint64_t hlc = 0;
   while (publisher.publish(begin_at,
-                           {.topic = "web", .payload = as_bytes(payload), .mark = Hlc{++mark}})) {
-    ASSERT_LT(mark, 10'000u);
+                           {.topic = "web", .payload = as_bytes(payload), .hlc = Hlc{++hlc}})) {
+    ASSERT_LT(hlc, 10'000u);
   }
   EXPECT_LT(publisher.waiting_bytes(), (4u << 20) + 2'000);
-  publisher.turn(begin_at + 5s);
+  publisher.poll(begin_at + 5s);
   EXPECT_EQ(publisher.waiting_bytes(), 0u);
-  EXPECT_EQ(recorder.refused.size(), mark - 1);
+  EXPECT_EQ(recorder.refused.size(), hlc - 1);
 
-  for (mark = 0; publisher.publish(begin_at, {.topic = std::to_string(mark), .mark = Hlc{1}});) {
-    ASSERT_LT(++mark, 10'000u);
+  for (hlc = 0; publisher.publish(begin_at, {.topic = std::to_string(hlc), .hlc = Hlc{1}});) {
+    ASSERT_LT(++hlc, 10'000u);
   }
-  EXPECT_EQ(mark, 1'024u);
+  EXPECT_EQ(hlc, 1'024u);
 }
 
 TEST_F(Publishers, IgnoreUnrelatedMessages) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  put_after({.topic = "web", .mark = Hlc{1}}, out);
+  put_after({.topic = "web", .hlc = Hlc{1}}, out);
   EXPECT_FALSE(publisher.on_direct_message(begin_at, out.written()));
   EXPECT_FALSE(publisher.on_direct_message(begin_at, as_bytes("garbage")));
   EXPECT_FALSE(

@@ -32,16 +32,16 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
   void send_to_random_peer(Bytes message) override {
     asked.emplace_back(message.begin(), message.end());
   }
-  void answer(const ReplyTo&, Bytes message) override {
+  void reply(const ReplyTo&, Bytes message) override {
     answers.emplace_back(message.begin(), message.end());
   }
 
   Duration spread_time() override { return 1s; }
-  bool has(std::string_view, Hlc mark) override {
-    return everything_arrives || arrived.contains(to_number(mark));
+  bool has(std::string_view, Hlc hlc) override {
+    return everything_arrives || arrived.contains(to_number(hlc));
   }
   void gossip(const StampedEvent& event) override {
-    gossiped.push_back(to_number(decode_stamp(event.stamp)->mark));
+    gossiped.push_back(to_number(decode_stamp(event.stamp)->hlc));
   }
   void on_state(Sequencer::State state, std::string_view why) override {
     states.emplace_back(state, why);
@@ -81,39 +81,39 @@ class SequencerFixture final : public DirectSender, public Sequencer::Delegate {
 };
 
 inline std::vector<std::byte> submission(std::string_view topic, std::string_view sender,
-                                         const Numbers& marks, std::string_view payload = "p") {
+                                         const Numbers& hlcs, std::string_view payload = "p") {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   begin_submission(topic, sender, out);
-  for (const std::uint64_t mark : marks) {
+  for (const std::uint64_t hlc : hlcs) {
     EXPECT_TRUE(
-        put(SubmittedEvent{.mark = Hlc{mark}, .name = "go", .payload = as_bytes(payload)}, out));
+        put(SubmittedEvent{.hlc = Hlc{hlc}, .name = "go", .payload = as_bytes(payload)}, out));
   }
-  pad_to(out.size() + marks.size() * accepted_bytes_max, out);
+  pad_to(out.size() + hlcs.size() * accepted_bytes_max, out);
   EXPECT_TRUE(out.ok());
   return {out.written().begin(), out.written().end()};
 }
 
 class Sequencers : public testing::Test {
  protected:
-  void turn(Duration after) { sequencer->turn(start + after, after_start(after)); }
+  void poll(Duration after) { sequencer->poll(start + after, after_start(after)); }
   static Hlc after_start(Duration after) {
     return Hlc{to_number(clock_start) + static_cast<std::uint64_t>(after / 1us)};
   }
   // Opens the journal and lets recovery time out.
   void begin_serving() {
-    turn(0s);
-    turn(1s);
+    poll(0s);
+    poll(1s);
     ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
     recorder.answers.clear();
   }
   void submit(const std::vector<std::byte>& message, const ReplyTo& from = proven) {
     ASSERT_TRUE(sequencer->on_direct_message(start + 1s, from, message));
-    turn(1s);
+    poll(1s);
   }
   void finish(Result result, Duration after = 1s) {
     handle.finish(result);
-    turn(after);
+    poll(after);
   }
   void restart(Sequencer::Options options = {}) {
     sequencer.emplace(std::move(options), handle, recorder, recorder, keys, start);

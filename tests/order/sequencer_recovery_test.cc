@@ -15,7 +15,7 @@ std::vector<std::byte> heads_of(std::string_view topic, std::uint64_t last) {
 
 // The disk is a stale copy, so peers have seen ids that it lacks.
 TEST_F(Sequencers, AssignIdsAboveThosePeersHaveSeen) {
-  turn(0s);
+  poll(0s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::recovering);
   ASSERT_EQ(recorder.asked.size(), 5u);
   EXPECT_EQ(recorder.asked[0].size(), direct_message_bytes_max)
@@ -31,16 +31,16 @@ TEST_F(Sequencers, AssignIdsAboveThosePeersHaveSeen) {
     begin_heads(DirectMessageKind::heads, out);
     put(TopicHead{.topic = "web", .last = member == 3 ? seen : Hlc{7}}, out);
     put(TopicHead{.topic = "db", .last = nonsense}, out);
-    const ReplyTo asker{.at = {IpAddress::v4(10, 0, 0, member), 7946}, .proven = true};
-    EXPECT_TRUE(sequencer->on_direct_message(start, asker, out.written()));
+    const ReplyTo requester{.at = {IpAddress::v4(10, 0, 0, member), 7946}, .proven = true};
+    EXPECT_TRUE(sequencer->on_direct_message(start, requester, out.written()));
   }
-  turn(1ms);
+  poll(1ms);
   EXPECT_EQ(sequencer->state(), Sequencer::State::serving) << "all queried peers have responded";
   submit(submission("web", "a", {5}));
   finish(Result::durable);
   const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 1u);
-  EXPECT_EQ(to_number(accepted[0].mark), to_number(seen) + 1);
+  EXPECT_EQ(to_number(accepted[0].hlc), to_number(seen) + 1);
   EXPECT_EQ(accepted[0].before, seen);
 }
 
@@ -50,29 +50,29 @@ TEST_F(Sequencers, AssignIdsAboveThoseOfCompetitor) {
   begin_serving();
   recorder.asked.clear();
   sequencer->recover_from("rival", start + 1s);
-  turn(1s);
+  poll(1s);
   EXPECT_EQ(recorder.sent_to, std::vector<std::string>{"rival"});
   submit(submission("web", "a", {5}));
   EXPECT_TRUE(recorder.accepted().empty()) << "waits for the competitor's response";
   EXPECT_EQ(sequencer->next_due(), start + 1s + 200ms);
   const Hlc seen = after_start(1min);
   EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", to_number(seen))));
-  turn(2s);
+  poll(2s);
   finish(Result::durable, 2s);
   const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 1u);
   EXPECT_EQ(accepted[0].before, seen);
   // The competitor may continue until it learns of this sequencer.
-  for (Duration time = 2s; time < 10s; time += 100ms) turn(time);
+  for (Duration time = 2s; time < 10s; time += 100ms) poll(time);
   EXPECT_GE(recorder.sent_to.size(), 10u);
   EXPECT_LE(recorder.sent_to.size(), 15u);
 }
 TEST_F(Sequencers, StopWaitingForUnresponsiveCompetitor) {
   begin_serving();
   sequencer->recover_from("rival", start + 1s);
-  turn(1s);
+  poll(1s);
   submit(submission("web", "a", {5}));
-  turn(2s);
+  poll(2s);
   finish(Result::durable, 2s);
   EXPECT_EQ(recorder.accepted().size(), 1u);
 }
@@ -86,20 +86,20 @@ class RestartedSequencers : public Sequencers {
     for (const std::uint64_t submitted : Numbers{5, 6}) {
       submit(submission("web", "a", {submitted}));
       finish(Result::durable);
-      marks.push_back(to_number(recorder.accepted().at(0).mark));
+      hlcs.push_back(to_number(recorder.accepted().at(0).hlc));
     }
     recorder.everything_arrives = false;
     recorder.asked.clear();
     restart();
-    turn(2s);
+    poll(2s);
   }
   // Advances until the sequencer serves and has checked which events were gossiped.
-  void go_on() {
-    turn(3s);
+  void proceed() {
+    poll(3s);
     ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
-    turn(4s);
+    poll(4s);
   }
-  Numbers marks;
+  Numbers hlcs;
 };
 
 TEST_F(RestartedSequencers, DoNotRegossipEventsThatPeersHave) {
@@ -108,38 +108,38 @@ TEST_F(RestartedSequencers, DoNotRegossipEventsThatPeersHave) {
   const auto asked = decode_order_message(recorder.asked[0]);
   ASSERT_TRUE(asked);
   for (const TopicHead& head : std::get<HeadsRequest>(*asked).heads) {
-    EXPECT_LT(head.last, Hlc{marks[0]}) << head.topic;
+    EXPECT_LT(head.last, Hlc{hlcs[0]}) << head.topic;
   }
-  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[1])));
-  go_on();
+  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", hlcs[1])));
+  proceed();
   EXPECT_EQ(recorder.gossiped, Numbers());
 }
 // The sequencer has just joined and does not know any peer yet.
 TEST_F(RestartedSequencers, KeepQueryingUntilGossipCheckIsDue) {
-  turn(3s);
+  poll(3s);
   ASSERT_EQ(sequencer->state(), Sequencer::State::serving);
   recorder.asked.clear();
   EXPECT_EQ(sequencer->next_due(), start + 3s + 200ms);
-  turn(3s + 200ms);
+  poll(3s + 200ms);
   EXPECT_FALSE(recorder.asked.empty());
-  EXPECT_TRUE(sequencer->on_direct_message(start + 3s, proven, heads_of("web", marks[1])));
+  EXPECT_TRUE(sequencer->on_direct_message(start + 3s, proven, heads_of("web", hlcs[1])));
   EXPECT_EQ(sequencer->next_due(), start + 4s) << "one response is enough";
-  turn(4s);
+  poll(4s);
   EXPECT_EQ(recorder.gossiped, Numbers());
 }
 // Members fetch when a sequencer returns, which reveals their positions.
 TEST_F(RestartedSequencers, LearnPeerPositionsFromFetchRequests) {
   std::array<std::byte, direct_message_bytes_max> buffer;
-  Writer question(buffer);
-  put_after({.topic = "web", .mark = Hlc{marks[1]}}, question);
-  EXPECT_TRUE(sequencer->on_direct_message(start + 2s, unproven, question.written()));
-  go_on();
+  Writer request(buffer);
+  put_after({.topic = "web", .hlc = Hlc{hlcs[1]}}, request);
+  EXPECT_TRUE(sequencer->on_direct_message(start + 2s, unproven, request.written()));
+  proceed();
   EXPECT_EQ(recorder.gossiped, Numbers());
 }
 TEST_F(RestartedSequencers, GossipEventsThatNoPeerHas) {
-  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", marks[0])));
-  go_on();
-  EXPECT_EQ(recorder.gossiped, (Numbers{marks[1]}));
+  EXPECT_TRUE(sequencer->on_direct_message(start + 1s, proven, heads_of("web", hlcs[0])));
+  proceed();
+  EXPECT_EQ(recorder.gossiped, (Numbers{hlcs[1]}));
 }
 // A standby that ran throughout knows exactly which events it has not received.
 TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
@@ -147,23 +147,23 @@ TEST_F(Sequencers, GossipWhatTheyLackAfterATakeover) {
   sim::MemoryJournal::Handle neighbor(journal, "s1");
   SequencerFixture next_recorder;
   Sequencer next({}, neighbor, next_recorder, next_recorder, keys, start);
-  next.turn(start, after_start(0s));
-  Numbers marks;
+  next.poll(start, after_start(0s));
+  Numbers hlcs;
   for (const std::uint64_t submitted : Numbers{5, 6}) {
     submit(submission("web", "a", {submitted}));
     finish(Result::durable);
-    marks.push_back(to_number(recorder.accepted().at(0).mark));
+    hlcs.push_back(to_number(recorder.accepted().at(0).hlc));
   }
   next_recorder.everything_arrives = false;
-  next_recorder.arrived = {marks[1]};
+  next_recorder.arrived = {hlcs[1]};
   journal.depose();
   neighbor.try_to_open();
-  next.turn(start + 2s, after_start(2s));
-  EXPECT_TRUE(next.on_direct_message(start + 2s, proven, heads_of("web", marks[1])));
-  next.turn(start + 3s, after_start(3s));
+  next.poll(start + 2s, after_start(2s));
+  EXPECT_TRUE(next.on_direct_message(start + 2s, proven, heads_of("web", hlcs[1])));
+  next.poll(start + 3s, after_start(3s));
   EXPECT_EQ(next.state(), Sequencer::State::serving);
-  next.turn(start + 4s, after_start(4s));
-  EXPECT_EQ(next_recorder.gossiped, (Numbers{marks[0]}));
+  next.poll(start + 4s, after_start(4s));
+  EXPECT_EQ(next_recorder.gossiped, (Numbers{hlcs[0]}));
 }
 
 // A newer release wrote the journal, and another sequencer of that release must be able to
@@ -181,12 +181,12 @@ TEST_F(Sequencers, ReleaseUnreadableJournal) {
 
   recorder.states.clear();
   restart();
-  turn(0s);
+  poll(0s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::waiting);
   ASSERT_EQ(recorder.states.size(), 1u);
   EXPECT_EQ(recorder.states[0].second, "the journal holds a batch that cannot be read");
   EXPECT_FALSE(journal.has_writer());
-  turn(1min);
+  poll(1min);
   submit(submission("web", "a", {5}));
   EXPECT_EQ(recorder.refusals().at(0).first, Refusal::failed);
 }
@@ -195,10 +195,10 @@ TEST_F(Sequencers, ReportClockAndJournalHeads) {
   begin_serving();
   submit(submission("web", "a", {1}));
   finish(Result::durable);
-  const Hlc last = recorder.accepted().at(0).mark;
+  const Hlc last = recorder.accepted().at(0).hlc;
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  put_after({.topic = "web", .mark = clock_request_hlc}, out);
+  put_after({.topic = "web", .hlc = clock_request_hlc}, out);
   sequencer->on_direct_message(start + 60s, unproven, out.written());
   ASSERT_EQ(recorder.answers.size(), 1u);
   EXPECT_LE(recorder.answers[0].size(), out.size());

@@ -14,10 +14,10 @@ TEST_F(Sequencers, AcknowledgeOnlyAfterDurableAppend) {
   const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 2u);
   EXPECT_EQ(accepted[0].submitted, Hlc{5});
-  EXPECT_EQ(accepted[0].mark, after_start(1s));
+  EXPECT_EQ(accepted[0].hlc, after_start(1s));
   EXPECT_EQ(accepted[0].before, Hlc{});
-  EXPECT_EQ(accepted[1].mark, after_start(1s + 1us));
-  EXPECT_EQ(accepted[1].before, accepted[0].mark);
+  EXPECT_EQ(accepted[1].hlc, after_start(1s + 1us));
+  EXPECT_EQ(accepted[1].before, accepted[0].hlc);
 }
 
 TEST_F(Sequencers, GiveRetriedEventTheSameId) {
@@ -25,22 +25,22 @@ TEST_F(Sequencers, GiveRetriedEventTheSameId) {
   submit(submission("web", "a", {5}));
   submit(submission("web", "a", {5, 6}));  // while the first is being written
   finish(Result::durable);
-  const Hlc first = recorder.accepted().at(0).mark;
+  const Hlc first = recorder.accepted().at(0).hlc;
   finish(Result::durable);
   const auto accepted = recorder.accepted();
   ASSERT_EQ(accepted.size(), 2u);
-  EXPECT_EQ(accepted[0].mark, first);
+  EXPECT_EQ(accepted[0].hlc, first);
   EXPECT_EQ(accepted[1].before, first);
   submit(submission("web", "a", {5, 6}));
   EXPECT_FALSE(handle.appending());
-  EXPECT_EQ(recorder.accepted().at(1).mark, accepted[1].mark);
+  EXPECT_EQ(recorder.accepted().at(1).hlc, accepted[1].hlc);
 
   // A restarted sequencer recognizes them from the journal.
   sequencer.reset();
   restart();
   begin_serving();
   submit(submission("web", "a", {5, 6}));
-  EXPECT_EQ(recorder.accepted().at(0).mark, first);
+  EXPECT_EQ(recorder.accepted().at(0).hlc, first);
 }
 
 TEST_F(Sequencers, RejectEventOvertakenByLaterOne) {
@@ -68,9 +68,9 @@ TEST_F(Sequencers, AcceptSenderWhoseClockWasAhead) {
   finish(Result::durable);
   finish(Result::durable);
   EXPECT_FALSE(handle.appending());
-  std::set<Hlc> marks;
-  for (const AcceptedEvent& event : recorder.accepted()) marks.insert(event.mark);
-  EXPECT_EQ(marks.size(), 4u);
+  std::set<Hlc> hlcs;
+  for (const AcceptedEvent& event : recorder.accepted()) hlcs.insert(event.hlc);
+  EXPECT_EQ(hlcs.size(), 4u);
   EXPECT_EQ(sequencer->archive().topic("web")->events.size(), 5u);
 }
 
@@ -136,33 +136,33 @@ TEST_F(Sequencers, StepDownWhenAnotherMemberWrites) {
 TEST_F(Sequencers, SurviveTemporarilyWrongClock) {
   restart({.archive = {.bytes_max = 4'000}});
   begin_serving();
-  const auto mark_at = [&](Duration clock, std::string_view sender, std::uint64_t submitted) {
+  const auto sequence_at = [&](Duration clock, std::string_view sender, std::uint64_t submitted) {
     EXPECT_TRUE(
         sequencer->on_direct_message(start + 1s, proven, submission("web", sender, {submitted})));
-    sequencer->turn(start + 1s, after_start(clock));
+    sequencer->poll(start + 1s, after_start(clock));
     handle.finish(Result::durable);
-    sequencer->turn(start + 1s, after_start(clock));
+    sequencer->poll(start + 1s, after_start(clock));
     const auto accepted = recorder.accepted();
-    return accepted.size() == 1 ? to_number(accepted[0].mark) : 0;
+    return accepted.size() == 1 ? to_number(accepted[0].hlc) : 0;
   };
   std::uint64_t last = 0;
-  for (std::uint64_t i = 0; i < 50; ++i) last = mark_at(1h, "a", to_number(clock_start) + i);
+  for (std::uint64_t i = 0; i < 50; ++i) last = sequence_at(1h, "a", to_number(clock_start) + i);
   EXPECT_GT(last, to_number(after_start(1h)));
-  EXPECT_EQ(mark_at(1s, "b", to_number(after_start(1s))), last + 1);
+  EXPECT_EQ(sequence_at(1s, "b", to_number(after_start(1s))), last + 1);
 }
 
 TEST_F(Sequencers, GossipEventsThatPublisherDidNot) {
   begin_serving();
   submit(submission("web", "a", {5}));
   finish(Result::durable);
-  const Hlc mark = recorder.accepted().at(0).mark;
+  const Hlc hlc = recorder.accepted().at(0).hlc;
   recorder.everything_arrives = false;
   EXPECT_EQ(sequencer->next_due(), start + 2s);
-  turn(1'999ms);
+  poll(1'999ms);
   EXPECT_TRUE(recorder.gossiped.empty());
-  turn(2s);
-  EXPECT_EQ(recorder.gossiped, (Numbers{to_number(mark)}));
-  turn(10s);
+  poll(2s);
+  EXPECT_EQ(recorder.gossiped, (Numbers{to_number(hlc)}));
+  poll(10s);
   EXPECT_EQ(recorder.gossiped.size(), 1u);
 }
 
@@ -183,23 +183,23 @@ class Repairs : public Sequencers {
     for (std::uint64_t i = 0; i < 50; ++i) {
       submit(submission(i % 2 == 0 ? "web" : "db", "a", {5 + i}, std::string(200, 'x')));
       finish(Result::durable);
-      marks.push_back(to_number(recorder.accepted().at(0).mark));
+      hlcs.push_back(to_number(recorder.accepted().at(0).hlc));
     }
   }
   struct Answer {
-    Numbers marks;
+    Numbers hlcs;
     Hlc until{}, last{};
   };
   // Fetches events and checks that the response messages are contiguous.
-  Answer ask(Hlc after, const ReplyTo& asker = proven, std::size_t bytes = 0) {
+  Answer ask(Hlc after, const ReplyTo& requester = proven, std::size_t bytes = 0) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    put_after({.topic = "web", .mark = after}, out);
+    put_after({.topic = "web", .hlc = after}, out);
     pad_to(bytes, out);
     recorder.answers.clear();
-    EXPECT_TRUE(sequencer->on_direct_message(start + 1s, asker, out.written()));
+    EXPECT_TRUE(sequencer->on_direct_message(start + 1s, requester, out.written()));
     Answer all{.until = after};
-    std::size_t came = 0;
+    std::size_t received_bytes = 0;
     for (const auto& message : recorder.answers) {
       const auto read = decode_order_message(message);
       const auto& events = std::get<Events>(*read);
@@ -207,49 +207,49 @@ class Repairs : public Sequencers {
       for (const StampedEvent& event : events.events) {
         const auto stamp = decode_stamp(event.stamp);
         EXPECT_TRUE(keys.check(*stamp, event.name, event.payload));
-        EXPECT_GT(stamp->mark, events.after);
-        EXPECT_LE(stamp->mark, events.until);
-        all.marks.push_back(to_number(stamp->mark));
+        EXPECT_GT(stamp->hlc, events.after);
+        EXPECT_LE(stamp->hlc, events.until);
+        all.hlcs.push_back(to_number(stamp->hlc));
       }
       all.until = events.until;
       all.last = events.last;
-      came += message.size();
+      received_bytes += message.size();
     }
-    EXPECT_TRUE(asker.proven || came <= out.size());
+    EXPECT_TRUE(requester.proven || received_bytes <= out.size());
     return all;
   }
-  Numbers marks;
+  Numbers hlcs;
 };
 
 TEST_F(Repairs, ReturnEventsAfterAnId) {
   fill();
   const Answer all = ask(Hlc{});
-  EXPECT_EQ(all.marks.size(), 25u);
-  EXPECT_EQ(all.last, Hlc{marks[48]});
-  EXPECT_EQ(all.until, Hlc{marks[48]});
-  EXPECT_EQ(ask(Hlc{marks[44]}).marks, (Numbers{marks[46], marks[48]}));
-  EXPECT_TRUE(ask(Hlc{marks[48]}).marks.empty());
+  EXPECT_EQ(all.hlcs.size(), 25u);
+  EXPECT_EQ(all.last, Hlc{hlcs[48]});
+  EXPECT_EQ(all.until, Hlc{hlcs[48]});
+  EXPECT_EQ(ask(Hlc{hlcs[44]}).hlcs, (Numbers{hlcs[46], hlcs[48]}));
+  EXPECT_TRUE(ask(Hlc{hlcs[48]}).hlcs.empty());
 }
 
 TEST_F(Repairs, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   fill();
   const Answer first = ask(Hlc{}, unproven);
-  EXPECT_TRUE(first.marks.empty());
+  EXPECT_TRUE(first.hlcs.empty());
   EXPECT_EQ(first.until, Hlc{}) << "no events are declared lost";
-  EXPECT_EQ(first.last, Hlc{marks[48]}) << "more events exist";
+  EXPECT_EQ(first.last, Hlc{hlcs[48]}) << "more events exist";
   const Answer second = ask(Hlc{}, unproven, direct_message_bytes_max);
-  EXPECT_GE(second.marks.size(), 3u);
-  EXPECT_EQ(second.until, Hlc{second.marks.back()});
+  EXPECT_GE(second.hlcs.size(), 3u);
+  EXPECT_EQ(second.until, Hlc{second.hlcs.back()});
 }
 
 TEST_F(Repairs, DeclareEvictedEventsLost) {
   restart({.archive = {.bytes_max = 4'000}});
   fill();
-  const Answer all = ask(Hlc{marks[0]});
-  EXPECT_LT(all.marks.size(), 10u);
-  EXPECT_GT(all.marks.size(), 2u);
-  EXPECT_GT(all.marks.front(), marks[2]);
-  EXPECT_EQ(all.until, Hlc{marks[48]}) << "omitted events are no longer retained";
+  const Answer all = ask(Hlc{hlcs[0]});
+  EXPECT_LT(all.hlcs.size(), 10u);
+  EXPECT_GT(all.hlcs.size(), 2u);
+  EXPECT_GT(all.hlcs.front(), hlcs[2]);
+  EXPECT_EQ(all.until, Hlc{hlcs[48]}) << "omitted events are no longer retained";
 }
 
 // Another member has taken over the journal, and this sequencer has not noticed.
@@ -257,26 +257,26 @@ TEST_F(Repairs, DoNotDeclareLostWhatAnotherMayHaveSequenced) {
   fill();
   sequencer.reset();
   restart();
-  turn(0s);
-  const std::uint64_t last = marks[48] + 100;
+  poll(0s);
+  const std::uint64_t last = hlcs[48] + 100;
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer heads(buffer);
   begin_heads(DirectMessageKind::heads, heads);
   put(TopicHead{.topic = "web", .last = Hlc{last}}, heads);
   EXPECT_TRUE(sequencer->on_direct_message(start, proven, heads.written()));
-  turn(1s);
+  poll(1s);
   EXPECT_EQ(sequencer->state(), Sequencer::State::serving);
 
-  const Answer known = ask(Hlc{marks[44]});
-  EXPECT_EQ(known.until, Hlc{marks[48]});
+  const Answer known = ask(Hlc{hlcs[44]});
+  EXPECT_EQ(known.until, Hlc{hlcs[48]});
   EXPECT_EQ(known.last, Hlc{last});
-  ask(Hlc{marks[48]});
+  ask(Hlc{hlcs[48]});
   EXPECT_TRUE(recorder.answers.empty()) << "the retry goes to another sequencer";
   EXPECT_EQ(ask(Hlc{last}).last, Hlc{last});
   // The append succeeds, so there is no other writer: the disk is a stale copy.
   submit(submission("db", "a", {100}));
   finish(Result::durable);
-  EXPECT_EQ(ask(Hlc{marks[48]}).until, Hlc{last});
+  EXPECT_EQ(ask(Hlc{hlcs[48]}).until, Hlc{last});
 }
 
 TEST_F(Sequencers, HaveNamesForTheirStates) {

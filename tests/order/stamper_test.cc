@@ -21,12 +21,12 @@ TEST(Stamper, ChainsTheEventsOfEachTopicAndOrder) {
   const auto other = stamper.stamp(Order::fifo, "db", now, holdback);
   const auto second = stamper.stamp(Order::fifo, "web", now, holdback);
   ASSERT_TRUE(first && other && second);
-  EXPECT_EQ(first->mark, now);
+  EXPECT_EQ(first->hlc, now);
   EXPECT_EQ(first->before, Hlc{});
-  EXPECT_EQ(first->first, first->mark);
-  EXPECT_EQ(second->before, first->mark);
-  EXPECT_EQ(second->first, first->mark);
-  EXPECT_GT(second->mark, other->mark);
+  EXPECT_EQ(first->first, first->hlc);
+  EXPECT_EQ(second->before, first->hlc);
+  EXPECT_EQ(second->first, first->hlc);
+  EXPECT_GT(second->hlc, other->hlc);
   EXPECT_NE(chain_of(*first), chain_of(*other));
   EXPECT_EQ(stamper.stamp(Order::causal, "web", now, holdback)->before, Hlc{});
 }
@@ -37,27 +37,27 @@ TEST(Stamper, RollsBackUnsentEvent) {
   Stamper stamper("a", 3);
   const auto next = [&] { return *stamper.stamp(Order::fifo, "web", Hlc{1'000}, holdback); };
   const Stamp never = next();
-  stamper.take_back(Order::fifo, "web", never.mark);
+  stamper.take_back(Order::fifo, "web", never.hlc);
   const Stamp first = next();
   EXPECT_EQ(first.before, Hlc{});
-  EXPECT_EQ(first.first, first.mark);
+  EXPECT_EQ(first.first, first.hlc);
   const Stamp second = next();
-  stamper.take_back(Order::fifo, "web", second.mark);
-  EXPECT_EQ(next().before, first.mark);
-  stamper.take_back(Order::fifo, "web", first.mark);
-  EXPECT_GT(next().before, first.mark) << "other events have followed it";
-  stamper.take_back(Order::fifo, "db", first.mark);
+  stamper.take_back(Order::fifo, "web", second.hlc);
+  EXPECT_EQ(next().before, first.hlc);
+  stamper.take_back(Order::fifo, "web", first.hlc);
+  EXPECT_GT(next().before, first.hlc) << "other events have followed it";
+  stamper.take_back(Order::fifo, "db", first.hlc);
 }
 
 TEST(Stamper, FallbackEventKeepsItsTimestamp) {
   NullReader null_reader;
   const HoldbackQueue holdback({}, null_reader);
   Stamper stamper("a", 3);
-  const Hlc first = stamper.mark("web", Hlc{1'000}, holdback);
-  const Hlc second = stamper.mark("web", Hlc{1'000}, holdback);
+  const Hlc first = stamper.next_hlc("web", Hlc{1'000}, holdback);
+  const Hlc second = stamper.next_hlc("web", Hlc{1'000}, holdback);
   const Stamp one = stamper.unordered("web", first);
   const Stamp two = stamper.unordered("web", second);
-  EXPECT_EQ(one.mark, first);
+  EXPECT_EQ(one.hlc, first);
   EXPECT_EQ(two.before, first);
   EXPECT_EQ(two.first, first);
   const Stamp usual = *stamper.stamp(Order::fifo, "web", Hlc{1'000}, holdback);

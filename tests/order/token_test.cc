@@ -22,7 +22,7 @@ Keyring ring_of(std::initializer_list<char> keys) {
 const Stamp third{.order = Order::total,
                   .topic = "web",
                   .sender = "n1",
-                  .mark = Hlc{300},
+                  .hlc = Hlc{300},
                   .before = Hlc{200},
                   .submitted = Hlc{100}};
 
@@ -48,7 +48,7 @@ void change_each_field(const Token& token, Expect&& expect) {
   };
   changed([](Stamp& stamp) { stamp.topic = "we"; });
   changed([](Stamp& stamp) { stamp.sender = "n2"; });
-  changed([](Stamp& stamp) { stamp.mark = Hlc{301}; });
+  changed([](Stamp& stamp) { stamp.hlc = Hlc{301}; });
   changed([](Stamp& stamp) { stamp.before = Hlc{}; });
   changed([](Stamp& stamp) { stamp.submitted = Hlc{101}; });
   changed([](Stamp& stamp) { ++stamp.key; });
@@ -106,8 +106,8 @@ TEST(Tokens, AreTheSameInEveryRelease) {
 }
 
 TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
-  const SigningKey pair = SigningKey::draw();
-  const SigningKey other_pair = SigningKey::draw();
+  const SigningKey pair = SigningKey::generate();
+  const SigningKey other_pair = SigningKey::generate();
   TokenKeys sequencer;
   TokenKeys member;
   EXPECT_FALSE(sequencer.sign_with(Bytes(pair.secret).first(31)));
@@ -127,7 +127,7 @@ TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
 }
 
 TEST(Signatures, ProveEveryFieldOfAnEvent) {
-  const SigningKey pair = SigningKey::draw();
+  const SigningKey pair = SigningKey::generate();
   TokenKeys keys;
   ASSERT_TRUE(keys.sign_with(pair.secret));
   const std::array<Bytes, 1> trusted{pair.open};

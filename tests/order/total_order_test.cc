@@ -9,7 +9,7 @@ namespace starling::order {
 namespace {
 
 struct Outcome {
-  std::size_t marked = 0, gaps = 0;
+  std::size_t sequenced = 0, gaps = 0;
   std::size_t worlds_with_faults = 0;
   std::size_t worlds_with_violations = 0;  // deliveries violated the rules
   std::string first;                       // the first violation and its seed
@@ -27,7 +27,7 @@ Outcome run_seeds(std::uint64_t count, const TotalOrderWorld::Faults& worst) {
     }
     TotalOrderWorld world(seed, faults);
     world.run();
-    all.marked += world.marked();
+    all.sequenced += world.sequenced();
     all.gaps += world.gaps();
     all.worlds_with_violations += world.violations().empty() ? 0 : 1;
     if (world.broken().empty() && world.violations().empty()) continue;
@@ -52,7 +52,7 @@ constexpr TotalOrderWorld::Faults everything{.loss = 0.5,
 TEST(TotalOrder, HoldsUnderAllFaults) {
   const Outcome all = run_seeds(seeds, everything);
   EXPECT_EQ(all.first, "");
-  EXPECT_GT(all.marked, 30 * seeds);
+  EXPECT_GT(all.sequenced, 30 * seeds);
   EXPECT_EQ(all.gaps, 0u);
 }
 
@@ -61,7 +61,7 @@ TEST(TotalOrder, HoldsWithSmallRetention) {
   forgetful.forgetful = true;
   const Outcome all = run_seeds(seeds / 2, forgetful);
   EXPECT_EQ(all.first, "");
-  EXPECT_GT(all.marked, 5 * seeds);
+  EXPECT_GT(all.sequenced, 5 * seeds);
   EXPECT_GT(all.gaps, seeds / 10);
 }
 
@@ -77,8 +77,10 @@ TEST(TotalOrder, HoldsWithAnOldCopyOfTheDisk) {
 
 // Ids are released before they are durable.
 TEST(TotalOrder, BreaksWithoutADurableJournal) {
-  EXPECT_GT(run_seeds(20, {.kills = 0.05, .lies = 0.1}).worlds_with_faults, 15u);
-  EXPECT_GT(run_seeds(100, {.loss = 0.5, .kills = 0.05, .lies = 0.1}).worlds_with_violations, 10u);
+  EXPECT_GT(run_seeds(20, {.kills = 0.05, .false_reports = 0.1}).worlds_with_faults, 15u);
+  EXPECT_GT(
+      run_seeds(100, {.loss = 0.5, .kills = 0.05, .false_reports = 0.1}).worlds_with_violations,
+      10u);
 }
 
 TEST(TotalOrder, BreaksWithoutRecoveryAfterStaleDisk) {

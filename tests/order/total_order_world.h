@@ -33,7 +33,7 @@ class TotalOrderWorld {
     double loss = 0, repeats = 0;   // of datagrams, including gossip
     double kills = 0, deposed = 0;  // of sequencers, per step
     double full = 0, failed = 0;    // of appends
-    double lies = 0;                // appends falsely reported as durable
+    double false_reports = 0;       // appends falsely reported as durable
     double restarts = 0;            // of publishers, per step
     bool forgetful = false;         // small journal and archive retention
     bool old_copy = false;          // the journal is replaced once by a stale copy
@@ -47,7 +47,7 @@ class TotalOrderWorld {
     if (faults.forgetful) journal_.set_kept(4);
     for (std::size_t i = 0; i < members; ++i) {
       members_.push_back(std::make_unique<Member>(*this, i));
-      checker_.lives(name_of(i), 0);
+      checker_.running_since(name_of(i), 0);
       start(i);
     }
   }
@@ -76,14 +76,14 @@ class TotalOrderWorld {
     }
     step_until([&] { return comes_to_rest(); });
     if (!faults.skip_recheck) {
-      for (const auto& member : members_) member->follower.doubt();
+      for (const auto& member : members_) member->follower.recheck();
     }
     step_until([&] { return comes_to_rest(); });
     if (!restored_) check_journal(calm_from);
     check_members();
   }
 
-  std::size_t marked() const { return sequenced_count_; }
+  std::size_t sequenced() const { return sequenced_count_; }
   std::size_t gaps() const { return checker_.gaps(); }
   // Rules violated by the journal and by deliveries.
   const std::set<std::string>& broken() const { return broken_; }
@@ -93,14 +93,14 @@ class TotalOrderWorld {
   static constexpr std::size_t sequencers = 2, publishers = 3, members = sequencers + publishers;
   static constexpr std::array<std::string_view, 2> topics{"web", "db"};
 
-  enum class Fate : std::uint8_t { open, marked, refused, unknown };
+  enum class Fate : std::uint8_t { open, sequenced, refused, unknown };
   struct Published {
     std::string topic, sender, payload;
     Instant at{}, ended{};
     Hlc submitted{};
     Fate fate = Fate::open;
     bool forgotten = false;  // by its publisher
-    Hlc mark{};              // as acknowledged to the publisher
+    Hlc hlc{};               // as acknowledged to the publisher
     Hlc known_before{};      // the highest id acknowledged before it was published
   };
   struct Datagram {
@@ -127,8 +127,8 @@ class TotalOrderWorld {
     void send_to_random_peer(Bytes message) override {
       world->send(number, (number + 1 + world->rng_.below(members - 1)) % members, message);
     }
-    void answer(const ReplyTo& asker, Bytes message) override {
-      world->send(number, number_of(asker), message);
+    void reply(const ReplyTo& requester, Bytes message) override {
+      world->send(number, number_of(requester), message);
     }
     std::string_view sequencer_of(std::string_view, std::uint32_t attempt) override {
       return attempt % 2 == 0 ? "0" : "1";
@@ -140,8 +140,8 @@ class TotalOrderWorld {
       world->end(token, failure == Publisher::Failure::refused ? Fate::refused : Fate::unknown);
     }
     Duration spread_time() override { return std::chrono::milliseconds(100); }
-    bool has(std::string_view topic, Hlc mark) override {
-      return follower.holdback().has(topic, mark);
+    bool has(std::string_view topic, Hlc hlc) override {
+      return follower.holdback().has(topic, hlc);
     }
     void gossip(const StampedEvent& event) override { world->gossip(number, event); }
     void on_state(Sequencer::State, std::string_view) override {}
@@ -161,8 +161,8 @@ class TotalOrderWorld {
     return {.at = {IpAddress::v4(10, 0, 0, static_cast<std::uint8_t>(number + 1)), 7946},
             .proven = proven};
   }
-  static std::size_t number_of(const ReplyTo& asker) {
-    return std::to_integer<std::size_t>(asker.at.address.bytes()[3]) - 1;
+  static std::size_t number_of(const ReplyTo& requester) {
+    return std::to_integer<std::size_t>(requester.at.address.bytes()[3]) - 1;
   }
 
   void require(bool holds, const char* rule) {
@@ -259,18 +259,18 @@ class TotalOrderWorld {
   void publish(std::size_t publisher, std::size_t topic, Duration timeout) {
     Member& at = *members_[sequencers + publisher];
     const std::string name(topics[topic]);
-    const Hlc mark = at.stamper->mark(name, clock_of(at.number), at.follower.holdback());
+    const Hlc hlc = at.stamper->next_hlc(name, clock_of(at.number), at.follower.holdback());
     published_.push_back({.topic = name,
                           .sender = name_of(at.number),
                           .payload = std::to_string(published_.size()),
                           .at = now_,
-                          .submitted = mark,
+                          .submitted = hlc,
                           .known_before = acknowledged_});
     const auto taken = at.publisher->publish(now_, {.token = published_.size() - 1,
                                                     .topic = name,
                                                     .name = "e",
                                                     .payload = as_bytes(published_.back().payload),
-                                                    .mark = mark,
+                                                    .hlc = hlc,
                                                     .timeout = timeout});
     require(taken.has_value(), "a publisher takes events");
   }
@@ -288,9 +288,9 @@ class TotalOrderWorld {
       receive(datagram);
     }
     for (const auto& member : members_) {
-      if (member->sequencer) turn_sequencer(*member);
-      if (member->publisher) member->publisher->turn(now_);
-      member->follower.turn(
+      if (member->sequencer) poll_sequencer(*member);
+      if (member->publisher) member->publisher->poll(now_);
+      member->follower.poll(
           now_, clock_of(member->number), [&](std::uint32_t attempt, const FetchRequest& after) {
             std::array<std::byte, direct_message_bytes_max> buffer;
             Writer out(buffer);
@@ -305,7 +305,7 @@ class TotalOrderWorld {
     }
   }
 
-  void turn_sequencer(Member& at) {
+  void poll_sequencer(Member& at) {
     if (!journal_.has_writer()) at.handle->try_to_open();
     // An append takes some steps.
     if (at.handle->appending() && rng_.chance(0.7)) {
@@ -314,13 +314,13 @@ class TotalOrderWorld {
         at.handle->finish(Journal::Result::full);
       } else if (chance < faults_.full + faults_.failed) {
         at.handle->finish(Journal::Result::failed, rng_.chance(0.5));
-      } else if (chance > 1 - faults_.lies) {
+      } else if (chance > 1 - faults_.false_reports) {
         at.handle->fake_durable();
       } else {
         at.handle->finish(Journal::Result::durable);
       }
     }
-    at.sequencer->turn(now_, clock_of(at.number));
+    at.sequencer->poll(now_, clock_of(at.number));
   }
 
   // ---- the wire ---------------------------------------------------------------------------------
@@ -362,10 +362,10 @@ class TotalOrderWorld {
     require(read.has_value(), "messages can be decoded");
     if (const auto* const events = std::get_if<Events>(&*read)) {
       at.follower.take(now_, clock, *events);
-    } else if (const auto* const wanted = std::get_if<HeadsRequest>(&*read)) {
+    } else if (const auto* const heads_request = std::get_if<HeadsRequest>(&*read)) {
       std::array<std::byte, direct_message_bytes_max> buffer;
       Writer out(buffer);
-      put_heads(*wanted, at.follower.holdback().heads(), out);
+      put_heads(*heads_request, at.follower.holdback().heads(), out);
       send(datagram.to, datagram.from, out.written());
     } else if (!at.publisher || !at.publisher->on_direct_message(now_, datagram.content)) {
       if (!at.sequencer) return;
@@ -384,9 +384,9 @@ class TotalOrderWorld {
     const auto stamp = decode_stamp(event.stamp);
     require(stamp && keys_.check(*stamp, event.name, event.payload), "tokens are valid");
     if (!stamp) return;
-    end(token, Fate::marked);
-    published_[token].mark = stamp->mark;
-    acknowledged_ = std::max(acknowledged_, stamp->mark);
+    end(token, Fate::sequenced);
+    published_[token].hlc = stamp->hlc;
+    acknowledged_ = std::max(acknowledged_, stamp->hlc);
     ++sequenced_count_;
     gossip(publisher, event);
   }
@@ -408,26 +408,26 @@ class TotalOrderWorld {
     std::map<std::pair<std::string_view, std::string_view>, Hlc> submitted;
     Hlc previous{};
     all_.visit(Hlc{}, Hlc{UINT64_MAX}, [&](const SequencedEvent& event) {
-      require(event.mark > previous, "ids increase");
+      require(event.hlc > previous, "ids increase");
       require(event.before == last[event.topic], "an event names the one before it");
       Hlc& before = submitted[{event.topic, event.sender}];
       require(event.submitted > before, "a sender's events keep their order and appear once");
-      previous = last[event.topic] = event.mark;
+      previous = last[event.topic] = event.hlc;
       before = event.submitted;
     });
     for (std::size_t i = 0; i < published_.size(); ++i) {
       const Published& event = published_[i];
       const SequencedEvent* const found = all_.find(event.topic, event.sender, event.submitted);
-      require(event.fate != Fate::marked || (found != nullptr && found->mark == event.mark),
+      require(event.fate != Fate::sequenced || (found != nullptr && found->hlc == event.hlc),
               "acknowledged events are in the journal");
       require(event.fate != Fate::refused || found == nullptr,
               "refused events are not in the journal");
       require(found == nullptr || as_text(found->payload) == event.payload,
               "events are not changed");
-      require(found == nullptr || found->mark > event.known_before,
+      require(found == nullptr || found->hlc > event.known_before,
               "events published later are ordered later");
       require(event.fate != Fate::open || event.forgotten, "every event ends");
-      require(event.fate == Fate::marked || i < calm_from || faults_.forgetful,
+      require(event.fate == Fate::sequenced || i < calm_from || faults_.forgetful,
               "without faults all events are sequenced");
     }
   }
@@ -437,16 +437,16 @@ class TotalOrderWorld {
     require(comes_to_rest(), "no member waits at the end");
     require(faults_.forgetful || restored_ || checker_.gaps() == 0, "retained events are not lost");
     for (const Published& event : published_) {
-      const bool known = event.fate == Fate::marked || event.fate == Fate::refused;
+      const bool known = event.fate == Fate::sequenced || event.fate == Fate::refused;
       checker_.published({.member = event.sender,
                           .topic = event.topic,
                           .payload = event.payload,
                           .begin_us = to_us(event.at),
                           .end_us = to_us(known ? event.ended : now_),
-                          .outcome = event.fate == Fate::marked    ? Outcome::acknowledged
+                          .outcome = event.fate == Fate::sequenced ? Outcome::acknowledged
                                      : event.fate == Fate::refused ? Outcome::refused
                                                                    : Outcome::unknown,
-                          .id = to_number(event.mark)});
+                          .id = to_number(event.hlc)});
     }
     violations_ = checker_.broken();
   }

@@ -19,7 +19,7 @@ TEST(ApplicationSender, ResponseValidatesAddress) {
     const auto* const message = event.as<events::DirectMessage>();
     if (message == nullptr) return;
     proven.push_back(message->proven);
-    if (node == NodeId{1}) responder.answer(reply_to_of(*message), message->content);
+    if (node == NodeId{1}) responder.reply(reply_to_of(*message), message->content);
   });
   requester.send("n001", as_bytes("hello"));
   requester.send("", as_bytes("no recipient"));

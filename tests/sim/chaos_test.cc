@@ -56,7 +56,7 @@ TEST_F(ChaosTest, CrashEndsWithRestart) {
   EXPECT_FALSE(world_.running(NodeId{1}));
   run(seconds(2));
   EXPECT_TRUE(world_.running(NodeId{1}));
-  EXPECT_EQ(world_.life(NodeId{1}), 2U);
+  EXPECT_EQ(world_.generation(NodeId{1}), 2U);
   EXPECT_EQ(world_.report()[Count::crashes], 1U);
   EXPECT_EQ(world_.report()[Count::restarts], 1U);
 }
@@ -89,7 +89,7 @@ TEST_F(ChaosTest, EndFaultsRestoresNetworkAndNodes) {
   }
   run(seconds(70));  // the scheduled ends must have no effect
   EXPECT_TRUE(world_.running(NodeId{1}));
-  EXPECT_EQ(world_.life(NodeId{1}), 2U);
+  EXPECT_EQ(world_.generation(NodeId{1}), 2U);
 }
 
 TEST_F(ChaosTest, RecordsExpectedReceiversOfUserEvent) {
@@ -101,7 +101,7 @@ TEST_F(ChaosTest, RecordsExpectedReceiversOfUserEvent) {
   run(seconds(3));
   ASSERT_EQ(chaos.sent_events().size(), 1U);
   EXPECT_EQ(chaos.sent_events()[0].sender, NodeId{1});
-  EXPECT_EQ(chaos.sent_events()[0].lives, (std::vector<std::uint32_t>{1, 1, 0}));
+  EXPECT_EQ(chaos.sent_events()[0].generations, (std::vector<std::uint32_t>{1, 1, 0}));
 }
 
 TEST_F(ChaosTest, QueryReachesAllNodesAndEnds) {
@@ -110,7 +110,7 @@ TEST_F(ChaosTest, QueryReachesAllNodesAndEnds) {
   Chaos chaos(world_, workload_, plan);
   const QueryChecker& queries = world_.checkers().queries();
   run(seconds(30));
-  ASSERT_NE(queries.question("chaos-query-0"), nullptr);
+  ASSERT_NE(queries.spec_of("chaos-query-0"), nullptr);
   EXPECT_TRUE(queries.is_over("chaos-query-0"));
   EXPECT_EQ(queries.received_by("chaos-query-0"), 3U);
 }
@@ -123,13 +123,13 @@ TEST(Chaos, GeneratesEveryKindOfQuery) {
   for (int i = 0; i < 200; ++i) {
     Fault fault{.kind = FaultKind::query, .node = NodeId{1}, .other = NodeId{2}};
     fault.amount = random.unit();
-    const QuerySpec question = query_of(fault, 1);
-    unfiltered |= question.is_for(NodeId{0});
-    by_names |= question.is_for(NodeId{1}) && !question.is_for(NodeId{0});
-    by_tag |= question.tagged == NodeId{2} && !question.is_for(NodeId{1});
-    without_acks |= !question.want_acks;
-    relays.insert(question.relay_factor);
-    timeouts.insert(question.timeout);
+    const QuerySpec spec = query_of(fault, 1);
+    unfiltered |= spec.is_for(NodeId{0});
+    by_names |= spec.is_for(NodeId{1}) && !spec.is_for(NodeId{0});
+    by_tag |= spec.tagged == NodeId{2} && !spec.is_for(NodeId{1});
+    without_acks |= !spec.want_acks;
+    relays.insert(spec.relay_factor);
+    timeouts.insert(spec.timeout);
   }
   EXPECT_TRUE(unfiltered && by_names && by_tag && without_acks);
   EXPECT_EQ(relays.size(), 4U);

@@ -57,7 +57,7 @@ TEST_F(CheckersTest, ReportsConflictForUnclaimedName) {
 
 TEST_F(CheckersTest, ComparesEngineCountsWithEvents) {
   feed(trace(TraceKind::member_alive, "n001"));
-  checkers_.owner().on_command(a, 5);
+  checkers_.api().on_command(a, 5);
   events::Stats stats{.request_id = 5, .stats = {}};
   stats.stats.nodes = 2;  // the events imply 1
   feed({.what = stats});

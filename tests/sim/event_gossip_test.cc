@@ -184,10 +184,11 @@ TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
     EXPECT_EQ(reports.front().members, cluster.nodes);
     int copies = 0, answers = 0, senders = 0;
     for (const events::DeliveryReport& delivery_report : reports) {
-      EXPECT_TRUE(delivery_report.has);
-      EXPECT_GE(delivery_report.came + delivery_report.within + milliseconds(1), begin);
-      EXPECT_LE(delivery_report.came - delivery_report.within - milliseconds(1), begin + took);
-      answers += delivery_report.delivery_stats.answers;
+      EXPECT_TRUE(delivery_report.received);
+      EXPECT_GE(delivery_report.received_at + delivery_report.uncertainty + milliseconds(1), begin);
+      EXPECT_LE(delivery_report.received_at - delivery_report.uncertainty - milliseconds(1),
+                begin + took);
+      answers += delivery_report.delivery_stats.served;
       if (delivery_report.delivery_stats.source == EventSource::local) {
         ++senders;
       } else {

@@ -46,8 +46,8 @@ TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   KvWorkload workload(world, random);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  order::begin_kv_message(DirectMessageKind::map_entries, false, out);
-  order::put_map_entry({.key = "k", .value = "v", .writer = "n000", .mark = Hlc{1}}, out);
+  order::begin_kv_message(DirectMessageKind::kv_entries, false, out);
+  order::put_map_entry({.key = "k", .value = "v", .writer = "n000", .hlc = Hlc{1}}, out);
   world.command(NodeId{0},
                 commands::DirectMessage{.to = "n001", .at = {}, .content = out.written()});
   world.run_until(world.now() + seconds(1));

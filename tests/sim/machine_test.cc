@@ -76,9 +76,9 @@ TEST_F(MachineTest, StallHoldsMessagesWhileTimersRun) {
   machine_.stall();
   EXPECT_FALSE(machine_.ready(start)) << "input must be held back";
   EXPECT_LT(machine_.next_due(), start + std::chrono::seconds(2)) << "timers must still be due";
-  machine_.go_on();
+  machine_.unstall();
   EXPECT_TRUE(machine_.stalled()) << "nested";
-  machine_.go_on();
+  machine_.unstall();
   EXPECT_TRUE(machine_.ready(start));
   machine_.poll(start, random_, network_, 100);
   ASSERT_EQ(recorder_.packets.size(), 1U);
@@ -90,7 +90,7 @@ TEST_F(MachineTest, StallHoldsMessagesWhileTimersRun) {
   machine_.put(std::move(again), network_);
   machine_.poll(start, random_, network_, 100);
   EXPECT_EQ(recorder_.packets.size(), 1U);
-  machine_.go_on();
+  machine_.unstall();
   machine_.poll(start, random_, network_, 100);
   EXPECT_EQ(recorder_.packets.size(), 2U);
 }

@@ -13,7 +13,7 @@ using Messages = std::vector<std::string>;
 class OrderRules : public testing::Test {
  protected:
   OrderRules() {
-    for (const char* const member : {"a", "b", "c"}) checker.lives(member, 0);
+    for (const char* const member : {"a", "b", "c"}) checker.running_since(member, 0);
     publish("a", "1", 10);
     publish("b", "2", 20);
     publish("a", "3", 30, Outcome::refused);
@@ -205,7 +205,7 @@ TEST_F(OrderRules, ReportsMemberWithoutAnyDelivery) {
 
 TEST_F(OrderRules, RequiresOnlyNewEventsOfNewMember) {
   for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  checker.lives("late", 50);
+  checker.running_since("late", 50);
   EXPECT_EQ(broken(), Messages{"late never delivered '5' from b, which was acknowledged as 50"});
   deliver("late", "5", 50);
   EXPECT_EQ(broken(), Messages());
@@ -236,7 +236,7 @@ TEST_F(OrderRules, RestartWithoutStateSkipsOlderEvents) {
   deliver_all("a");
   deliver_all("b");
   deliver("c", "1", 10);
-  checker.lives("c", 45);
+  checker.running_since("c", 45);
   deliver("c", "5", 50);
   EXPECT_EQ(broken(), Messages());
 }

@@ -20,7 +20,7 @@ using std::chrono::seconds;
 struct StampedEvent {
   std::string sender;
   Order order{};
-  Hlc mark{};
+  Hlc hlc{};
   std::set<std::size_t> seen;  // events that the sender had delivered
 };
 
@@ -33,15 +33,15 @@ class OrderedNode : public HoldbackQueue::Reader {
   void on_event(const order::OrderedEvent& event) override {
     if (event.already_delivered) return;  // already counted when it arrived without its stamp
     const auto is_it = [&](const StampedEvent& one) {
-      return one.mark == event.stamp.mark && one.sender == event.stamp.sender;
+      return one.hlc == event.stamp.hlc && one.sender == event.stamp.sender;
     };
     const auto found = std::ranges::find_if(sent_, is_it);
     ASSERT_NE(found, sent_.end());
     const auto number = static_cast<std::size_t>(found - sent_.begin());
     EXPECT_TRUE(delivered.insert(number).second) << "twice";
     Hlc& last = last_of[{found->sender, found->order}];
-    EXPECT_LT(last, found->mark) << name << " reordered events from " << found->sender;
-    last = found->mark;
+    EXPECT_LT(last, found->hlc) << name << " reordered events from " << found->sender;
+    last = found->hlc;
     for (const std::size_t earlier : found->seen) {
       EXPECT_TRUE(delivered.contains(earlier) || delivered_unstamped > 0)
           << name << " delivered an event before its causal predecessor";
@@ -119,7 +119,7 @@ TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
     const Instant end = world.now() + time;
     while (world.now() < end) {
       world.run_until(std::min(end, world.now() + milliseconds(100)));
-      for (const auto& node : nodes) node->holdback.turn(world.now(), clock(world));
+      for (const auto& node : nodes) node->holdback.poll(world.now(), clock(world));
     }
   };
   const auto publish = [&](std::size_t from) {
@@ -130,7 +130,7 @@ TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
     std::array<std::byte, stamp_bytes_max> buffer;
     Writer out(buffer);
     encode_stamp(*stamp, out);
-    StampedEvent event{.sender = node.name, .order = order, .mark = stamp->mark};
+    StampedEvent event{.sender = node.name, .order = order, .hlc = stamp->hlc};
     for (const std::size_t seen : node.delivered) {
       if (order == Order::causal && sent[seen].order == order) event.seen.insert(seen);
     }

@@ -17,11 +17,11 @@ class QueryCheckerTest : public testing::Test {
     for (const NodeId node : {a, b, c}) checker_.on_start(node);
   }
   // Sends the test's only query from node a, with request id 7 and a timeout of two seconds.
-  void send_query(QuerySpec question = {}) {
-    question.name = "q";
-    question.payload = "p";
-    question.timeout = seconds(2);
-    checker_.on_sent(now_, a, 7, question);
+  void send_query(QuerySpec spec = {}) {
+    spec.name = "q";
+    spec.payload = "p";
+    spec.timeout = seconds(2);
+    checker_.on_sent(now_, a, 7, spec);
     checker_.on_command_done(now_, a, {.request_id = 7});
   }
   void receive(NodeId observer, std::string_view payload = "p", std::uint32_t filters = 0) {

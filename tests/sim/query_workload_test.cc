@@ -16,10 +16,10 @@ class QueryWorkloadTest : public testing::Test {
     world_.run_until(world_.now() + seconds(20));
   }
   // Sends a query and runs past its timeout.
-  void ask(const QuerySpec& question) {
-    ASSERT_TRUE(workload_.ask(a, question));
+  void ask(const QuerySpec& spec) {
+    ASSERT_TRUE(workload_.send_query(a, spec));
     world_.run_until(world_.now() + seconds(20));
-    EXPECT_TRUE(queries_.is_over(question.name));
+    EXPECT_TRUE(queries_.is_over(spec.name));
     EXPECT_EQ(world_.checkers().violations().count(), 0U);
   }
 
@@ -59,8 +59,8 @@ TEST_F(QueryWorkloadTest, TagFilterGetsRepliesOnlyFromMatchingNode) {
 
 TEST_F(QueryWorkloadTest, StoppedNodeCannotSendQuery) {
   world_.stop(a, false);
-  EXPECT_FALSE(workload_.ask(a, {.name = "q"}));
-  EXPECT_EQ(queries_.question("q"), nullptr);
+  EXPECT_FALSE(workload_.send_query(a, {.name = "q"}));
+  EXPECT_EQ(queries_.spec_of("q"), nullptr);
 }
 
 }  // namespace

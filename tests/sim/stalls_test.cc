@@ -15,7 +15,7 @@ TEST(Stalls, HealthyMembersDoNotMarkEachOtherFailed) {
                                              .shards = shards,
                                              .stalled = 8,
                                              .stall = seconds(33),
-                                             .go_on = milliseconds(256),
+                                             .run_time = milliseconds(256),
                                              .within = {.within = seconds(within)}});
     EXPECT_EQ(reports.at_healthy, 0U) << shards << " shards";
     EXPECT_TRUE(reports.settled) << shards << " shards";

@@ -70,7 +70,7 @@ TEST(World, DetectsCrashAndAcceptsRestart) {
   EXPECT_TRUE(world.run_until(world.now() + detection(world.options().swim, 4),
                               [&] { return all_show(world, victim, MemberStatus::failed); }));
   world.start(victim);
-  EXPECT_EQ(world.life(victim), 2U);
+  EXPECT_EQ(world.generation(victim), 2U);
   EXPECT_TRUE(converge(world));
   expect_no_violations(world);
 }

@@ -50,7 +50,7 @@ void SyncLink::deliver(const Datagram& datagram) {
   CHECK(message.has_value());
   if (datagram.to_responder) {
     if (interceptor_ && interceptor_(*message)) return;
-    answer(initiator_endpoint, *message, options_.space, responder_);
+    respond(initiator_endpoint, *message, options_.space, responder_);
   } else {
     exchange_.on_message(now_, *message, datagram.bytes.size(), initiator_);
   }

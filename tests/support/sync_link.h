@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "core/base/rng.h"
-#include "core/digest/answer.h"
 #include "core/digest/exchange.h"
+#include "core/digest/responder.h"
 #include "tests/support/member_bag.h"
 
 namespace starling::test {

@@ -63,13 +63,13 @@ TEST(ExtensionMessages, MemberIdIsNameHashAndVarintIncarnation) {
 }
 
 const DeliveryStats sample_stats{
-    .source = EventSource::requested, .hops = 1, .copies = 2, .ids = 3, .answers = 4, .sent = 5};
+    .source = EventSource::requested, .hops = 1, .copies = 2, .ids = 3, .served = 4, .sent = 5};
 
 TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
   const EventId id{0x1112131415161718};
   const ByteVector request = encoded(TraceRequest{.id = id, .echo = 7});
-  const ByteVector response = encoded(
-      TraceResponse{.id = id, .echo = 7, .age = 300, .has = true, .delivery_stats = sample_stats});
+  const ByteVector response = encoded(TraceResponse{
+      .id = id, .echo = 7, .age = 300, .received = true, .delivery_stats = sample_stats});
   EXPECT_EQ(request, hex("54 05 01020304 1112131415161718 0000000000000007"
                          "000000000000000000000000000000"));
   EXPECT_EQ(response, hex("54 06 01020304 1112131415161718 0000000000000007 000000000000012c"
@@ -79,7 +79,7 @@ TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
   const auto trace = decoded<TraceResponse>(response);
   EXPECT_EQ(trace.id, id);
   EXPECT_EQ(trace.age, 300u);
-  EXPECT_TRUE(trace.has);
+  EXPECT_TRUE(trace.received);
   EXPECT_EQ(trace.delivery_stats, sample_stats);
 }
 
@@ -94,9 +94,10 @@ TEST(ExtensionMessages, RoundTrip) {
       encoded(EventIdList{.from = LamportTime{7}, .to = LamportTime{9}, .refs = EventRefs(refs)});
   EXPECT_EQ(decoded<EventIdList>(list).refs[0], (EventRef{5, EventId{0x1112131415161718}}));
   EXPECT_TRUE(decoded<EventChecksumReply>(encoded(EventChecksumReply{.equal = true})).equal);
-  const ByteVector frame = encoded(DirectMessageFrame{.shown = SyncCookie{5}, .content = ids});
+  const ByteVector frame =
+      encoded(DirectMessageFrame{.echoed_cookie = SyncCookie{5}, .content = ids});
   EXPECT_EQ(frame, hex("54 07 01020304 00000005 1112131415161718 2122232425262728"));
-  EXPECT_EQ(decoded<DirectMessageFrame>(frame).shown, SyncCookie{5});
+  EXPECT_EQ(decoded<DirectMessageFrame>(frame).echoed_cookie, SyncCookie{5});
   EXPECT_TRUE(equal(decoded<DirectMessageFrame>(frame).content, ids));
 }
 

@@ -24,7 +24,7 @@ Stamp sample_stamp(Order order) {
   return {.order = order,
           .topic = "web",
           .sender = "n1",
-          .mark = Hlc{0x1000},
+          .hlc = Hlc{0x1000},
           .before = Hlc{0x0ffe},
           .first = Hlc{0x0f00}};
 }
@@ -33,7 +33,7 @@ void expect_same_stamp(const Stamp& a, const Stamp& b) {
   EXPECT_EQ(a.order, b.order);
   EXPECT_EQ(a.topic, b.topic);
   EXPECT_EQ(a.sender, b.sender);
-  EXPECT_EQ(a.mark, b.mark);
+  EXPECT_EQ(a.hlc, b.hlc);
   EXPECT_EQ(a.before, b.before);
   EXPECT_EQ(a.first, b.first);
   EXPECT_TRUE(std::ranges::equal(a.dependencies(), b.dependencies()));
@@ -90,18 +90,18 @@ TEST(Stamps, RoundTripInEveryOrder) {
 TEST(Stamps, FirstEventOfChainHasNoPredecessor) {
   Stamp stamp = sample_stamp(Order::fifo);
   stamp.before = {};
-  stamp.first = stamp.mark;
+  stamp.first = stamp.hlc;
   const ByteVector bytes = encoded_stamp(stamp);
   const auto read = decode_stamp(bytes);
   ASSERT_TRUE(read);
   EXPECT_EQ(read->before, Hlc{});
-  EXPECT_EQ(read->first, stamp.mark);
+  EXPECT_EQ(read->first, stamp.hlc);
 }
 
 TEST(Stamps, LargestStampFitsSizeLimit) {
   const std::string topic(topic_bytes_max, 't');
   const std::string sender(255, 's');
-  Stamp stamp{.order = Order::causal, .topic = topic, .sender = sender, .mark = Hlc{1u << 20}};
+  Stamp stamp{.order = Order::causal, .topic = topic, .sender = sender, .hlc = Hlc{1u << 20}};
   stamp.named_count = dependencies_max;
   EXPECT_LE(encoded_stamp(stamp).size(), stamp_bytes_max);
 }

@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/agent/patience.h"
+#include "tests/agent/timeouts.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {

@@ -50,7 +50,7 @@ TEST(FollowCommand, OptimisticShowsTentativeVoidAndConfirmed) {
   append(requests, RequestHeader{.command = "handshake", .sequence = 1});
   append(requests, HandshakeRequest{.version = 1});
   append(requests, RequestHeader{.command = "follow", .sequence = 2});
-  append(requests, FollowRequest{.topic = "bill", .early = true});
+  append(requests, FollowRequest{.topic = "bill", .optimistic = true});
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
   for (const auto& [event, id] : {std::pair("tentative", 5), {"tentative", 6}, {"void", 6}}) {
@@ -67,7 +67,7 @@ TEST(FollowCommand, OptimisticShowsTentativeVoidAndConfirmed) {
                                      .order = "total",
                                      .sender = "a",
                                      .id = 9,
-                                     .early = 5,
+                                     .tentative_id = 5,
                                      .name = "charge",
                                      .payload = "42"});
   OneShotServer server(answers, requests.size());

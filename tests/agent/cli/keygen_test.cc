@@ -33,7 +33,7 @@ TEST(KeygenCommand, SignGeneratesMatchingKeyPair) {
   ASSERT_TRUE(signs.sign_with(as_bytes(secret)));
   const std::array<Bytes, 1> trusted{as_bytes(open)};
   ASSERT_TRUE(checks.trust(trusted));
-  Stamp stamp{.order = Order::total, .topic = "bill", .mark = Hlc{9}, .submitted = Hlc{8}};
+  Stamp stamp{.order = Order::total, .topic = "bill", .hlc = Hlc{9}, .submitted = Hlc{8}};
   const order::Token token = signs.make(stamp, "charge", {});
   stamp.key = token.key;
   stamp.token = token.view();

@@ -18,13 +18,13 @@ Outcome shown(const EventTrace& trace, const std::string& error,
 MemberDelivery delivery_report(const std::string& member, std::int64_t age_us,
                                const std::string& source) {
   return {.member = member,
-          .has = true,
+          .received = true,
           .age_us = age_us,
           .within_us = 400,
           .source = source,
           .copies = 1,
           .ids = 10,
-          .answers = source == "asked" ? std::uint8_t{0} : std::uint8_t{3},
+          .served = source == "asked" ? std::uint8_t{0} : std::uint8_t{3},
           .sent = 5};
 }
 
@@ -38,7 +38,7 @@ const EventTrace deploy{.events = {{.name = "deploy",
                         .reports = {delivery_report("web-3", 12'400'000, "sent"),
                                     delivery_report("b", 12'397'000, "asked"),
                                     delivery_report("c", 12'350'000, "asked"),
-                                    {.member = "d", .has = false}}};
+                                    {.member = "d", .received = false}}};
 
 TEST(TraceCommand, SummarizesDeliveryReports) {
   const Outcome outcome = shown(deploy, "", {"deploy"});

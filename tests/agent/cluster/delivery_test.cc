@@ -39,9 +39,9 @@ TEST(Ordering, DeliversOwnEventsInOrderAndRetainsThem) {
     ids.push_back(published.id);
   }
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 3; }));
-  for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(f.ordered[i].place->id, ids[i]);
+  for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(f.ordered[i].position->id, ids[i]);
   EXPECT_EQ(f.ordered[0].payload, "v1");
-  EXPECT_EQ(f.ordered[0].place->sender, "a");
+  EXPECT_EQ(f.ordered[0].position->sender, "a");
   EXPECT_GT(ids[0], 1'600'000'000'000'000u) << "an id is a timestamp";
 
   EXPECT_EQ(f.service.recent_events({.topic = "web", .after = ids[0]}).size(), 1u);
@@ -52,7 +52,7 @@ TEST(Ordering, DeliversOwnEventsInOrderAndRetainsThem) {
   const auto all = f.service.recent_events({.topic = "web", .after = ids[0] - 1'000'000'000});
   ASSERT_EQ(all.size(), 3u);
   EXPECT_EQ(all[0].kind_text(), "gap");
-  EXPECT_LT(all[0].place->id, ids[0]);
+  EXPECT_LT(all[0].position->id, ids[0]);
   EXPECT_EQ(f.service.recent_events({.topic = "web", .after = FollowRequest::all}).size(), 2u);
 
   Stats topics;
@@ -91,24 +91,23 @@ TEST(Ordering, VerifiedTopicRejectsUnsequencedEvents) {
   // Unsequenced events from other members are dropped too.
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
-  encode_stamp({.topic = "web", .sender = "b", .mark = Hlc{9}, .first = Hlc{9}}, out);
+  encode_stamp({.topic = "web", .sender = "b", .hlc = Hlc{9}, .first = Hlc{9}}, out);
   EXPECT_TRUE(f.ordered_broadcast.take(events::User{.name = "deploy", .stamp = out.written()}));
   EXPECT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
-  EXPECT_EQ(f.ordered[0].place->topic, "db");
+  EXPECT_EQ(f.ordered[0].position->topic, "db");
 }
 
 // Receives a topic's first event with an invalid token. Returns whether the agent fetches it from
 // the sequencer, which it does for events sent since it joined.
-bool misses(OrderingFixture& f, Hlc mark) {
+bool misses(OrderingFixture& f, Hlc hlc) {
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
   encode_stamp(
-      {.order = Order::total, .topic = "bill", .sender = "b", .mark = mark, .submitted = mark},
-      out);
+      {.order = Order::total, .topic = "bill", .sender = "b", .hlc = hlc, .submitted = hlc}, out);
   EXPECT_TRUE(f.ordered_broadcast.take(events::User{.name = "charge", .stamp = out.written()}));
   Ordering& ordering = f.ordered_broadcast.ordering();
-  ordering.begins("bill", wall_clock(), mark);
-  ordering.caught_up("bill", Hlc{}, mark);
+  ordering.begins("bill", wall_clock(), hlc);
+  ordering.caught_up("bill", Hlc{}, hlc);
   return !ordering.missing().empty();
 }
 
@@ -149,7 +148,7 @@ TEST(Ordering, AtSignTopicBecomesSenderName) {
   OrderingFixture f;
   EXPECT_EQ(f.publish(deploy_to("@")).second, "");
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
-  EXPECT_EQ(f.ordered[0].place->topic, "a");
+  EXPECT_EQ(f.ordered[0].position->topic, "a");
 }
 
 TEST(Ordering, EventRejectedByEngineLeavesNoGap) {

@@ -32,7 +32,7 @@ TEST(DirectDispatcher, CarriesMessagesBetweenAgents) {
   a.engine->send(commands::Join{.at = b.engine->transport().bound()}, [](const events::Done&) {});
   const auto both_until = [&](auto done) {
     return a.run_until([&] {
-      b.loop.turn(std::chrono::milliseconds(5));
+      b.loop.run_once(std::chrono::milliseconds(5));
       return done();
     });
   };
@@ -42,7 +42,7 @@ TEST(DirectDispatcher, CarriesMessagesBetweenAgents) {
   EXPECT_EQ(b.received[0].message, hello);
   EXPECT_EQ(b.received[0].from.at, a.engine->transport().bound());
   EXPECT_FALSE(b.received[0].from.proven);
-  b.dispatcher.answer(b.received[0].from, as_bytes(hello));
+  b.dispatcher.reply(b.received[0].from, as_bytes(hello));
   ASSERT_TRUE(both_until([&] { return a.received.size() == 1; }));
   EXPECT_TRUE(a.received[0].from.proven) << "the response echoed the cookie";
   a.dispatcher.send_to_random_peer(as_bytes(hello));

@@ -20,13 +20,13 @@ class TwoWithFailedSequencerQuery : public testing::Test, public order::DirectSe
   void send_to_random_peer(Bytes message) override {
     asked_.emplace_back(message.begin(), message.end());
   }
-  void answer(const order::ReplyTo&, Bytes message) override {
+  void reply(const order::ReplyTo&, Bytes message) override {
     answers_.emplace_back(message.begin(), message.end());
   }
   // Lets the other member respond to a request of `request_bytes` bytes.
   void answer(std::string_view topics, std::size_t request_bytes, bool proven) {
     answers_.clear();
-    other_.answer({.proven = proven}, {.topics = topics}, request_bytes, now_);
+    other_.respond({.proven = proven}, {.topics = topics}, request_bytes, now_);
   }
 
   const Instant now_{std::chrono::hours(1)};
@@ -37,7 +37,7 @@ class TwoWithFailedSequencerQuery : public testing::Test, public order::DirectSe
 };
 
 TEST_F(TwoWithFailedSequencerQuery, NewMemberLearnsOfFailedSequencer) {
-  newcomer_.ask(now_);
+  newcomer_.send_request(now_);
   ASSERT_EQ(asked_.size(), 5U);
   const auto request = order::decode_order_message(asked_[0]);
   ASSERT_TRUE(request);

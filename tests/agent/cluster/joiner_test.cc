@@ -133,7 +133,7 @@ TEST(Joiner, CallbackCanStartAnotherJoin) {
   f.joiner.join(nowhere, false, again);
   f.joiner.join(nowhere, false, again);
   EXPECT_TRUE(f.run_until([&] { return ends == 5; }));
-  for (int i = 0; i < 10; ++i) f.loop.turn(std::chrono::milliseconds(5));
+  for (int i = 0; i < 10; ++i) f.loop.run_once(std::chrono::milliseconds(5));
   EXPECT_EQ(ends, 5U);
 }
 

@@ -36,12 +36,12 @@ struct MapFixture : order::DirectSender {
   }
   void send(std::string_view, Bytes) override { ++messages; }
   void send_to_random_peer(Bytes) override { ++messages; }
-  void answer(const order::ReplyTo&, Bytes) override { ++messages; }
+  void reply(const order::ReplyTo&, Bytes) override { ++messages; }
 
   // Executes a request and returns a short form of the response.
   std::string ask(const std::string& operation, const std::string& key,
                   const std::string& value = {}) {
-    const auto answer = map->answer({.operation = operation, .key = key, .value = value});
+    const auto answer = map->handle({.operation = operation, .key = key, .value = value});
     if (!answer) return answer.error();
     std::string text;
     for (const KvEntry& entry : answer->entries) text += entry.key + "=" + entry.value + " ";
@@ -55,20 +55,20 @@ struct MapFixture : order::DirectSender {
   }
   void run(Duration duration) {
     const Instant end = EventLoop::now() + duration;
-    while (EventLoop::now() < end) loop.turn(milliseconds(20));
+    while (EventLoop::now() < end) loop.run_once(milliseconds(20));
   }
   // Bounded by loop iterations, not by time: after ten seconds the manager stops waiting for peers.
   template <class Done>
   bool run_until(Done done) {
-    for (int i = 0; i < 200 && !done(); ++i) loop.turn(milliseconds(20));
+    for (int i = 0; i < 200 && !done(); ++i) loop.run_once(milliseconds(20));
     return done();
   }
 };
 
-std::optional<order::MapFile> file_written_at(Hlc mark) {
+std::optional<order::MapFile> file_written_at(Hlc hlc) {
   order::LwwMap map({});
   EXPECT_TRUE(map.write({.key = "old", .value = "1", .writer = "z"}, Hlc{1}));
-  return *order::MapFile::read(write_map_file(map, mark));
+  return *order::MapFile::read(write_map_file(map, hlc));
 }
 
 TEST(KvManager, ExecutesClientRequests) {

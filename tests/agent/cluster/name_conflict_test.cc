@@ -181,7 +181,7 @@ TEST(NameConflictResolver, RespondsToVotesOnOtherMembers) {
   NameConflictFixture f;
   f.mirror.apply(joined("a"));
   std::vector<std::string> payloads;
-  f.query_manager.ask(
+  f.query_manager.send_query(
       {.name = "_serf_conflict", .payload = "a", .timeout = 1h},
       {.on_ack = {},
        .on_response = [&](std::string_view,

@@ -25,12 +25,13 @@ struct ProcessWatchFixture {
   // Waits for `count` changes and returns them.
   std::vector<std::string> wait_for(std::size_t count) {
     const Instant until = EventLoop::now() + 60s;
-    while (changes.size() < count && EventLoop::now() < until) loop.turn(1s);
+    while (changes.size() < count && EventLoop::now() < until) loop.run_once(1s);
     return std::exchange(changes, {});
   }
   // Returns true if no change is reported within 50 ms.
   bool no_changes() {
-    for (const Instant until = EventLoop::now() + 50ms; EventLoop::now() < until;) loop.turn(5ms);
+    for (const Instant until = EventLoop::now() + 50ms; EventLoop::now() < until;)
+      loop.run_once(5ms);
     return changes.empty();
   }
   void write_pid(const ChildProcess& process) {

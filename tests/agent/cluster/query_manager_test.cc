@@ -49,8 +49,8 @@ struct QueryManagerFixture : EngineFixture {
               outcome->responses.push_back(std::string(from) + "=" + std::string(payload));
             },
         .on_done = [outcome] { outcome->done = true; }};
-    query_manager->ask(std::move(params), std::move(callbacks),
-                       [outcome](const std::string& error) { outcome->error = error; });
+    query_manager->send_query(std::move(params), std::move(callbacks),
+                              [outcome](const std::string& error) { outcome->error = error; });
     return outcome;
   }
   // Simulates a member event from the engine.
@@ -222,10 +222,10 @@ TEST(QueryManager, ForgottenQueryInvokesNoCallbacks) {
   QueryManagerFixture f;
   bool called = false;
   const QueryTicket ticket =
-      f.query_manager->ask({.name = "load", .timeout = 50ms, .want_acks = true},
-                           {.on_ack = [&](std::string_view) { called = true; },
-                            .on_response = {},
-                            .on_done = [&] { called = true; }});
+      f.query_manager->send_query({.name = "load", .timeout = 50ms, .want_acks = true},
+                                  {.on_ack = [&](std::string_view) { called = true; },
+                                   .on_response = {},
+                                   .on_done = [&] { called = true; }});
   f.query_manager->forget(ticket);
   const auto later = f.ask({.name = "later", .timeout = 300ms});
   ASSERT_TRUE(f.run_until([&] { return later->done; }));

@@ -25,7 +25,7 @@ struct RetryJoinFixture {
         [this] { exhausted = true; });
   }
   void wait() {
-    for (int i = 0; i < 30; ++i) loop.turn(2ms);
+    for (int i = 0; i < 30; ++i) loop.run_once(2ms);
   }
 };
 

@@ -34,8 +34,8 @@ TEST_F(KnownSequencers, TagIsParsedIntoTopicPrefixes) {
 
 TEST_F(KnownSequencers, LongestPrefixOwnsTheTopic) {
   EXPECT_EQ(find("bill"), "");
-  EXPECT_TRUE(learn("a", {{"sequencer", "all"}}).came);
-  EXPECT_FALSE(learn("a", {{"sequencer", "all"}}).came);
+  EXPECT_TRUE(learn("a", {{"sequencer", "all"}}).added);
+  EXPECT_FALSE(learn("a", {{"sequencer", "all"}}).added);
   EXPECT_TRUE(learn("b", {{"sequencer", "bi,db"}}).is_sequencer);
   EXPECT_FALSE(learn("c", {{"role", "sequencer"}}).is_sequencer);
   EXPECT_EQ(find("bill"), "b");
@@ -79,7 +79,7 @@ TEST_F(KnownSequencers, EachListHasItsOwnJournalGroup) {
 TEST_F(KnownSequencers, FailedSequencerKeepsItsTopics) {
   learn("a", {{"sequencer", "all"}});
   learn("b", {{"sequencer", "bi"}});
-  EXPECT_TRUE(learn("b", {{"sequencer", "bi"}}, MemberStatus::failed).went);
+  EXPECT_TRUE(learn("b", {{"sequencer", "bi"}}, MemberStatus::failed).removed);
   EXPECT_EQ(find("bill"), "");
   // The sequencer restarts, and its journal is not open yet.
   learn("b", {});
@@ -176,7 +176,7 @@ TEST_F(KnownSequencers, FailedSequencerCompetesExceptWithItsJournalSuccessor) {
   EXPECT_EQ(competitor("b"), "b") << "b is alive";
   learn("b", {});
   EXPECT_EQ(competitor("b"), "a") << "b is no longer a sequencer";
-  EXPECT_TRUE(learn("a", {}, MemberStatus::left).went);
+  EXPECT_TRUE(learn("a", {}, MemberStatus::left).removed);
   now += Sequencers::tag_grace_time;
   EXPECT_EQ(competitor(""), "");
   learn("a", {{"sequencer", "all"}}, MemberStatus::failed);

@@ -44,7 +44,7 @@ TEST(TotalOrder, FetchedEventWithInvalidTokenIsNotReportedLost) {
   encode_stamp({.order = Order::total,
                 .topic = "bill",
                 .sender = "b",
-                .mark = Hlc{9},
+                .hlc = Hlc{9},
                 .before = Hlc{5},
                 .submitted = Hlc{8},
                 .token = token},

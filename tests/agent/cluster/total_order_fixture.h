@@ -27,7 +27,7 @@ struct TotalOrderFixture : BackendFixture {
   }
   std::pair<Published, std::string> publish(bool fallback = false,
                                             Duration timeout = std::chrono::seconds(30),
-                                            bool early = false) {
+                                            bool optimistic = false) {
     std::optional<std::pair<Published, std::string>> answer;
     service.publish({.name = "charge",
                      .payload = "42",
@@ -35,7 +35,7 @@ struct TotalOrderFixture : BackendFixture {
                      .order = "total",
                      .timeout_ns = timeout.count(),
                      .fallback = fallback,
-                     .early = early},
+                     .optimistic = optimistic},
                     [&](const Published& published, const std::string& error) {
                       answer = {published, error};
                     });

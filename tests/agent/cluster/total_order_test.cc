@@ -32,8 +32,8 @@ TEST(TotalOrder, AgentCanBeItsOwnSequencer) {
     last = published.id;
   }
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 3; }));
-  EXPECT_EQ(f.ordered.back().place->id, last);
-  EXPECT_TRUE(f.ordered.back().place->verified);
+  EXPECT_EQ(f.ordered.back().position->id, last);
+  EXPECT_TRUE(f.ordered.back().position->verified);
   Tags numbers;
   f.ordered_broadcast.add_stats(numbers);
   EXPECT_EQ(numbers["sequencer"], "serving");
@@ -169,7 +169,7 @@ TEST(TotalOrder, OptimisticEventIsTentativeThenConfirmed) {
   EXPECT_EQ(f.ordered[0].kind_text(), "tentative");
   EXPECT_EQ(f.ordered[0].payload, "42");
   EXPECT_EQ(f.ordered[1].kind_text(), "user");
-  EXPECT_EQ(f.ordered[1].place->early, f.ordered[0].place->id);
+  EXPECT_EQ(f.ordered[1].position->tentative_id, f.ordered[0].position->id);
 }
 
 TEST(TotalOrder, OptimisticEventWithoutSequencerBecomesVoid) {
@@ -181,8 +181,8 @@ TEST(TotalOrder, OptimisticEventWithoutSequencerBecomesVoid) {
   // With fallback, the event is delivered in FIFO order.
   EXPECT_EQ(f.publish(true, 50ms, true).second, "");
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 4; }));
-  EXPECT_EQ(f.ordered[3].place->order, "fifo");
-  EXPECT_EQ(f.ordered[3].place->early, f.ordered[2].place->id);
+  EXPECT_EQ(f.ordered[3].position->order, "fifo");
+  EXPECT_EQ(f.ordered[3].position->tentative_id, f.ordered[2].position->id);
 }
 
 TEST(TotalOrder, VerifiedTopicRejectsOptimisticEvents) {
@@ -201,7 +201,7 @@ TEST(TotalOrder, DropsEventWithInvalidToken) {
   encode_stamp({.order = Order::total,
                 .topic = "bill",
                 .sender = "b",
-                .mark = Hlc{9},
+                .hlc = Hlc{9},
                 .submitted = Hlc{8},
                 .token = token},
                out);

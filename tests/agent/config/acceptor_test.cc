@@ -17,7 +17,7 @@ class AcceptorTest : public ::testing::Test {
  protected:
   bool wait_for_connections(std::size_t count) {
     const Instant until = EventLoop::now() + 20s;
-    while (connections.size() < count && EventLoop::now() < until) loop.turn(10ms);
+    while (connections.size() < count && EventLoop::now() < until) loop.run_once(10ms);
     return connections.size() == count;
   }
 
@@ -43,7 +43,7 @@ TEST_F(AcceptorTest, BacksOffWithoutDescriptorsThenAccepts) {
     client = web_dial(acceptor.bound());
     int iterations = 0;
     for (const Instant until = EventLoop::now() + 500ms; EventLoop::now() < until; ++iterations) {
-      loop.turn(50ms);
+      loop.run_once(50ms);
     }
     EXPECT_LT(iterations, 50);
     EXPECT_TRUE(connections.empty());
@@ -58,7 +58,7 @@ TEST_F(AcceptorTest, BacksOffWithoutDescriptorsThenAccepts) {
 TEST_F(AcceptorTest, DoesNotAcceptWhileFull) {
   acceptor.set_full(true);
   const io::File client = web_dial(acceptor.bound());
-  for (int i = 0; i < 10; ++i) loop.turn(5ms);
+  for (int i = 0; i < 10; ++i) loop.run_once(5ms);
   EXPECT_TRUE(connections.empty());
   acceptor.set_full(false);
   EXPECT_TRUE(wait_for_connections(1));

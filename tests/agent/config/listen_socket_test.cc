@@ -63,9 +63,9 @@ TEST(RpcListenSocket, AcceptsAndRemovesSocketFileOnClose) {
 TEST(RpcListenSocket, ThrottlesEachUserSeparately) {
   AuthThrottle throttle;
   const Instant now = EventLoop::now();
-  for (int i = 0; i < 3; ++i) throttle.came(address_of_user(1000), now);
-  EXPECT_GT(throttle.came(address_of_user(1000), now), Duration::zero());
-  EXPECT_EQ(throttle.came(address_of_user(0), now), Duration::zero());
+  for (int i = 0; i < 3; ++i) throttle.record_attempt(address_of_user(1000), now);
+  EXPECT_GT(throttle.record_attempt(address_of_user(1000), now), Duration::zero());
+  EXPECT_EQ(throttle.record_attempt(address_of_user(0), now), Duration::zero());
 }
 
 TEST(RpcListenSocket, ReplacesStaleSocketFile) {

@@ -44,7 +44,7 @@ class CheckProbeTest : public ::testing::Test {
     probe.ask([&](const CheckProbe::Answer& answer) { answered = answer; });
     EXPECT_FALSE(answered);
     const Instant until = EventLoop::now() + check_probe_timeout;
-    while (!answered && EventLoop::now() < until) loop.turn(10ms);
+    while (!answered && EventLoop::now() < until) loop.run_once(10ms);
     return answered.value_or(CheckProbe::Answer{.text = "no result"});
   }
   // Sends `answer` in response to every request; an empty string sends nothing.
@@ -83,7 +83,7 @@ TEST_F(CheckProbeTest, DestructorKillsRunningCommand) {
                      {"PATH=/usr/bin:/bin"});
     probe.ask([](const CheckProbe::Answer&) {});
     const Instant until = EventLoop::now() + check_probe_timeout;
-    while (!(std::ifstream(file) >> pid) && EventLoop::now() < until) loop.turn(10ms);
+    while (!(std::ifstream(file) >> pid) && EventLoop::now() < until) loop.run_once(10ms);
   }
   std::remove(file.c_str());
   ASSERT_GT(pid, 0);

@@ -41,7 +41,8 @@ TEST(Discovery, RunsConfiguredChecks) {
   const auto discovery = Discovery::open({.config = config, .loop = loop, .backend = backend});
   ASSERT_TRUE(discovery);
   const Instant until = EventLoop::now() + std::chrono::seconds(60);
-  while (backend.tags.empty() && EventLoop::now() < until) loop.turn(std::chrono::milliseconds(10));
+  while (backend.tags.empty() && EventLoop::now() < until)
+    loop.run_once(std::chrono::milliseconds(10));
   EXPECT_EQ(backend.tags, (Tags{{"svc.a", "1"}}));
   config.services = {"b:2"};
   (*discovery)->reload();

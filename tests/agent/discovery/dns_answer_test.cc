@@ -16,8 +16,8 @@ using All = std::vector<IpAddress>;
 
 class DnsAnswersTest : public ::testing::Test {
  protected:
-  Answered ask(const Asked& asked, const DnsAnswers::Asker& asker = {.bytes_max = 1232}) {
-    return Answered(answers.answer(question_of(asked), asker));
+  Answered ask(const Asked& asked, const DnsAnswers::Requester& requester = {.bytes_max = 1232}) {
+    return Answered(answers.answer(question_of(asked), requester));
   }
 
   SomeMembers members;
@@ -96,19 +96,19 @@ TEST_F(DnsAnswersTest, TruncatedSubsetIsStablePerClient) {
                 IpAddress::v4(10, 1, 0, static_cast<std::uint8_t>(i)));
   }
   const Asked asked{.name = "web.service.starling", .type = DnsType::srv, .edns_bytes = 4096};
-  const DnsAnswers::Asker asker{.address = one, .bytes_max = 1232};
-  const Answered first = ask(asked, asker);
+  const DnsAnswers::Requester requester{.address = one, .bytes_max = 1232};
+  const Answered first = ask(asked, requester);
   EXPECT_TRUE(first.truncated());
   EXPECT_LE(first.bytes, 1232U);
   EXPECT_GE(first.addresses().size(), 20U);
-  for (int i = 0; i < 20; ++i) EXPECT_EQ(ask(asked, asker).addresses(), first.addresses());
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(ask(asked, requester).addresses(), first.addresses());
   EXPECT_NE(ask(asked, {.address = two, .bytes_max = 1232}).addresses(), first.addresses());
 
   // An instance that goes down is replaced by exactly one other.
   const IpAddress gone = first.addresses()[7];
   members.put("m" + std::to_string(std::to_integer<int>(gone.bytes()[3])), {{"svc.web", "80 down"}},
               MemberStatus::alive, gone);
-  const All after = ask(asked, asker).addresses(), before = first.addresses();
+  const All after = ask(asked, requester).addresses(), before = first.addresses();
   All both;
   std::ranges::set_intersection(after, before, std::back_inserter(both));
   EXPECT_EQ(after.size(), before.size());

@@ -44,7 +44,7 @@ class DnsServerTest : public ::testing::Test {
         buffer.resize(static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
         return buffer;
       }
-      loop.turn(1ms);
+      loop.run_once(1ms);
     }
     ADD_FAILURE() << "timed out waiting for data";
     return {};
@@ -102,7 +102,7 @@ TEST_F(DnsServerTest, AnswersByUdpAndTcp) {
   EXPECT_EQ(receive_message(stream).addresses().size(), 100U);
   for (const std::byte each : message) {
     send_all(stream, Bytes(&each, 1));
-    loop.turn(1ms);
+    loop.run_once(1ms);
   }
   EXPECT_EQ(receive_message(stream).addresses().size(), 100U);
 }

@@ -73,8 +73,8 @@ TEST(RowSet, SpreadsChoicesEvenlyAcrossKeys) {
     RowSet set;
     for (Row row = 0; row < rows; ++row) set.insert(row);
     std::vector<unsigned> load(rows / 100);
-    for (std::uint64_t asker = 0; asker < 1000; ++asker) {
-      for (const Row row : set.choose(10, asker)) ++load[row / 100];
+    for (std::uint64_t requester = 0; requester < 1000; ++requester) {
+      for (const Row row : set.choose(10, requester)) ++load[row / 100];
     }
     const double expected = 10'000.0 / static_cast<double>(load.size());
     for (const unsigned each : load) {
@@ -90,8 +90,8 @@ TEST(RowSet, RowAfterGapIsNotFavored) {
     RowSet set;
     for (Row row = 0; row < 5'000; ++row) set.insert(gap + row);
     std::size_t first_chosen = 0;
-    for (std::uint64_t asker = 0; asker < 200; ++asker) {
-      const std::vector<Row> chosen = set.choose(10, asker);
+    for (std::uint64_t requester = 0; requester < 200; ++requester) {
+      const std::vector<Row> chosen = set.choose(10, requester);
       EXPECT_EQ(chosen.size(), 10U);
       first_chosen += static_cast<std::size_t>(std::ranges::count(chosen, gap));
     }

@@ -59,7 +59,7 @@ class ServiceChecksTest : public ::testing::Test {
   template <class Condition>
   bool wait_until(Condition&& condition) {
     const Instant until = EventLoop::now() + tags_timeout;
-    while (!condition() && EventLoop::now() < until) loop.turn(10ms);
+    while (!condition() && EventLoop::now() < until) loop.run_once(10ms);
     return condition();
   }
   static ServiceSpec service(const std::string& name, CheckSpec::Kind kind,
@@ -180,7 +180,8 @@ TEST_F(ServiceChecksTest, DrainAfterRecoveryIsKept) {
   set_web_check(*checks, false);
   set_web_check(*checks, true);
   set_web_by_hand(*checks, "80 draining");
-  for (const Instant until = EventLoop::now() + 1200ms; EventLoop::now() < until;) loop.turn(10ms);
+  for (const Instant until = EventLoop::now() + 1200ms; EventLoop::now() < until;)
+    loop.run_once(10ms);
   EXPECT_EQ(tags["svc.web"], "80 draining");
 }
 
@@ -225,7 +226,7 @@ TEST_F(ServiceChecksTest, RateLimitsTagChangesOfFlappingCheck) {
   flapping.check->rise = flapping.check->fall = 1;
   checks->set({flapping});
   EXPECT_TRUE(wait_until([&] { return changes == 1; }));
-  for (int i = 0; i < 50; ++i) loop.turn(10ms);
+  for (int i = 0; i < 50; ++i) loop.run_once(10ms);
   EXPECT_EQ(changes, 1);
   std::remove(file.c_str());
 }

@@ -43,7 +43,7 @@ struct MdnsFixture {
   Log log{LogLevel::err, [](std::string_view) {}};
   void run(Duration duration) {
     const Instant until = EventLoop::now() + duration;
-    while (EventLoop::now() < until) loop.turn(5ms);
+    while (EventLoop::now() < until) loop.run_once(5ms);
   }
 };
 

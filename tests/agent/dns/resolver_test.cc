@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/agent/patience.h"
+#include "tests/agent/timeouts.h"
 
 namespace starling::agent {
 namespace {
@@ -50,10 +50,10 @@ TEST(Resolver, RunsLookupsConcurrently) {
   resolver.resolve("slow", 1, record);
   resolver.resolve("127.0.0.2", 1, record);
   resolver.resolve("127.0.0.3", 1, record);
-  for (int i = 0; i < 6000 && answers.size() < 2; ++i) loop.turn(10ms);
+  for (int i = 0; i < 6000 && answers.size() < 2; ++i) loop.run_once(10ms);
   EXPECT_EQ(answers, (std::vector<std::string>{"127.0.0.2:1", "127.0.0.3:1"}));
   *released = true;
-  for (int i = 0; i < 6000 && answers.size() < 3; ++i) loop.turn(10ms);
+  for (int i = 0; i < 6000 && answers.size() < 3; ++i) loop.run_once(10ms);
   EXPECT_EQ(answers.back(), "127.0.0.9:1");
 }
 
@@ -73,10 +73,10 @@ TEST(Resolver, AbandonsLookupAfterTimeout) {
   const std::vector<std::string> expected_results{"lookup slow: i/o timeout", "127.0.0.2:1"};
   resolver.resolve("slow", 1, record);
   resolver.resolve("127.0.0.2", 1, record);
-  for (int i = 0; i < 3000 && answers.size() < 2; ++i) loop.turn(10ms);
+  for (int i = 0; i < 3000 && answers.size() < 2; ++i) loop.run_once(10ms);
   EXPECT_EQ(answers, expected_results);
   *released = true;  // too late
-  for (int i = 0; i < 10; ++i) loop.turn(5ms);
+  for (int i = 0; i < 10; ++i) loop.run_once(5ms);
   EXPECT_EQ(answers, expected_results);
 }
 
@@ -97,7 +97,7 @@ TEST(Resolver, WithoutAThreadEachTargetGetsAnError) {
             !answer && answer.error().starts_with("lookup 127.0.0.1: create thread: ") ? 1 : 0;
       });
     }
-    for (int i = 0; i < 100 && errors < 2; ++i) loop.turn(100ms);
+    for (int i = 0; i < 100 && errors < 2; ++i) loop.run_once(100ms);
     _exit(errors == 2 ? 0 : 1);
   }
   int status = 0;
@@ -125,7 +125,7 @@ TEST(Resolver, DestructorDropsPendingLookups) {
   }
   gone = true;
   while (!thread.expired()) std::this_thread::sleep_for(1ms);
-  loop.turn(0s);
+  loop.run_once(0s);
   EXPECT_EQ(begun, 1);
   EXPECT_EQ(answers, 0);
 }

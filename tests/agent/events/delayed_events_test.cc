@@ -20,8 +20,8 @@ struct DelayedEventsFixture {
 
   explicit DelayedEventsFixture(std::string_view handlers, std::size_t waits_max = 100)
       : delayed(loop,
-                {.is_still = [this](MemberEventKind,
-                                    std::string_view name) { return !changed.contains(name); },
+                {.still_applies = [this](MemberEventKind,
+                                         std::string_view name) { return !changed.contains(name); },
                  .on_due =
                      [this](const HandlerEvent& event) {
                        std::string text =
@@ -43,7 +43,7 @@ struct DelayedEventsFixture {
   }
   std::vector<std::string> wait_for_all() {
     const Instant until = EventLoop::now() + 60s;
-    while (delayed.waits() > 0 && EventLoop::now() < until) loop.turn(1s);
+    while (delayed.waits() > 0 && EventLoop::now() < until) loop.run_once(1s);
     return std::exchange(due, {});
   }
 };
@@ -89,7 +89,7 @@ TEST(DelayedEvents, RechecksMemberWithUndeliveredChange) {
   DelayedEventsFixture f("member-failed+1ms");
   f.changed = {"a", "b"};
   f.deliver(MemberEventKind::failed, {"a", "b", "c"});
-  while (f.due.empty()) f.loop.turn(1s);
+  while (f.due.empty()) f.loop.run_once(1s);
   EXPECT_EQ(f.due, Texts{"member-failed+1ms c"});
   f.changed.clear();
   f.deliver(MemberEventKind::join, {"b"});

@@ -57,9 +57,9 @@ TEST(HandlerEvent, EnvironmentHasEventTypeAndLocalMember) {
 TEST(HandlerEvent, EnvironmentHasTentativeIdOnlyIfSet) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
-  event.place = EventPosition{.topic = "web"};
+  event.position = EventPosition{.topic = "web"};
   EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_ID=0");
-  event.place->early = 7;
+  event.position->tentative_id = 7;
   EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_TENTATIVE_ID=7");
 }
 

@@ -100,25 +100,25 @@ TEST(EventFilter, MatchesByKindAndName) {
   const EventFilter web = parse_event_filters("ordered:web").front();
   HandlerEvent positioned = event(HandlerEvent::Kind::user, "deploy");
   EXPECT_FALSE(ordered.matches(positioned)) << "the event is not ordered";
-  positioned.place = EventPosition{.topic = "web"};
+  positioned.position = EventPosition{.topic = "web"};
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
     EXPECT_TRUE(filter.matches(positioned)) << filter.kind << filter.name;
   }
   HandlerEvent lost = event(HandlerEvent::Kind::gap, "");
-  lost.place = EventPosition{.topic = "db"};
+  lost.position = EventPosition{.topic = "db"};
   EXPECT_TRUE(ordered.matches(lost));
   for (const EventFilter& filter : {web, any, user}) {
     EXPECT_FALSE(filter.matches(lost)) << filter.kind << filter.name;
   }
   // The plain event was delivered before its position was known.
-  positioned.place->already_delivered = true;
+  positioned.position->already_delivered = true;
   EXPECT_TRUE(ordered.matches(positioned) && web.matches(positioned));
   EXPECT_FALSE(user.matches(positioned) || any.matches(positioned) || deploy.matches(positioned));
-  positioned.place->already_delivered = false;
-  const EventFilter early = parse_event_filters("optimistic:web").front();
-  EXPECT_FALSE(early.matches(positioned));
+  positioned.position->already_delivered = false;
+  const EventFilter optimistic = parse_event_filters("optimistic:web").front();
+  EXPECT_FALSE(optimistic.matches(positioned));
   positioned.kind = HandlerEvent::Kind::tentative;
-  EXPECT_TRUE(early.matches(positioned));
+  EXPECT_TRUE(optimistic.matches(positioned));
   for (const EventFilter& filter : {ordered, web, any, user, deploy}) {
     EXPECT_FALSE(filter.matches(positioned)) << filter.kind << filter.name;
   }

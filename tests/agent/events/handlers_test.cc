@@ -13,7 +13,7 @@
 #include <sstream>
 #include <thread>
 
-#include "tests/agent/patience.h"
+#include "tests/agent/timeouts.h"
 
 namespace starling::agent {
 namespace {
@@ -67,12 +67,12 @@ class EventHandlersTest : public testing::Test {
 
   std::vector<HandlerReport> wait_for_reports(std::size_t count) {
     std::vector<HandlerReport> reports;
-    const bool came = eventually([&] {
+    const bool arrived = eventually([&] {
       const std::lock_guard lock(mutex_);
       reports = reports_;
       return reports.size() >= count;
     });
-    EXPECT_TRUE(came) << reports.size() << " reports instead of " << count;
+    EXPECT_TRUE(arrived) << reports.size() << " reports instead of " << count;
     return reports;
   }
   std::string read(const std::string& file) const {

@@ -33,7 +33,7 @@ struct EventPipelineFixture {
     return event;
   }
   void wait() {
-    for (int i = 0; i < 20; ++i) loop.turn(5ms);
+    for (int i = 0; i < 20; ++i) loop.run_once(5ms);
   }
 };
 

@@ -12,7 +12,7 @@
 #include <filesystem>
 #include <optional>
 
-#include "tests/agent/patience.h"
+#include "tests/agent/timeouts.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
@@ -81,13 +81,13 @@ class ScriptTest : public testing::Test {
                 .on_input_done = [this] { ++fed_calls_; },
                 .on_end = [&](ScriptResult ended) { result = std::move(ended); }});
     EXPECT_FALSE(result);
-    while (!result) loop.turn(seconds(1));
+    while (!result) loop.run_once(seconds(1));
     EXPECT_EQ(fed_calls_, 1);
     return std::move(*result);
   }
   static void poll_for(EventLoop& loop, Duration duration) {
     const Instant until = EventLoop::now() + duration;
-    while (EventLoop::now() < until) loop.turn(milliseconds(10));
+    while (EventLoop::now() < until) loop.run_once(milliseconds(10));
   }
   // Gives up after a minute.
   template <class Done>
@@ -95,7 +95,7 @@ class ScriptTest : public testing::Test {
     const Instant give_up = EventLoop::now() + seconds(60);
     while (!done()) {
       if (EventLoop::now() > give_up) return false;
-      loop.turn(milliseconds(10));
+      loop.run_once(milliseconds(10));
     }
     return true;
   }
@@ -338,7 +338,7 @@ TEST_F(ScriptTest, RunsScriptsConcurrently) {
   };
   runner.run({wait_for_file(go_) + "echo first", environment_, ""}, {.on_end = record});
   runner.run({"echo second", environment_, ""}, {.on_end = record});
-  while (ends.size() < 2) loop.turn(seconds(1));
+  while (ends.size() < 2) loop.run_once(seconds(1));
   EXPECT_EQ(ends, (std::vector<std::string>{"second\n", "first\n"}));
 }
 

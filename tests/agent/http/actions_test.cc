@@ -40,7 +40,7 @@ TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
   ActionsFixture f;
   struct Slow : FakeBackend {
     QueryCallbacks open;
-    QueryTicket ask(const QueryRequest&, QueryCallbacks callbacks, Done done) override {
+    QueryTicket send_query(const QueryRequest&, QueryCallbacks callbacks, Done done) override {
       open = std::move(callbacks);
       done("");
       return 7;
@@ -50,7 +50,7 @@ TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
   RecordedResponse response = g.post("/v1/query", R"({"name": "load", "timeout": "2s"})");
   EXPECT_FALSE(response.ended);
   while (response.body.empty()) {  // wait for the keepalive that detects a disconnected client
-    g.loop.turn(std::chrono::seconds(1));
+    g.loop.run_once(std::chrono::seconds(1));
     response.read_available();
   }
   EXPECT_EQ(response.body, " ");

@@ -60,7 +60,7 @@ class MemberMapTest : public testing::Test {
   // Runs the loop until pending changes have been sent, then calls read().
   std::vector<std::pair<std::string, json>> wait_and_read() {
     const Instant until = EventLoop::now() + 2 * MemberMap::interval;
-    while (EventLoop::now() < until) loop_.turn(10ms);
+    while (EventLoop::now() < until) loop_.run_once(10ms);
     return read();
   }
 

@@ -13,7 +13,8 @@ using namespace std::chrono_literals;
 // A backend in which the first queried member acks immediately and the others never do.
 struct OneAcks : FakeBackend {
   std::vector<std::string> nodes;
-  QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
+  QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
+                         Done done) override {
     nodes = request.nodes;
     done("");
     callbacks.on_ack(nodes.front());
@@ -28,7 +29,7 @@ std::string page_after_one_query() {
   OneAcks backend;
   for (int i = 0; i < 100; ++i) backend.mirror.apply(joined("m" + std::to_string(i)));
   const Propagation propagation(loop, backend, {.interval = 1s, .own_name = "m0", .seed = 1});
-  while (backend.nodes.empty()) loop.turn(100ms);
+  while (backend.nodes.empty()) loop.run_once(100ms);
   EXPECT_EQ(backend.nodes.size(), Propagation::members_queried_max);
   EXPECT_EQ(std::ranges::count(backend.nodes, "m0"), 0);
   return propagation.metrics();
@@ -51,7 +52,7 @@ TEST(Propagation, SampleIsLimitedByQuerySize) {
     backend.mirror.apply(joined(std::string(100, 'x') + std::to_string(i)));
   }
   const Propagation propagation(loop, backend, {.interval = 1s, .query_bytes_max = 1024});
-  while (backend.nodes.empty()) loop.turn(100ms);
+  while (backend.nodes.empty()) loop.run_once(100ms);
   EXPECT_EQ(backend.nodes.size(), 7U);
 }
 

@@ -75,10 +75,10 @@ TEST(Topics, EventsAndQueriesAreEscapedAndSentOnce) {
             "event: event\ndata: {\"name\": \"deploy\\nevent: forged\", \"time\": 0, \"payload\": "
             "\"v\\\"42\"}\n\n");
   EXPECT_EQ(more(queries), "");
-  event.place.emplace().already_delivered = true;
+  event.position.emplace().already_delivered = true;
   f.events.notify(event);
   EXPECT_EQ(more(both), "") << "a redelivery that adds the position is not sent";
-  event.place.reset();
+  event.position.reset();
   event.kind = HandlerEvent::Kind::query;
   f.events.notify(event);
   EXPECT_TRUE(more(queries).starts_with("event: query\n"));

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "io/file.h"
-#include "tests/agent/patience.h"
+#include "tests/agent/timeouts.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {

@@ -93,7 +93,7 @@ TEST(Log, RateLimitsLinesByKind) {
   const Instant start = EventLoop::now();
   for (unsigned i = 0; i < 5 * LogLimiter::refused_lines_max; ++i) {
     log.refused("wrong").err("serf: wrong {}", i);
-    log.told("right").info("serf: right {}", i);
+    log.routine("right").info("serf: right {}", i);
   }
   std::map<std::string, int> lines;
   for (const LogLine& line : log.ring()) {

@@ -32,7 +32,7 @@ TEST(EventLoop, WatchesDescriptorUntilRemoved) {
     EXPECT_NE(events & POLLIN, 0);
     if (++calls == 2) loop.forget(file.descriptor());
   });
-  for (int i = 0; i < 5; ++i) loop.turn(1ms);
+  for (int i = 0; i < 5; ++i) loop.run_once(1ms);
   EXPECT_EQ(calls, 2);
 }
 
@@ -42,7 +42,7 @@ TEST(EventLoop, EmptyEventMaskSuppressesCallback) {
   int calls = 0;
   loop.watch(file.descriptor(), POLLIN, [&](short) { ++calls; });
   loop.change(file.descriptor(), 0);
-  loop.turn(1ms);
+  loop.run_once(1ms);
   EXPECT_EQ(calls, 0);
 }
 
@@ -70,7 +70,7 @@ TEST(EventLoop, CallbackMayRemoveItself) {
     EXPECT_EQ(*kept, 7);  // the captures stay alive during the call
   });
   kept.reset();
-  loop.turn(1ms);
+  loop.run_once(1ms);
   EXPECT_TRUE(watcher.expired());
 }
 

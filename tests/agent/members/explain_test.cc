@@ -95,7 +95,7 @@ TEST(Explain, DescribesDetectionTimeObserversAndQuorumProbe) {
                        .known = true,
                        .detect = {.within = 1s},
                        .observed = true,
-                       .answered = now - 100ms,
+                       .last_ack = now - 100ms,
                        .round_trip = 300us,
                        .longest_heartbeat_gap = 180ms};
   EXPECT_EQ(explain("x", observed, nullptr, no_name, {"a", "k", "r"}).at("detection"),
@@ -105,7 +105,7 @@ TEST(Explain, DescribesDetectionTimeObserversAndQuorumProbe) {
                   {"last_ack_ago_s", "0.100"},
                   {"round_trip_ms", "0.300"},
                   {"longest_heartbeat_gap_ms", "180.000"}}));
-  observed.verdict = now - 2s;
+  observed.decided_at = now - 2s;
   observed.voters = 16;
   observed.voters_responded = 15;
   const Tags failed = explain("x", observed, nullptr, no_name).at("detection");

@@ -42,7 +42,7 @@ struct StatsSinkFixture {
     const Instant until = EventLoop::now() + 60s;
     while (!done()) {
       if (EventLoop::now() >= until) return false;
-      loop.turn(5ms);
+      loop.run_once(5ms);
     }
     return true;
   }

@@ -10,8 +10,8 @@
 #include "agent/dns/addresses.h"
 #include "tests/agent/cli/replay.h"
 #include "tests/agent/member_event.h"
-#include "tests/agent/patience.h"
 #include "tests/agent/small_backend.h"
+#include "tests/agent/timeouts.h"
 
 namespace starling::agent {
 namespace {

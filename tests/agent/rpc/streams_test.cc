@@ -22,7 +22,8 @@ HandlerEvent ordered_event(std::string topic) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
   event.name = "deploy";
-  event.place = EventPosition{.topic = std::move(topic), .order = "fifo", .sender = "a", .id = 5};
+  event.position =
+      EventPosition{.topic = std::move(topic), .order = "fifo", .sender = "a", .id = 5};
   return event;
 }
 

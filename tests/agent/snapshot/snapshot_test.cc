@@ -52,7 +52,7 @@ struct SnapshotFixture {
     const Instant give_up = EventLoop::now() + 60s;
     while (!done()) {
       if (EventLoop::now() > give_up) return false;
-      loop.turn(5ms);
+      loop.run_once(5ms);
     }
     return true;
   }

@@ -78,7 +78,7 @@ TEST(Events, QueryKeepsAllFieldsThroughRing) {
                             .id = 0x7fff'ffff,
                             .flags = 3,
                             .deadline = Instant(std::chrono::seconds(9)),
-                            .asker = {IpAddress::v4(10, 0, 0, 1), 7946},
+                            .requester = {IpAddress::v4(10, 0, 0, 1), 7946},
                             .from = "origin",
                             .name = "load",
                             .payload = as_bytes("now"),
@@ -94,7 +94,7 @@ TEST(Events, QueryKeepsAllFieldsThroughRing) {
     EXPECT_EQ(got.id, 0x7fff'ffffu);
     EXPECT_EQ(got.flags, 3u);
     EXPECT_EQ(got.deadline, query.deadline);
-    EXPECT_EQ(got.asker, query.asker);
+    EXPECT_EQ(got.requester, query.requester);
     EXPECT_TRUE(equal(got.filters, filters));
     EXPECT_EQ(got.filter_count, 1u);
   });
@@ -105,10 +105,10 @@ TEST(Events, SendSucceedsAfterTraceHeadroomIsGone) {
   test::ArenaBlock memory(1 << 18);
   auto [write_end, read_end] = make_ring(memory.arena(), 1 << 16);
   EventWriter writer(std::move(write_end));
-  EXPECT_TRUE(writer.roomy());
+  EXPECT_TRUE(writer.has_headroom());
   const events::User event{};
   std::size_t sent = 0;
-  while (writer.roomy() && sent < 10'000) {
+  while (writer.has_headroom() && sent < 10'000) {
     ASSERT_TRUE(writer.send(Instant{}, event));
     ++sent;
   }

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/digest/cell_sender.h"
+#include "core/digest/coded_symbol_sender.h"
 #include "tests/support/alloc_counter.h"
 #include "tests/support/sync_link.h"
 
@@ -244,8 +244,8 @@ TEST(Exchange, GivesUpOnUnresponsivePeer) {
   link.intercept([](const SyncMessage&) { return true; });
   const ExchangeOutcome& outcome = link.run();
   EXPECT_EQ(outcome.end, ExchangeEnd::silent);
-  EXPECT_EQ(outcome.messages_out, options.asks_max);
-  EXPECT_EQ(link.took(), options.response_timeout * options.asks_max);
+  EXPECT_EQ(outcome.messages_out, options.attempts_max);
+  EXPECT_EQ(link.took(), options.response_timeout * options.attempts_max);
   EXPECT_FALSE(link.exchange().next_due().has_value());
 }
 

@@ -6,7 +6,7 @@
 #include <functional>
 
 #include "core/base/rng.h"
-#include "core/digest/answer.h"
+#include "core/digest/responder.h"
 #include "tests/support/member_bag.h"
 
 namespace starling {
@@ -15,7 +15,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr SyncHeader stream_header{.exchange = ExchangeId{5}};
-constexpr RangeStream::RetryPolicy policy{.response_timeout = milliseconds(10), .asks_max = 3};
+constexpr RangeStream::RetryPolicy policy{.response_timeout = milliseconds(10), .attempts_max = 3};
 
 // Two MemberBags and an in-memory link that can drop the peer's messages.
 struct Pair {
@@ -59,7 +59,7 @@ struct Pair {
         to_them.pop_front();
         const SyncMessage message = *decode_sync(Bytes(bytes).subspan(1));
         if (std::holds_alternative<SyncRangeRequest>(message.body)) ++asked;
-        answer({}, message, 1400, theirs);
+        respond({}, message, 1400, theirs);
       } else {
         const auto bytes = to_us.front();
         to_us.pop_front();

@@ -32,7 +32,7 @@ TEST(ClockSync, JoinWithoutStreamsAdoptsPeerClocks) {
   EXPECT_EQ(node.stats().query_time, seed.stats().query_time);
 
   Writer request(buffer);
-  encode(SyncCookie{1}, ClockSync{.asks = true}, request);
+  encode(SyncCookie{1}, ClockSync{.is_request = true}, request);
   seed.receive(request.written());
   EXPECT_EQ(seed.take_packets().at(0).bytes.size(), request.size());
 }

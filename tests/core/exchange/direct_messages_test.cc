@@ -12,7 +12,7 @@ namespace {
 
 struct SentMessage {
   Endpoint to;
-  SyncCookie cookie, shown;
+  SyncCookie cookie, echoed_cookie;
   std::string content;
 };
 std::vector<SentMessage> sent_direct_messages(LoneNode& node) {
@@ -22,8 +22,8 @@ std::vector<SentMessage> sent_direct_messages(LoneNode& node) {
       if (message[0] != std::byte{extension_message_type}) continue;
       const auto extension = decode_extension(body_of(message));
       if (const auto* frame = std::get_if<DirectMessageFrame>(&extension->body)) {
-        found.push_back(
-            {packet.to, extension->cookie, frame->shown, std::string(as_text(frame->content))});
+        found.push_back({packet.to, extension->cookie, frame->echoed_cookie,
+                         std::string(as_text(frame->content))});
       }
     }
   }
@@ -57,7 +57,7 @@ TEST(DirectMessages, AreSentOnlyToStarlingPeers) {
   ASSERT_EQ(sent.size(), 1u);
   EXPECT_EQ(sent[0].to.address, IpAddress::v4(127, 0, 0, 101));
   EXPECT_EQ(sent[0].content, "hello");
-  EXPECT_EQ(sent[0].shown, SyncCookie{});
+  EXPECT_EQ(sent[0].echoed_cookie, SyncCookie{});
   for (int i = 0; i < 10; ++i) {
     send_to("");
     EXPECT_EQ(sent_direct_messages(node).at(0).to, sent[0].to) << "there is only one starling peer";
@@ -71,10 +71,11 @@ TEST(DirectMessages, AreSentOnlyToStarlingPeers) {
 TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
   LoneNode node = node_with_mixed_peers();
   const Endpoint peer{IpAddress::v4(127, 0, 0, 101), 7946};
-  const auto receive = [&](SyncCookie shown) {
+  const auto receive = [&](SyncCookie echoed_cookie) {
     std::array<std::byte, 64> buffer;
     Writer out(buffer);
-    encode(SyncCookie{77}, DirectMessageFrame{.shown = shown, .content = as_bytes("hi")}, out);
+    encode(SyncCookie{77},
+           DirectMessageFrame{.echoed_cookie = echoed_cookie, .content = as_bytes("hi")}, out);
     node.receive(to_vector(out.written()), peer);
     const std::vector<CapturedEvent> events = node.take_events();
     EXPECT_EQ(events.size(), 1u);
@@ -85,11 +86,12 @@ TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
   EXPECT_EQ(first.cookie, SyncCookie{77});
   EXPECT_FALSE(first.proven);
 
-  node.command({.what = commands::DirectMessage{.at = peer, .shown = first.cookie, .content = {}}});
+  node.command(
+      {.what = commands::DirectMessage{.at = peer, .echoed_cookie = first.cookie, .content = {}}});
   const std::vector<SentMessage> answer = sent_direct_messages(node);
   ASSERT_EQ(answer.size(), 1u);
   EXPECT_EQ(answer[0].to, peer);
-  EXPECT_EQ(answer[0].shown, SyncCookie{77});
+  EXPECT_EQ(answer[0].echoed_cookie, SyncCookie{77});
   EXPECT_TRUE(receive(answer[0].cookie).proven);
 }
 
@@ -99,7 +101,8 @@ TEST(DirectMessages, AreDeliveredWhenHighlyCompressed) {
   const std::string content(direct_message_bytes_max, '\0');
   std::array<std::byte, 2'048> buffer;
   Writer out(buffer);
-  encode(SyncCookie{77}, DirectMessageFrame{.shown = {}, .content = as_bytes(content)}, out);
+  encode(SyncCookie{77}, DirectMessageFrame{.echoed_cookie = {}, .content = as_bytes(content)},
+         out);
   const ByteVector packed = deflate(out.written());
   ASSERT_LT(packed.size(), content.size() / 8);
   node.receive(packed);

@@ -89,7 +89,7 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
   EXPECT_EQ(own[0].request_id, 9u);
   EXPECT_EQ(own[0].members, 4u);
   EXPECT_EQ(own[0].time, LamportTime{1});
-  EXPECT_EQ(node.now() - own[0].came, 5s);
+  EXPECT_EQ(node.now() - own[0].received_at, 5s);
 
   node.advance(20ms);
   for (const SentTraceRequest& request : requests) {
@@ -99,7 +99,7 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
         .id = request.body.id,
         .echo = request.body.echo,
         .age = 4'000'000,
-        .has = !last,
+        .received = !last,
         .delivery_stats = {.source = EventSource::requested, .copies = 1}};
     node.receive(report_datagram(SyncCookie{1}, delivery_report), request.to);
     EXPECT_TRUE(reports(node.take_events()).empty())
@@ -110,9 +110,9 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
     const auto reported = reports(events);
     ASSERT_EQ(reported.size(), 1u);
     EXPECT_EQ(reported[0].at, request.to);
-    EXPECT_EQ(reported[0].has, !last);
-    EXPECT_EQ(reported[0].within, 10ms);
-    EXPECT_EQ(reported[0].came, node.now() - 10ms - 4s);
+    EXPECT_EQ(reported[0].received, !last);
+    EXPECT_EQ(reported[0].uncertainty, 10ms);
+    EXPECT_EQ(reported[0].received_at, node.now() - 10ms - 4s);
     EXPECT_EQ(ended(events), last);
     node.receive(response, request.to);
     EXPECT_TRUE(reports(node.take_events()).empty()) << "a duplicate response must be ignored";
@@ -153,7 +153,7 @@ TEST(EventTrace, QueriesEachAddressOnceAcrossShards) {
   const std::vector<SentTraceRequest> requests = trace_requests(node);
   ASSERT_EQ(requests.size(), 1u);
   const TraceResponse delivery_report{
-      .id = deploy_id(1), .echo = requests[0].body.echo, .has = true};
+      .id = deploy_id(1), .echo = requests[0].body.echo, .received = true};
   node.receive(0, report_datagram(requests[0].cookie, delivery_report), requests[0].to);
   node.advance(node.options().swim.probe_timeout + 10ms);
   const std::vector<CapturedEvent> events = node.take_events();
@@ -200,7 +200,7 @@ TEST(EventTrace, ResponseIsSameSizeAsRequest) {
     EXPECT_EQ(extension->cookie, SyncCookie{77});
     const auto& delivery_report = std::get<TraceResponse>(extension->body);
     EXPECT_EQ(delivery_report.echo, 5u);
-    EXPECT_EQ(delivery_report.has, time == 1) << "the second event was never received";
+    EXPECT_EQ(delivery_report.received, time == 1) << "the second event was never received";
     EXPECT_EQ(delivery_report.age, time == 1 ? 2'000'000u : 0u);
     EXPECT_EQ(delivery_report.delivery_stats.copies, time == 1 ? 2 : 0);
   }

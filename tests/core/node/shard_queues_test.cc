@@ -96,13 +96,13 @@ TEST(ShardMessage, FullRingDropsLowPriorityMessagesButAcceptsCommands) {
   while (queues[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)})) ++sent;
   EXPECT_GT(sent, 50u);
   EXPECT_LT(sent, ring_bytes / body.size());
-  EXPECT_FALSE(queues[0].roomy());
+  EXPECT_FALSE(queues[0].has_headroom());
   EXPECT_FALSE(queues[0].send(ShardId{1}, shard_messages::Gossip{.body = as_bytes(body)}));
   EXPECT_TRUE(queues[0].send(ShardId{1}, shard_messages::Command{.record = as_bytes(body)}));
   EXPECT_TRUE(queues[1].drain(10, [](ShardId, const ShardMessage&) {})) << "more records remain";
   while (queues[1].drain(10, [](ShardId, const ShardMessage&) {})) {
   }
-  EXPECT_TRUE(queues[0].roomy());
+  EXPECT_TRUE(queues[0].has_headroom());
   EXPECT_TRUE(queues[0].send(ShardId{1}, shard_messages::Merged{.message = as_bytes(body)}));
 }
 

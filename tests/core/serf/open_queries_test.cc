@@ -18,7 +18,7 @@ struct OpenTable {
   explicit OpenTable(OpenQueryLimits limits)
       : memory(OpenQueries::footprint(limits)), queries(memory.arena(), limits, HashKey(1)) {}
   OpenQuery* open(std::uint64_t time) { return queries.open({.time = LamportTime{time}}); }
-  OpenVerdict add_reply(OpenQuery* query, AnswerKind kind, std::string_view from) {
+  OpenVerdict add_reply(OpenQuery* query, ReplyKind kind, std::string_view from) {
     return queries.add_reply(*query, kind, hash_name(from));
   }
   test::ArenaMemory memory;
@@ -43,39 +43,39 @@ TEST(OpenQueries, AcceptsOneAckAndOneResponsePerMember) {
   OpenTable table({.queries_max = 2, .answers_max = 8});
   OpenQuery* const one = table.open(5);
   OpenQuery* const two = table.open(6);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::duplicate);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::response, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::response, "a"), OpenVerdict::duplicate);
-  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "a"), OpenVerdict::duplicate);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::response, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::response, "a"), OpenVerdict::duplicate);
+  EXPECT_EQ(table.add_reply(two, ReplyKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "b"), OpenVerdict::fresh);
 }
 
 TEST(OpenQueries, RejectsRepliesWhenFullUntilQueryIsClosed) {
   OpenTable table({.queries_max = 2, .answers_max = 2});
   OpenQuery* const one = table.open(5);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "c"), OpenVerdict::no_space);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::duplicate);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "b"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "c"), OpenVerdict::no_space);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "a"), OpenVerdict::duplicate);
   table.queries.close(*one);
   OpenQuery* const two = table.open(6);
-  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "c"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "d"), OpenVerdict::no_space);
+  EXPECT_EQ(table.add_reply(two, ReplyKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(two, ReplyKind::ack, "c"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(two, ReplyKind::ack, "d"), OpenVerdict::no_space);
 }
 
 TEST(OpenQueries, ClosesEndedQueryWhenSpaceIsNeeded) {
   OpenTable table({.queries_max = 2, .answers_max = 2});
   OpenQuery* const one = table.open(5);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "a"), OpenVerdict::fresh);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "b"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "b"), OpenVerdict::fresh);
   one->ended = true;
   EXPECT_EQ(table.queries.find(LamportTime{5}), one);
-  EXPECT_EQ(table.add_reply(one, AnswerKind::ack, "c"), OpenVerdict::no_space)
+  EXPECT_EQ(table.add_reply(one, ReplyKind::ack, "c"), OpenVerdict::no_space)
       << "an ended query evicts nothing";
   OpenQuery* const two = table.open(6);
-  EXPECT_EQ(table.add_reply(two, AnswerKind::ack, "a"), OpenVerdict::fresh);
+  EXPECT_EQ(table.add_reply(two, ReplyKind::ack, "a"), OpenVerdict::fresh);
   EXPECT_EQ(table.queries.find(LamportTime{5}), nullptr) << "closed to store a reply";
   two->ended = true;
   table.open(7);
@@ -108,7 +108,7 @@ TEST(OpenQueries, RandomOperationsMatchSetModel) {
     const std::string name = "m" + std::to_string(random() % 12);
     const std::string key = name + (ack ? "?" : "!");
     const OpenVerdict verdict =
-        table.add_reply(query, ack ? AnswerKind::ack : AnswerKind::response, name);
+        table.add_reply(query, ack ? ReplyKind::ack : ReplyKind::response, name);
     if (seen.contains(key)) {
       ASSERT_EQ(verdict, OpenVerdict::duplicate) << step;
     } else if (held == answers_max) {

@@ -43,7 +43,7 @@ TEST(ReceivedQueries, AreReportedWithAllFields) {
   EXPECT_EQ(to_number(event.time), 4u);
   EXPECT_EQ(event.id, 77u);
   EXPECT_EQ(event.flags, Query::flag_ack);
-  EXPECT_EQ(event.asker, origin.endpoint());
+  EXPECT_EQ(event.requester, origin.endpoint());
   EXPECT_EQ(event.deadline, node.now() + 1s);
   EXPECT_EQ(event.filter_count, 0u);
   EXPECT_NE(event.number, 0u);

@@ -47,9 +47,9 @@ TEST(QuorumRules, CountingSeparatesLossyTargetFromLossyNetwork) {
     return QuorumTally{
         .voters = 16,
         .there = 16,
-        .questions = 80,
+        .requests = 80,
         .replies = static_cast<std::uint32_t>(80 * round_trip),
-        .answers = static_cast<std::uint32_t>(80 * round_trip * round_trip * (1 - own))};
+        .acks = static_cast<std::uint32_t>(80 * round_trip * round_trip * (1 - own))};
   };
   for (const double network : {0.0, 0.05, 0.2}) {
     EXPECT_EQ(counted_quorum_verdict(seen(network, 0)), QuorumResult::alive) << network;
@@ -58,11 +58,11 @@ TEST(QuorumRules, CountingSeparatesLossyTargetFromLossyNetwork) {
     EXPECT_EQ(counted_quorum_verdict(seen(network, 1)), QuorumResult::gone) << network;
   }
   // Fewer acks never turn the result into alive. Without a quorum it is inconclusive.
-  for (std::uint32_t answers = 0; answers < 80; ++answers) {
+  for (std::uint32_t acks = 0; acks < 80; ++acks) {
     const QuorumTally more{
-        .voters = 16, .there = 14, .questions = 80, .replies = 70, .answers = answers + 1};
+        .voters = 16, .there = 14, .requests = 80, .replies = 70, .acks = acks + 1};
     QuorumTally fewer = more;
-    fewer.answers = answers;
+    fewer.acks = acks;
     if (counted_quorum_verdict(more) != QuorumResult::alive) {
       EXPECT_NE(counted_quorum_verdict(fewer), QuorumResult::alive);
     }

@@ -29,9 +29,9 @@ Packet request(const Neighbour& own, const IpAddress& expected) {
   return {buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(bytes)};
 }
 
-Packet answer(const Neighbour& own, const Neighbour& asker) {
+Packet answer(const Neighbour& own, const Neighbour& requester) {
   std::array<std::byte, discovery_bytes_max> buffer;
-  const std::size_t bytes = write_answer(buffer, own, asker);
+  const std::size_t bytes = write_answer(buffer, own, requester);
   return {buffer.begin(), buffer.begin() + static_cast<std::ptrdiff_t>(bytes)};
 }
 

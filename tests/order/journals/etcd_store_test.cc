@@ -45,7 +45,7 @@ class EtcdStores : public testing::Test {
     return {.servers = cluster->urls(),
             .group = testing::UnitTest::GetInstance()->current_test_info()->name(),
             .writer = writer,
-            .nonce = ++lives,
+            .nonce = ++runs,
             .lease = lease,
             .give_up = 5min};
   }
@@ -81,7 +81,7 @@ class EtcdStores : public testing::Test {
   nlohmann::json writer() const { return ask_for_writer("/v3/kv/range").at("kvs")[0].at("value"); }
 
   static inline std::unique_ptr<test::EtcdCluster> cluster;
-  static inline std::uint64_t lives = 0;
+  static inline std::uint64_t runs = 0;
 };
 
 TEST_F(EtcdStores, KeepBatchesForTheNextWriter) {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "order/journals/file_store.h"
-#include "tests/order/journals/owner_loop.h"
+#include "tests/order/journals/application_loop.h"
 #include "tests/order/journals/some_batches.h"
 #include "tests/support/temporary_directory.h"
 
@@ -25,9 +25,9 @@ class JournalUser final : public Journal::User {
     open = true;
     kept = test::numbers_of(batches);
   }
-  void on_waiting(std::string_view who, std::string_view) override {
+  void on_waiting(std::string_view holder, std::string_view) override {
     ++waited;
-    writer = who;
+    writer = holder;
   }
   void on_appended(Journal::Result what, std::string_view) override {
     ++appended;
@@ -50,7 +50,7 @@ class JournalThreads : public testing::Test {
   }
   template <class Done>
   void run_until(Done&& done) {
-    while (!done()) ASSERT_TRUE(loop.turn(1min));
+    while (!done()) ASSERT_TRUE(loop.run_once(1min));
   }
 
   test::TemporaryDirectory directory;
@@ -88,7 +88,7 @@ TEST_F(JournalThreads, WaitForTheWriterToGo) {
   second->open(successor);
   run_until([&] { return successor.waited > 0; });
   EXPECT_EQ(successor.writer, "n1");
-  EXPECT_FALSE(loop.turn(2 * JournalThread::open_again)) << "the status is reported once";
+  EXPECT_FALSE(loop.run_once(2 * JournalThread::open_again)) << "the status is reported once";
   first.reset();
   run_until([&] { return successor.open; });
 }
@@ -128,7 +128,7 @@ TEST_F(JournalThreads, DropCallbacksAfterDestruction) {
       }
       gone.reset();
     }
-    while (loop.turn(0s)) {
+    while (loop.run_once(0s)) {
     }
   }
 }

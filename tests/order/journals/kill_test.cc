@@ -20,7 +20,7 @@
 #include "order/journals/journal_thread.h"
 #include "order/publisher.h"
 #include "order/sequencer.h"
-#include "tests/order/journals/owner_loop.h"
+#include "tests/order/journals/application_loop.h"
 #include "tests/support/sanitized.h"
 #include "tests/support/temporary_directory.h"
 
@@ -33,8 +33,8 @@ using DirectMessageBuffer = std::array<std::byte, direct_message_bytes_max>;
 
 // Returns an empty span on timeout.
 Bytes receive_direct_message(int socket, Duration at_most, DirectMessageBuffer& buffer) {
-  pollfd wanted{.fd = socket, .events = POLLIN};
-  if (poll(&wanted, 1, static_cast<int>(at_most / 1ms)) <= 0) return {};
+  pollfd entry{.fd = socket, .events = POLLIN};
+  if (poll(&entry, 1, static_cast<int>(at_most / 1ms)) <= 0) return {};
   const ssize_t size = recv(socket, buffer.data(), buffer.size(), MSG_DONTWAIT);
   return Bytes(buffer).first(size > 0 ? static_cast<std::size_t>(size) : 0);
 }
@@ -68,17 +68,17 @@ class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
       const Bytes message = receive_direct_message(socket_, 1ms, buffer);
       const Instant now = io::MonotonicClock::now();
       if (!message.empty()) sequencer_.on_direct_message(now, {.proven = true}, message);
-      while (loop_.turn(0s)) {
+      while (loop_.run_once(0s)) {
       }
       const auto clock = static_cast<std::uint64_t>(now.time_since_epoch() / 1us);
-      sequencer_.turn(now, Hlc{options_.clock_stands ? 1 : clock});
+      sequencer_.poll(now, Hlc{options_.clock_stands ? 1 : clock});
     }
   }
 
  private:
   void send(std::string_view, Bytes) override {}
   void send_to_random_peer(Bytes message) override { send_direct_message(socket_, message); }
-  void answer(const ReplyTo&, Bytes message) override { send_direct_message(socket_, message); }
+  void reply(const ReplyTo&, Bytes message) override { send_direct_message(socket_, message); }
   Duration spread_time() override { return 1h; }
   bool has(std::string_view, Hlc) override { return true; }
   void gossip(const StampedEvent&) override {}
@@ -99,25 +99,25 @@ class RetryingPublisher final : public DirectSender, public Publisher::Delegate 
         publisher_.publish(io::MonotonicClock::now(), {.topic = "web",
                                                        .name = "go",
                                                        .payload = as_bytes("now"),
-                                                       .mark = Hlc{clock + ++published},
+                                                       .hlc = Hlc{clock + ++published},
                                                        .timeout = 10min});
     ASSERT_TRUE(taken);
   }
-  void turn(int with) {
+  void poll(int with) {
     socket_ = with;
-    publisher_.turn(io::MonotonicClock::now());
+    publisher_.poll(io::MonotonicClock::now());
     DirectMessageBuffer buffer;
     const Bytes message = receive_direct_message(socket_, 1ms, buffer);
     if (message.empty() || publisher_.on_direct_message(io::MonotonicClock::now(), message)) return;
     const auto read = decode_order_message(message);
     ASSERT_TRUE(read);
-    const auto* const wanted = std::get_if<HeadsRequest>(&*read);
-    if (wanted == nullptr) return;
+    const auto* const heads_request = std::get_if<HeadsRequest>(&*read);
+    if (heads_request == nullptr) return;
     std::vector<std::pair<std::string, Hlc>> positions;
     if (!before.empty()) positions.emplace_back("web", before.rbegin()->first);
     DirectMessageBuffer answer;
     Writer out(answer);
-    put_heads(*wanted, positions, out);
+    put_heads(*heads_request, positions, out);
     send_direct_message(socket_, out.written());
   }
 
@@ -128,12 +128,12 @@ class RetryingPublisher final : public DirectSender, public Publisher::Delegate 
  private:
   void send(std::string_view, Bytes message) override { send_direct_message(socket_, message); }
   void send_to_random_peer(Bytes) override {}
-  void answer(const ReplyTo&, Bytes) override {}
+  void reply(const ReplyTo&, Bytes) override {}
   std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
   void on_sequenced(std::uint64_t, const StampedEvent& event) override {
     ++sequenced;
     const auto stamp = decode_stamp(event.stamp);
-    if (!before.emplace(stamp->mark, stamp->before).second) ++twice;
+    if (!before.emplace(stamp->hlc, stamp->before).second) ++twice;
   }
   void on_failure(std::uint64_t, Publisher::Failure, std::string_view why) override {
     ADD_FAILURE() << why;
@@ -148,7 +148,7 @@ class RetryingPublisher final : public DirectSender, public Publisher::Delegate 
 
 // Publishes until an event is sequenced and a few milliseconds more, then kills the sequencer. With
 // `last`, runs until all events are sequenced.
-void run_and_kill(const KilledOptions& options, RetryingPublisher& publisher, int turns_left,
+void run_and_kill(const KilledOptions& options, RetryingPublisher& publisher, int polls_left,
                   bool last = false) {
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()), 0);
@@ -167,9 +167,9 @@ void run_and_kill(const KilledOptions& options, RetryingPublisher& publisher, in
     // Bounds the backlog, which the last process could not clear on a busy machine.
     constexpr std::uint64_t unsequenced_max = 500;
     if (!last && publisher.published - publisher.sequenced < unsequenced_max) publisher.publish();
-    publisher.turn(ours.descriptor());
+    publisher.poll(ours.descriptor());
     if (last && publisher.sequenced == publisher.published) break;
-    if (!last && publisher.sequenced > sequenced && turns_left-- <= 0) break;
+    if (!last && publisher.sequenced > sequenced && polls_left-- <= 0) break;
   }
   kill(sequencer, SIGKILL);
   waitpid(sequencer, nullptr, 0);
@@ -179,9 +179,9 @@ void expect_one_order(const RetryingPublisher& publisher) {
   EXPECT_EQ(publisher.twice, 0);
   EXPECT_EQ(publisher.before.size(), publisher.published);
   Hlc last{};
-  for (const auto& [mark, before] : publisher.before) {
+  for (const auto& [hlc, before] : publisher.before) {
     EXPECT_EQ(before, last) << "each names the one before it";
-    last = mark;
+    last = hlc;
   }
 }
 

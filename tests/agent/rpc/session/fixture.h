@@ -28,7 +28,8 @@ struct LateBackend : FakeBackend {
     record("unhost-member", request.name);
     pending.push_back([done] { done("not today"); });
   }
-  QueryTicket ask(const QueryRequest& request, QueryCallbacks callbacks, Done done) override {
+  QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
+                         Done done) override {
     record("query", request.name);
     queries.push_back(std::move(callbacks));
     done(request.name == "refused" ? "no" : "");
@@ -46,11 +47,11 @@ struct RpcSessionFixture {
   std::vector<QueryCallbacks>& queries = backend.queries;
   std::shared_ptr<RpcSession> session =
       std::make_shared<RpcSession>(backend, access, "peer", [] {});
-  bool to_the_end = true;  // take() calls go_on() until the session has finished
+  bool to_the_end = true;  // take() calls continue_work() until the session has finished
 
   // On a busy machine, even a few requests can exceed the time budget of one loop iteration.
   void finish_work() {
-    while (to_the_end && session->unfinished()) session->go_on();
+    while (to_the_end && session->unfinished()) session->continue_work();
   }
   std::string take() {
     finish_work();

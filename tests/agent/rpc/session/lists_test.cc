@@ -140,7 +140,7 @@ TEST(RpcSession, SelectsMembersInBatches) {
   EXPECT_TRUE(f.session->unfinished());
   EXPECT_TRUE(f.session->busy());
   int batches = 1;
-  for (; f.session->unfinished() && batches <= members; ++batches) f.session->go_on();
+  for (; f.session->unfinished() && batches <= members; ++batches) f.session->continue_work();
   EXPECT_GT(batches, 1);
   const std::string answer = f.take();
   EXPECT_TRUE(answer.starts_with(header("", 3)));

@@ -141,7 +141,7 @@ TEST(LocalQueries, EndEarlyOnEndQueryCommand) {
   node.receive(answer_to(asked.query, "origin", QueryResponse::flag_ack));
   node.take_events();
   for (int twice = 0; twice < 2; ++twice) {
-    node.command({.request_id = 10, .what = commands::EndQuery{.asked_by = 9}});
+    node.command({.request_id = 10, .what = commands::EndQuery{.query_request_id = 9}});
     EXPECT_TRUE(events_of<events::QueryDone>(node).empty())
         << "QueryDone must be delayed for clients";
     node.advance(200ms);

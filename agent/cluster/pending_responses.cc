@@ -1,24 +1,24 @@
-#include "agent/cluster/awaited_answers.h"
+#include "agent/cluster/pending_responses.h"
 
 namespace starling::agent {
 
-void AwaitedAnswers::Kind::answered(NameHash name) {
+void PendingResponses::Kind::answered(NameHash name) {
   if (!awaited_ || ignored_.contains(to_key(name))) return;
   if (seen_.insert(to_key(name)).second && missing_ > 0) --missing_;
 }
 
-void AwaitedAnswers::Kind::exempt(NameHash name) {
+void PendingResponses::Kind::exempt(NameHash name) {
   if (!awaited_ || seen_.contains(to_key(name))) return;
   if (ignored_.insert(to_key(name)).second && missing_ > 0) --missing_;
 }
 
-void AwaitedAnswers::member_joined(std::string_view name) {
+void PendingResponses::member_joined(std::string_view name) {
   const NameHash hash = hash_name(name);
   acks.ignore(hash);
   responses.ignore(hash);
 }
 
-void AwaitedAnswers::member_gone(std::string_view name) {
+void PendingResponses::member_gone(std::string_view name) {
   const NameHash hash = hash_name(name);
   if (!targets.empty() && !targets.contains(static_cast<std::uint64_t>(hash))) return;
   acks.exempt(hash);

@@ -1,4 +1,4 @@
-#include "core/digest/cell_sender.h"
+#include "core/digest/coded_symbol_sender.h"
 
 #include <gtest/gtest.h>
 

@@ -1,37 +1,37 @@
-#include "agent/cluster/awaited_answers.h"
+#include "agent/cluster/pending_responses.h"
 
 #include <gtest/gtest.h>
 
 namespace starling::agent {
 namespace {
 
-using Kind = AwaitedAnswers::Kind;
+using Kind = PendingResponses::Kind;
 
-AwaitedAnswers of_three() {
-  AwaitedAnswers answers;
+PendingResponses of_three() {
+  PendingResponses answers;
   answers.acks = Kind(3);
   answers.responses = Kind(3);
   return answers;
 }
 
-void answer_all(AwaitedAnswers& answers, std::string_view name) {
+void answer_all(PendingResponses& answers, std::string_view name) {
   answers.acks.answered(hash_name(name));
   answers.responses.answered(hash_name(name));
 }
 
-TEST(AwaitedAnswers, CompleteAfterAllAcksAndResponses) {
-  AwaitedAnswers answers = of_three();
+TEST(PendingResponses, CompleteAfterAllAcksAndResponses) {
+  PendingResponses answers = of_three();
   for (const char* name : {"a", "b", "b", "b"}) answer_all(answers, name);
   answers.acks.answered(hash_name("c"));
   EXPECT_FALSE(answers.complete());
   answers.responses.answered(hash_name("c"));
   EXPECT_TRUE(answers.complete());
-  EXPECT_FALSE(AwaitedAnswers().complete())
+  EXPECT_FALSE(PendingResponses().complete())
       << "with nothing awaited, only the timeout ends the query";
 }
 
-TEST(AwaitedAnswers, DepartedMemberIsNotAwaited) {
-  AwaitedAnswers answers = of_three();
+TEST(PendingResponses, DepartedMemberIsNotAwaited) {
+  PendingResponses answers = of_three();
   answer_all(answers, "a");
   answers.member_gone("a");
   answer_all(answers, "b");
@@ -40,8 +40,8 @@ TEST(AwaitedAnswers, DepartedMemberIsNotAwaited) {
   EXPECT_TRUE(answers.complete());
 }
 
-TEST(AwaitedAnswers, NewMemberDoesNotCountForAnAwaitedOne) {
-  AwaitedAnswers answers = of_three();
+TEST(PendingResponses, NewMemberDoesNotCountForAnAwaitedOne) {
+  PendingResponses answers = of_three();
   answers.member_joined("new");
   for (const char* name : {"a", "b", "new"}) answer_all(answers, name);
   answers.member_gone("new");
@@ -51,8 +51,8 @@ TEST(AwaitedAnswers, NewMemberDoesNotCountForAnAwaitedOne) {
   EXPECT_TRUE(answers.complete()) << "c may have missed the query";
 }
 
-TEST(AwaitedAnswers, OnlyTargetedMembersCount) {
-  AwaitedAnswers answers;
+TEST(PendingResponses, OnlyTargetedMembersCount) {
+  PendingResponses answers;
   answers.acks = Kind(1);
   answers.targets = {static_cast<std::uint64_t>(hash_name("a"))};
   answers.member_gone("b");

@@ -1,4 +1,4 @@
-#include "core/node/sync_cells.h"
+#include "core/node/coded_symbols.h"
 
 #include <algorithm>
 

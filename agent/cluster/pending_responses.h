@@ -17,7 +17,7 @@
 
 namespace starling::agent {
 
-class AwaitedAnswers {
+class PendingResponses {
  public:
   // Tracks one kind of reply: acks or responses.
   class Kind {

@@ -1,4 +1,4 @@
-#include "agent/cli/colour.h"
+#include "agent/cli/color.h"
 
 #include <cstdlib>
 

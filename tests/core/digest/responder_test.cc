@@ -1,11 +1,11 @@
-#include "core/digest/answer.h"
+#include "core/digest/responder.h"
 
 #include <gtest/gtest.h>
 
 #include <map>
 #include <set>
 
-#include "core/digest/cell_sender.h"
+#include "core/digest/coded_symbol_sender.h"
 #include "core/digest/range_window.h"
 #include "tests/support/alloc_counter.h"
 #include "tests/support/member_bag.h"
@@ -53,7 +53,7 @@ Responses ask(test::MemberBag& bag, const SyncBody& body,
     EXPECT_LE(message.size(), space);
     responses.bytes.emplace_back(message.begin(), message.end());
   });
-  answer(initiator, {request_header, body}, space, bag);
+  respond(initiator, {request_header, body}, space, bag);
   return responses;
 }
 
@@ -270,7 +270,7 @@ TEST(Responder, IgnoresResponderMessages) {
   EXPECT_EQ(ask(bag, SyncRecords{.flags = SyncRecords::flag_range}).size(), 0U);
   bool sent = false;
   bag.on_send([&](const Endpoint&, Bytes) { sent = true; });
-  answer(initiator, {{.from_responder = true}, SyncFinished{}}, 1400, bag);
+  respond(initiator, {{.from_responder = true}, SyncFinished{}}, 1400, bag);
   EXPECT_FALSE(sent);
 }
 
@@ -283,9 +283,9 @@ TEST(Responder, DoesNotAllocate) {
   std::uint32_t sent = 0;
   bag.on_send([&](const Endpoint&, Bytes) { ++sent; });
   const test::AllocationCounter allocations;
-  answer(initiator, {request_header, opening.message}, 1400, bag);
-  answer(initiator, {request_header, SyncRangeRequest{.buckets = 100}}, 1400, bag);
-  answer(initiator, {request_header, SyncCodedSymbolsRequest{.count = 500}}, 1400, bag);
+  respond(initiator, {request_header, opening.message}, 1400, bag);
+  respond(initiator, {request_header, SyncRangeRequest{.buckets = 100}}, 1400, bag);
+  respond(initiator, {request_header, SyncCodedSymbolsRequest{.count = 500}}, 1400, bag);
   EXPECT_EQ(allocations.count(), 0U);
   EXPECT_GT(sent, 3U);
 }

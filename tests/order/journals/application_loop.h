@@ -25,7 +25,7 @@ class ApplicationLoop {
     };
   }
   // Runs one posted function, waiting up to `at_most`. Returns false on timeout.
-  bool turn(Duration at_most) {
+  bool run_once(Duration at_most) {
     std::function<void()> next;
     {
       std::unique_lock lock(mutex_);

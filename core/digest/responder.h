@@ -17,11 +17,11 @@ inline constexpr std::size_t sync_buffer_bytes_min = 900;
 
 // Responds to a message that the initiator at `from` sent (header.from_responder is false). `space`
 // is the maximum size of a response, at least sync_buffer_bytes_min.
-void answer(const Endpoint& from, const SyncMessage& message, std::size_t space,
-            RecordSource& source);
+void respond(const Endpoint& from, const SyncMessage& message, std::size_t space,
+             RecordSource& source);
 // Handles the part of a message that concerns this shard's rows. Another shard either received the
 // message from `from` or built it on that peer's behalf. Used on both sides of an exchange.
-void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
-                 RecordSource& source);
+void respond_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
+                  RecordSource& source);
 
 }  // namespace starling

@@ -1,5 +1,5 @@
 // Tests that coded symbols are dropped while unused and rebuilt on demand.
-#include "core/node/sync_cells.h"
+#include "core/node/coded_symbols.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
-#include "core/digest/answer.h"
+#include "core/digest/responder.h"
 
 #include <algorithm>
 #include <bit>
 
-#include "core/digest/cell_sender.h"
+#include "core/digest/coded_symbol_sender.h"
 #include "core/digest/range_window.h"
 #include "core/digest/record_sender.h"
 
@@ -224,16 +224,16 @@ void Responder::operator()(const SyncRangeRequest& message) {
 
 }  // namespace
 
-void answer(const Endpoint& from, const SyncMessage& message, std::size_t space,
-            RecordSource& source) {
+void respond(const Endpoint& from, const SyncMessage& message, std::size_t space,
+             RecordSource& source) {
   CHECK(space >= sync_buffer_bytes_min);
   if (message.header.from_responder) return;
   SyncOutbox out(source, from, space);
   std::visit(Responder(message.header, out), message.body);
 }
 
-void answer_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
-                 RecordSource& source) {
+void respond_part(const Endpoint& from, const SyncMessage& message, std::size_t space,
+                  RecordSource& source) {
   CHECK(space >= sync_buffer_bytes_min);
   SyncOutbox out(source, from, space);
   Responder responder(message.header, out);
