@@ -26,9 +26,9 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
   const std::size_t hosted_max =
       in.config.hosted_max > 0 ? static_cast<std::size_t>(in.config.hosted_max)
                                : std::max(options.capacity.hosted_max + std::size_t{0}, 2 * count);
-  const auto too_many = [&](std::string_view bound, std::size_t space) {
+  const auto too_many = [&](std::string_view bound, std::size_t limit) {
     return fmt::format("{}={} is too small for {} hosted members plus the local member", bound,
-                       space, count - 1);
+                       limit, count - 1);
   };
   if (count > hosted_max) return too_many("hosted_max", hosted_max);
   if (count > options.capacity.members_max) {

@@ -221,7 +221,7 @@ void pad_to(std::size_t bytes, Writer& out);
 inline constexpr std::size_t accepted_bytes_max = 1 + 8 + 8 + 10 + 1 + 1 + token_bytes_max;
 // The maximum combined size of name and payload, such that the sequenced and signed event fits in a
 // message. At least 600.
-constexpr std::size_t event_buffer(std::string_view topic, std::string_view sender) {
+constexpr std::size_t submitted_bytes_max(std::string_view topic, std::string_view sender) {
   constexpr std::size_t message = 2 + 3 * 8;
   constexpr std::size_t item = 1 + 3 * 2;
   constexpr std::size_t stamp = 3 + 8 + 10 + 8 + 2 + token_bytes_max;

@@ -25,7 +25,7 @@ Publisher::Publisher(Options options, DirectSender& post, Delegate& delegate)
 
 std::expected<void, std::string_view> Publisher::publish(Instant now, const Publication& event) {
   if (event.topic.size() > topic_bytes_max) return std::unexpected("topic name is too long");
-  if (event.name.size() + event.payload.size() > event_buffer(event.topic, options_.self)) {
+  if (event.name.size() + event.payload.size() > submitted_bytes_max(event.topic, options_.self)) {
     return std::unexpected(to_text(Refusal::too_large));
   }
   if (waiting_bytes_ >= options_.waiting_bytes_max) {

@@ -166,7 +166,7 @@ void Sequencer::take_submission(const ReplyTo& requester, const Submission& subm
   if (!serves(submission.topic)) return refuse_it(first, Refusal::elsewhere);
   if (state_ != State::serving) return refuse_it(first, reason_);
 
-  const std::size_t space = event_buffer(submission.topic, submission.sender);
+  const std::size_t space = submitted_bytes_max(submission.topic, submission.sender);
   bool all_known = true;
   for (const SubmittedEvent& event : submission.events) {
     if (event.name.size() + event.payload.size() > space) {

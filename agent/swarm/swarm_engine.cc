@@ -7,8 +7,8 @@ namespace {
 
 // The request id of a command identifies its kind when the result arrives.
 enum class RequestKind : std::uint64_t { none, join, host, abandon, leave, set_meta, stats };
-constexpr std::uint64_t to_number(RequestKind request_id) {
-  return static_cast<std::uint64_t>(request_id);
+constexpr std::uint64_t to_number(RequestKind kind) {
+  return static_cast<std::uint64_t>(kind);
 }
 
 // An engine supports 64 pending broadcasts. Keep some free for its own leave.
@@ -115,34 +115,34 @@ bool SwarmEngine::execute(Instant now, SwarmCommand& command) {
   const MemberName name(command.member);
   commands::Any engine_command;
   commands::Host host;
-  RequestKind request_id = RequestKind::none;
+  RequestKind kind = RequestKind::none;
   bool applies = false;
   bool broadcast = false;
   switch (command.kind) {
     case SwarmCommand::Kind::join:
       engine_command = commands::Join{.at = command.to};
-      request_id = RequestKind::join;
+      kind = RequestKind::join;
       break;
     case SwarmCommand::Kind::host:
       host = {.advertise = engine_endpoint(index_),
               .name = name.text(),
               .meta = as_bytes(command.meta)};
       engine_command = host;
-      request_id = RequestKind::host;
+      kind = RequestKind::host;
       break;
     case SwarmCommand::Kind::abandon:
       engine_command = commands::Abandon{.name = name.text()};
-      request_id = RequestKind::abandon;
+      kind = RequestKind::abandon;
       applies = true;
       break;
     case SwarmCommand::Kind::leave:
       engine_command = commands::Unhost{.name = name.text()};
-      request_id = RequestKind::leave;
+      kind = RequestKind::leave;
       applies = broadcast = true;
       break;
     case SwarmCommand::Kind::set_meta:
       engine_command = commands::SetMeta{.name = name.text(), .meta = as_bytes(command.meta)};
-      request_id = RequestKind::set_meta;
+      kind = RequestKind::set_meta;
       applies = broadcast = true;
       break;
     case SwarmCommand::Kind::event:
@@ -155,7 +155,7 @@ bool SwarmEngine::execute(Instant now, SwarmCommand& command) {
       return true;
   }
   if (broadcast && pending_broadcasts_ == broadcasts_max) return false;
-  if (!engine_->commands().send({to_number(request_id), engine_command})) return false;
+  if (!engine_->commands().send({to_number(kind), engine_command})) return false;
   if (broadcast) ++pending_broadcasts_;
   // The shard processes the command in this same poll.
   if (applies && event_tally_.tracker() != nullptr)
@@ -188,14 +188,13 @@ void SwarmEngine::drain_events() {
 }
 
 void SwarmEngine::on_done(const events::Done& event) {
-  const auto request_id = static_cast<RequestKind>(event.request_id);
+  const auto kind = static_cast<RequestKind>(event.request_id);
   const bool succeeded = event.result == CommandResult::ok;
-  if (request_id == RequestKind::leave || request_id == RequestKind::set_meta)
-    --pending_broadcasts_;
-  if (request_id == RequestKind::join) ++(succeeded ? draft_.joins_done : draft_.joins_failed);
+  if (kind == RequestKind::leave || kind == RequestKind::set_meta) --pending_broadcasts_;
+  if (kind == RequestKind::join) ++(succeeded ? draft_.joins_done : draft_.joins_failed);
   // A broadcast timeout does not count as a rejected command.
   if (succeeded || event.result == CommandResult::broadcast_timeout) return;
-  if (request_id != RequestKind::join) ++draft_.commands_rejected;
+  if (kind != RequestKind::join) ++draft_.commands_rejected;
   draft_.last_error = std::string(to_text(event.result));
   if (!event.text.empty()) draft_.last_error += ": " + std::string(event.text);
 }

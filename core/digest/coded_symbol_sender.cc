@@ -39,7 +39,7 @@ std::uint32_t coded_symbols_per_request(std::size_t space) {
 void send_coded_symbols(const SyncHeader& header, std::uint64_t root, std::uint32_t first,
                         std::span<const CodedSymbol> coded_symbols, SyncOutbox& out) {
   while (!coded_symbols.empty()) {
-    Writer message = out.tx_buffer();
+    Writer message = out.message_writer();
     encode(header, SyncCodedSymbolsPart{.root = root, .first = first}, message);
     while (!coded_symbols.empty() && message.space() >= sync_coded_symbol_bytes) {
       put_coded_symbol(coded_symbol_to_wire(coded_symbols.front()), message);

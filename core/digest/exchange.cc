@@ -158,7 +158,7 @@ void Exchange::send_opening(SyncOutbox& out) {
   opened_ = digest.copy_coded_symbols(0, coded_symbols);
   std::array<std::uint8_t, coarse_groups> sums;
   digest.fold(coarse_log2, 0, byte_of_round(), sums);
-  Writer message = out.tx_buffer();
+  Writer message = out.message_writer();
   encode(header(),
          SyncDigest{.root = opened_.sum,
                     .count = opened_.count,

@@ -23,8 +23,8 @@ class SyncOutbox {
       : source_(source), to_(to), message_bytes_max_(std::min(space, sync_message_bytes_max)) {}
 
   // Returns a writer for an empty message of the permitted size.
-  Writer tx_buffer() { return Writer(MutableBytes(buffer_).first(message_bytes_max_)); }
-  // Sends an encoded message, typically one written to tx_buffer().
+  Writer message_writer() { return Writer(MutableBytes(buffer_).first(message_bytes_max_)); }
+  // Sends an encoded message, typically one written to message_writer().
   void send(Bytes message) {
     ++traffic_.messages;
     traffic_.bytes += message.size();
@@ -32,7 +32,7 @@ class SyncOutbox {
   }
   template <class Message>
   void send(const SyncHeader& header, const Message& message) {
-    Writer out = tx_buffer();
+    Writer out = message_writer();
     encode(header, message, out);
     CHECK(out.ok());
     send(out.written());

@@ -164,7 +164,7 @@ void Responder::send_differing(const SyncDigest& message, bool whole) {
       .buckets = groups,
       .bitmap = Bytes(bitmap).first((std::size_t{groups} + 7) / 8),
   };
-  Writer out = out_.tx_buffer();
+  Writer out = out_.message_writer();
   encode(header_, answer, out);
   if (!out.ok()) return;  // the bitmap of this many groups does not fit in one message
   std::uint32_t sent = 0;
@@ -197,7 +197,7 @@ void Responder::operator()(const SyncRangeRequest& message) {
                                .sum = digest_.sum(first, message.buckets)}};
   if (answer.range.sum == message.sum) return out_.send(header_, answer);
   std::array<std::byte, sync_message_bytes_max> rest;  // scratch space for the other pages
-  Writer requested = out_.tx_buffer();
+  Writer requested = out_.message_writer();
   Writer other(MutableBytes(rest).first(out_.space()));
   encode(header_, answer, requested);
   encode(header_, answer, other);

@@ -384,7 +384,7 @@ bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event) {
                        event.event.name.size() + event.event.payload.size() + event.parts.size());
 }
 bool fits_datagram(const ShardState& shard, std::size_t event_bytes) {
-  return event_bytes + event_overhead_bytes <= tx_buffer_size(shard);
+  return event_bytes + event_overhead_bytes <= packet_payload_bytes(shard);
 }
 
 }  // namespace starling

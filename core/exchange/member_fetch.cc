@@ -103,8 +103,8 @@ void serve_member_iwant(ShardState& shard, const WantList::Announcer& requester,
     }
     std::array<std::byte, 4096> buffer;
     const Bytes alive = alive_message(shard, *slot, buffer);
-    if (builder.parts() > 0 &&
-        builder.size() + alive.size() + 2 * compound_part_overhead_bytes > tx_buffer_size(shard)) {
+    if (builder.parts() > 0 && builder.size() + alive.size() + 2 * compound_part_overhead_bytes >
+                                   packet_payload_bytes(shard)) {
       send_datagram(shard, requester.at, builder.finish(), false);
       builder = CompoundBuilder(shard.packet_scratch);
     }

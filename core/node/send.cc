@@ -131,13 +131,13 @@ void spend_on_gossip(ShardState& shard, std::uint64_t bytes) {
   shard.gossiping.allowance.spend(bytes);
 }
 
-std::size_t tx_buffer_size(const ShardState& shard) {
+std::size_t packet_payload_bytes(const ShardState& shard) {
   return gossip_budget(shard, 0, false);
 }
 
 Bytes gossip_body(ShardState& shard, bool starling_peers) {
   CompoundBuilder builder(shard.packet_scratch);
-  fill_broadcasts(shard, builder, tx_buffer_size(shard), starling_peers);
+  fill_broadcasts(shard, builder, packet_payload_bytes(shard), starling_peers);
   return builder.finish();
 }
 
@@ -158,7 +158,7 @@ bool send_gossip(ShardState& shard, Slot to, Bytes from_another_shard) {
 
 bool PacketBatcher::add(Bytes message) {
   const std::size_t bytes = builder_.size() + message.size() + 2 * compound_part_overhead_bytes;
-  if (bytes > tx_buffer_size(shard_) || builder_.parts() == compound_parts_max) send();
+  if (bytes > packet_payload_bytes(shard_) || builder_.parts() == compound_parts_max) send();
   return may_respond(shard_) && builder_.add(message);
 }
 

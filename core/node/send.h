@@ -28,7 +28,7 @@ Bytes gossip_body(ShardState& shard, bool starling_peers);
 // Charges gossip that was sent by other means to the gossip budget.
 void spend_on_gossip(ShardState& shard, std::uint64_t bytes);
 // Returns the bytes available for messages in one datagram, including per-part compound overhead.
-std::size_t tx_buffer_size(const ShardState& shard);
+std::size_t packet_payload_bytes(const ShardState& shard);
 
 // Encodes `message` and sends it with piggybacked gossip.
 template <class Message>

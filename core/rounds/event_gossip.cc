@@ -109,7 +109,7 @@ class RoundPacker {
 
   void id(EventId id) {
     const std::size_t bytes = extension_header_bytes + (ids_count_ + 1) * event_id_bytes;
-    if (ids_count_ == ids_.size() || bytes > tx_buffer_size(shard_)) finish_ids();
+    if (ids_count_ == ids_.size() || bytes > packet_payload_bytes(shard_)) finish_ids();
     ids_[ids_count_++] = shard_.events.shortest(id);
     ++shard_.counters.event_ids_out;
   }
@@ -146,7 +146,8 @@ class RoundPacker {
   bool fits(std::size_t bytes) const {
     if (builder_.parts() == 0) return true;
     return builder_.parts() < compound_parts_max &&
-           builder_.size() + bytes + 2 * compound_part_overhead_bytes <= tx_buffer_size(shard_);
+           builder_.size() + bytes + 2 * compound_part_overhead_bytes <=
+               packet_payload_bytes(shard_);
   }
   void add(Bytes message) {
     if (!fits(message.size())) send();

@@ -38,7 +38,7 @@ Packed pack(ShardState& shard) {
     const Bytes queued = shard.broadcasts.about(subject);
     const std::size_t bytes = queued.size() + compound_part_overhead_bytes;
     if (builder.parts() == compound_parts_max) break;
-    if (builder.parts() > 0 && builder.size() + bytes > tx_buffer_size(shard)) break;
+    if (builder.parts() > 0 && builder.size() + bytes > packet_payload_bytes(shard)) break;
     if (!queued.empty()) builder.add(full_message(shard, queued));
     ++packed.updates;
   }

@@ -203,7 +203,7 @@ void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
   // A stamped event must fit in a datagram: a push/pull through a Serf peer would lose the stamp.
   const std::size_t bytes = command.name.size() + command.payload.size() + parts.size();
   if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(shard, bytes))) {
-    return shard.report.done(now, request_id, CommandResult::too_large, tx_buffer_size(shard),
+    return shard.report.done(now, request_id, CommandResult::too_large, packet_payload_bytes(shard),
                              "an ordered event must fit into a packet");
   }
   const UserEvent event{.time = time,

@@ -276,9 +276,9 @@ struct CommandOwner {
     if (!command.to.empty()) return owner(command.to);
     if (command.at.port != 0) return shard.id;
     const auto shares = shard.view->distribute(&ShardView::live_starling_peers, shard.rng, 1);
-    const auto shard_id = std::ranges::find(shares, std::uint8_t{1});
-    return shard_id == shares.end() ? shard.id
-                                    : ShardId{static_cast<std::uint8_t>(shard_id - shares.begin())};
+    const auto share = std::ranges::find(shares, std::uint8_t{1});
+    return share == shares.end() ? shard.id
+                                 : ShardId{static_cast<std::uint8_t>(share - shares.begin())};
   }
   ShardId operator()(const auto&) { return shard.id; }  // commands::Host contacts the owner itself
 

@@ -220,11 +220,11 @@ TEST(OrderMessages, ItemsThatDoNotFitAreOmitted) {
   EXPECT_EQ(count, 0);
 }
 
-// The largest event that event_buffer() allows, signed, and its acknowledgment.
+// The largest event that submitted_bytes_max() allows, signed, and its acknowledgment.
 TEST(OrderMessages, LargestSequencedEventFitsInAMessage) {
   const std::string topic(topic_bytes_max, 't');
   const std::string sender(255, 's');
-  const std::size_t space = event_buffer(topic, sender);
+  const std::size_t space = submitted_bytes_max(topic, sender);
   EXPECT_GE(space, 600u);
   const std::string name(space, 'n');
   const ByteVector token(token_bytes_max);

@@ -196,7 +196,7 @@ TEST_F(Publishers, DoNotRetryAfterFinalRefusal) {
 }
 
 TEST_F(Publishers, AreBounded) {
-  const std::string large(event_buffer("web", "me") + 1, 'x');
+  const std::string large(submitted_bytes_max("web", "me") + 1, 'x');
   const auto too_large = publisher.publish(begin_at, {.topic = "web", .payload = as_bytes(large)});
   EXPECT_EQ(too_large.error(), to_text(Refusal::too_large));
   EXPECT_FALSE(publisher.publish(begin_at, {.topic = std::string(topic_bytes_max + 1, 't')}));
