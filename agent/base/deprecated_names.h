@@ -42,6 +42,11 @@ inline constexpr DeprecatedName deprecated_detect_mode{"trial", "dry-run"};
 // The kind of an event handler filter, as in "optimistic:TOPIC". Parsed in agent/events/filter.cc.
 inline constexpr DeprecatedName deprecated_handler_filter{"early", "optimistic"};
 
+// An environment variable of event handlers. The agent sets both names; it cannot warn, because it
+// does not know which one a handler reads.
+inline constexpr DeprecatedName deprecated_handler_variable{"STARLING_EARLY_ID",
+                                                            "STARLING_TENTATIVE_ID"};
+
 // Returns the warning for a use of the old name. `kind` starts the sentence, such as "Flag".
 // `prefix` is printed before both names, such as "-".
 inline std::string deprecation_warning(std::string_view kind, const DeprecatedName& name,

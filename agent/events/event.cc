@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "agent/base/deprecated_names.h"
 #include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 
@@ -99,7 +100,9 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("STARLING_SENDER=" + event.position->sender);
     variables.push_back("STARLING_ID=" + std::to_string(event.position->id));
     if (event.position->tentative_id != 0) {
-      variables.push_back("STARLING_TENTATIVE_ID=" + std::to_string(event.position->tentative_id));
+      const std::string id = std::to_string(event.position->tentative_id);
+      variables.push_back(std::string(deprecated_handler_variable.old_name) + "=" + id);
+      variables.push_back("STARLING_TENTATIVE_ID=" + id);
     }
     if (event.kind == HandlerEvent::Kind::gap) {
       variables.push_back("STARLING_AFTER=" + std::to_string(event.position->after));

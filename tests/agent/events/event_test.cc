@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace starling::agent {
 namespace {
 
@@ -61,6 +63,7 @@ TEST(HandlerEvent, EnvironmentHasTentativeIdOnlyIfSet) {
   EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_ID=0");
   event.position->tentative_id = 7;
   EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_TENTATIVE_ID=7");
+  EXPECT_EQ(std::ranges::count(handler_environment(event, {"me", {}}), "STARLING_EARLY_ID=7"), 1);
 }
 
 TEST(HandlerEvent, EnvironmentHasNameAndTimeOfUserEventsAndQueries) {
