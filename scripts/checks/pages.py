@@ -79,6 +79,9 @@ class Tree:
 
     def has_name(self, name):
         """Whether the sources contain `name`. A name with underscores may be part of a longer one; a final _N is ignored."""
+        # The agent derives these metric names from the names of its counters.
+        if (metric := re.fullmatch(r"starling_(\w+)_total|starling_(\w+_seconds)", name)) and (metric[1] or metric[2]) in self.words:
+            return True
         return name in self.words or name in FOREIGN_NAMES or ("_" in name and name.removesuffix("_N") in self.long_words)
 
     @functools.lru_cache(maxsize=None)
