@@ -439,7 +439,12 @@ int starling_request_counters(starling_node* node) {
 
 int starling_on_stream(starling_node* node, uint64_t now_ns, const starling_stream_event* event) {
   if (!node->streams) return STARLING_EINVAL;
-  if (event == nullptr || event->change > STARLING_STREAM_FAILED) return STARLING_EINVAL;
+  if (event == nullptr) return STARLING_EINVAL;
+  // C allows any integer in an enum, but C++ must not load one that is out of range.
+  unsigned change = 0;
+  static_assert(sizeof change == sizeof event->change);
+  std::memcpy(&change, &event->change, sizeof change);
+  if (change > STARLING_STREAM_FAILED) return STARLING_EINVAL;
   const bool accepted = event->change == STARLING_STREAM_ACCEPTED;
   if (accepted && !is_accepted(StreamId{event->stream})) return STARLING_EINVAL;
   Shard& shard = node->engine.shard();

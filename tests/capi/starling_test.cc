@@ -300,6 +300,15 @@ TEST_F(Cluster, LeavingTwiceReportsOneCompletion) {
   EXPECT_EQ(std::ranges::count(b.reported, STARLING_LEAVE_COMPLETE, &ReportedEvent::kind), 1);
 }
 
+TEST_F(Cluster, StreamEventWithUnknownChangeIsRejected) {
+  start("a", 1, 0);
+  for (const int change : {-1, 6, 256}) {
+    starling_stream_event event{};
+    std::memcpy(&event.change, &change, sizeof change);
+    EXPECT_EQ(starling_on_stream(programs_[1].node, now_, &event), STARLING_EINVAL) << change;
+  }
+}
+
 TEST_F(Cluster, NoStreamsFlagPreventsConnections) {
   start("a", 1);
   join(start("b", 2), 1);
