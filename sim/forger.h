@@ -13,7 +13,7 @@
 namespace starling::sim {
 
 // A name that no node has. A node that lists it has accepted a forged message.
-inline constexpr std::string_view forged_name = "stranger";
+inline constexpr std::string_view forged_name = "impostor";
 
 class Forger {
  public:

@@ -96,7 +96,7 @@ EngineOptions World::engine_options(NodeId node) const {
 }
 
 bool is_serf_peer(const WorldOptions& options, NodeId node) {
-  return Random(options.seed).fork("stranger", index_of(node)).chance(options.serf_share);
+  return Random(options.seed).fork("serf_peer", index_of(node)).chance(options.serf_share);
 }
 
 bool is_streamless(const WorldOptions& options, NodeId node) {
