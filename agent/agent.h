@@ -1,8 +1,8 @@
 // The agent: connects all components and runs them, from configuration to exit status.
 //
 // See protocol/serf section 16. One Agent exists per process. Its thread is the control thread,
-// which runs the event loop and owns everything except the shards. EngineRunner's threads poll
-// those.
+// which runs the event loop and owns everything except the shards. The shards are polled by
+// EngineRunner's threads.
 #pragma once
 
 #include <expected>
@@ -42,7 +42,7 @@ namespace starling::agent {
 
 class Agent {
  public:
-  // `arguments` are parsed again on SIGHUP. `out` is the console; each line is flushed.
+  // `arguments` are parsed again on SIGHUP. `out` is the console; it is flushed after each line.
   Agent(LoadedConfig loaded, std::vector<std::string> arguments, std::ostream& out);
   ~Agent();
   Agent(const Agent&) = delete;
@@ -90,7 +90,7 @@ class Agent {
   Metrics metrics_;
   MembersMirror members_;
   MemberHistory history_;
-  NamedFiles files_;  // contents at startup
+  NamedFiles files_;  // the contents, at startup, of the files that the configuration names
   NodeAddresses addresses_;
   Endpoint advertise_;
   unsigned shards_ = 1;
@@ -112,7 +112,7 @@ class Agent {
   std::unique_ptr<Servers> servers_;
 
   bool leaving_for_signal_ = false;
-  bool leave_refused_ = false;  // the leave on a signal failed: a client had already started one
+  bool leave_refused_ = false;  // a signal requested a leave, but a client had already started one
   bool stopping_ = false;
   int status_ = 0;
 };

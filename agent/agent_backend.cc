@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::size_t suspicions_shown_max = 32;
 
-// Returns `tags` at the maximum length that failing service checks can produce.
+// Returns `tags` as they would be with every service check failing, which is their longest form.
 Tags with_services_down(Tags tags, const Config& config) {
   for (const auto& [key, value] : service_tags(config.services)) {
     const auto tag = tags.find(key);
@@ -203,8 +203,8 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
     tags.erase("sequencer");
     tags.erase(since_tag);
   }
-  // A check result is stale after a restart, so it is not stored. A service without a check can
-  // only be marked down by an operator, so that state is stored.
+  // A check result is stale after a restart, so it is not stored. The only service tag stored is
+  // that of a service that has no check and is down, because an operator set that state.
   for (const std::string& text : parts_.config.services) {
     const auto service = read_service(text);
     const auto tag = service ? tags.find(service_key(*service)) : tags.end();
@@ -220,15 +220,15 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
 void AgentBackend::set_tags(Tags tags, Done done) {
   auto meta = metadata_of(tags, static_cast<std::uint8_t>(parts_.config.protocol));
   if (!meta) return done(meta.error());
-  // Reserve space so that a check can always mark its service down. If a reload has already left
-  // too little space, still accept changes that do not affect the worst case.
+  // Reject tags that would exceed the size limit once the checks mark all services down. If a
+  // reload has already caused that excess, still accept changes that leave `longest` unchanged.
   const Tags longest = with_services_down(tags, parts_.config);
   if (const auto buffer = metadata_of(longest, static_cast<std::uint8_t>(parts_.config.protocol));
       !buffer && longest != with_services_down(tags_, parts_.config)) {
     return done(buffer.error() + " when services are down");
   }
-  // Skip the file when only check results changed: peers must receive those even if the disk is
-  // full.
+  // Do not write the tags file when only check results changed: peers must receive those even if
+  // the disk is full.
   const Tags kept = tags_for_file(tags);
   const bool should_write = tags == tags_ || kept != tags_for_file(tags_);
   if (!parts_.config.tags_file.empty() && should_write) {
@@ -325,8 +325,8 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["suspicions"] = text(engine.suspicions);
   parts_.add_stats(own);
   parts_.ordered_broadcast.add_stats(own);
-  // These groups appear only when non-empty, so that the output usually has the same groups as
-  // Serf's.
+  // The next two sections appear only when non-empty, so that the output usually has the same
+  // sections as Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
     stats["suspicions"][std::string(name)] =
         fmt::format("{} s, by {}", age_text(EventLoop::now(), suspicion->since),

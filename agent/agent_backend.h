@@ -47,7 +47,8 @@ class AgentBackend : public Backend {
     std::function<void(SeenQuery)> on_query;  // receives queries that match the local member
     std::function<void(Tags&)> add_stats;     // adds other components' counters to stats()
     std::function<void()> on_leave;           // called when a leave starts
-    // Called when the agent must exit: a client requested a leave, or it lost a name conflict.
+    // Called when the agent must exit: a client requested a leave, or the local member lost a name
+    // conflict.
     std::function<void()> on_end;
   };
   // `options` are the engine's options. `scripts` are the event handlers at startup, for stats().
@@ -117,7 +118,7 @@ class AgentBackend : public Backend {
   KeyManager keys_;
   Hosting hosting_;
   Tags tags_;
-  // configured tags still in effect after a rejected reload
+  // Set after a reload's tag change was rejected: the configured tags from before that reload.
   std::optional<Tags> tags_before_rejection_;
   const std::vector<EventScript> scripts_;
   bool left_ = false;

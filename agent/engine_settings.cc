@@ -17,8 +17,9 @@
 namespace starling::agent {
 namespace {
 
-// Gossip carries about 150 leave messages per second to each of three peers (1400 bytes every 200
-// ms). In a cluster of thousands each message is sent 16 times, which takes 16 / 450 s per member.
+// The broadcast time to allow per hosted member. Gossip sends about 150 leave messages per second
+// (1400 bytes every 200 ms) to each of three peers, 450 in total. In a cluster of thousands each
+// message is sent 16 times, so one member's leave takes 16 / 450 s.
 constexpr Duration broadcast_per_hosted = std::chrono::milliseconds(40);
 
 std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& options) {
@@ -57,8 +58,8 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
     tags->merge(files.tags);  // on conflict the file's value wins
     files.tags = std::move(*tags);
   }
-  // The tag is normally set once the sequencer is active. With a shared journal a standby has it
-  // too.
+  // The `sequencer` tag is normally set only when the sequencer becomes active. With a shared
+  // journal it is set at startup, because standby sequencers advertise it too.
   if (!config.sequencer.empty() && shares_journal(config)) {
     files.tags["sequencer"] = config.sequencer;
   }

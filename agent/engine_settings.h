@@ -39,7 +39,7 @@ struct EngineInputs {
 std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in);
 
 // Returns the configured broadcast timeout, extended if the agent hosts many members, since each of
-// them adds broadcasts. The timeout is only an upper bound.
+// them adds broadcasts. A long timeout does not delay a broadcast that finishes earlier.
 Duration broadcast_timeout(const Config& config, std::size_t hosted);
 
 }  // namespace starling::agent

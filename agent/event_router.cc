@@ -13,7 +13,8 @@
 namespace starling::agent {
 namespace {
 
-// Minimum capacity for events awaiting a delayed handler. Large clusters get members_max instead.
+// The queue of events that await a delayed handler holds this many, or members_max if that is
+// larger.
 constexpr std::size_t delayed_capacity_min = 65'536;
 
 // Formats an event as in Serf's log.
@@ -186,7 +187,8 @@ void EventRouter::take(Instant, const events::Member& event) {
   pipeline_.member(*event.change, member_of(event), coalesce_delay(event, was_failed));
 }
 
-// If a member has a detection time, its failure and recovery skip Serf's 1 to 3 s of coalescing.
+// If a member has a detection time, its failure and recovery are coalesced for at most a tenth of
+// that time, instead of Serf's 1 to 3 s.
 Duration EventRouter::coalesce_delay(const events::Member& event, bool was_failed) const {
   const bool back = event.change == MemberEventKind::join && was_failed;
   if (event.change != MemberEventKind::failed && !back) return {};

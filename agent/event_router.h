@@ -1,5 +1,5 @@
-// Routes engine events to the log, the members mirror, the snapshot, the metrics, the event
-// handlers and the clients.
+// Routes engine events to the log, the members mirror (the control thread's copy of the member
+// list), the snapshot, the metrics, the event handlers and the clients.
 //
 // Also runs the handlers and buffers events for coalescing. Owned by the agent; control thread
 // only.
@@ -57,7 +57,8 @@ class EventRouter {
   void on_event(const Event& event);
   // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
-  // Handles an ordered event that is ready for delivery, or a gap.
+  // Handles an ordered event that is ready for delivery, or a gap (a report of lost ordered
+  // events).
   void on_ordered(const HandlerEvent& event) { publish(event, false); }
   // Immediately delivers all events that are buffered for coalescing.
   void flush() { pipeline_.flush(); }
@@ -74,23 +75,26 @@ class EventRouter {
   void take(Instant at, const events::QueryDone& event);
   void take(Instant at, const events::Conflict& event);
   void take(Instant at, const events::Trace& event);
-  void take(Instant, const events::Done&) {}  // EngineRunner passes these to the caller
+  // EngineRunner routes this and the next two kinds to the command's callbacks
+  void take(Instant, const events::Done&) {}
   void take(Instant, const events::Stats&) {}
   void take(Instant, const events::DeliveryReport&) {}
   void take(Instant, const events::DirectMessage& message) {
     parts_.ordered_broadcast.take(message);
   }
-  // Returns the coalescing delay for this event. Zero selects Serf's default periods.
+  // Returns the longest time for which coalescing may delay this event. Zero selects Serf's default
+  // periods.
   Duration coalesce_delay(const events::Member& event, bool was_failed) const;
   void count_query(std::string_view name);
   EventHandlers::Options handler_options();
-  void publish(const HandlerEvent& event, bool coalesce);  // the pipeline's output
+  // receives the events that leave `pipeline_`
+  void publish(const HandlerEvent& event, bool coalesce);
   void run_handlers(const HandlerEvent& event);
   bool still_applies(MemberEventKind change, std::string_view name) const;
   void on_report(const HandlerReport& report);  // called when a handler exits
 
   const Parts parts_;
-  const DetectTime detect_others_;  // for members without a detect tag
+  const DetectTime detect_others_;  // the detection time of members without a `detect` tag
   std::vector<Listener> listeners_;
   EventHandlers handlers_;
   DelayedEvents delayed_;

@@ -15,7 +15,8 @@ class Health {
  public:
   // The agent is unhealthy if the shards, queried every second, do not respond for this long.
   static constexpr Duration response_timeout = std::chrono::seconds(5);
-  // Maximum time for which the first join attempts can delay readiness.
+  // The agent is not ready until its first join attempts finish, or until this much time has
+  // passed.
   static constexpr Duration join_time_max = std::chrono::seconds(10);
 
   explicit Health(Instant now) : last_response_(now) {}

@@ -72,7 +72,7 @@ class JoinManager {
   std::unique_ptr<Resolver> auto_rejoin_resolver_;
   std::unique_ptr<AutoRejoin> auto_rejoin_;  // null if disabled
   std::unique_ptr<Mdns> mdns_;
-  // True until the method's first attempt has finished.
+  // True until the first attempt of retry-join, or of the rejoin from the snapshot, has finished.
   bool retry_join_pending_ = false, rejoin_pending_ = false;
   std::function<void()> tried_;
 };

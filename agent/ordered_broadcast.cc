@@ -35,7 +35,8 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const Keyring& keyring,
   }
 }
 
-// Records total order positions in the snapshot, so that a restarted agent resumes from there.
+// Passes an ordered event or a gap on. For total order, first records the last delivered id in the
+// snapshot, so that a restarted agent resumes from there.
 void OrderedBroadcast::deliver(const HandlerEvent& event) {
   const EventPosition& position = *event.position;
   const bool advances =
@@ -49,7 +50,8 @@ void OrderedBroadcast::deliver(const HandlerEvent& event) {
 }
 
 void OrderedBroadcast::on_member(const events::Member& member) {
-  // Only the first peer counts as joining. Events missed in a later partition are still expected.
+  // The agent has joined when it sees its first peer, and does not wait for events sent before
+  // then. This happens only once, so events missed during a later partition are still awaited.
   if (!had_peers_ && member.status == MemberStatus::alive &&
       member.name != parts_.config.node_name && !parts_.is_hosted_member(member.name)) {
     had_peers_ = true;

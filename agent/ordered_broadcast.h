@@ -34,7 +34,8 @@ class OrderedBroadcast {
   OrderedBroadcast(Parts parts, const Keyring& keyring, std::optional<order::MapFile> map);
 
   void on_member(const events::Member& member);
-  // Returns false if the event has no valid stamp and must be handled as a plain user event.
+  // Handles an ordered event. Returns false if the event has no valid stamp (ordering metadata);
+  // the caller must then handle it as a plain user event.
   bool take(const events::User& event) { return !event.stamp.empty() && ordering_.take(event); }
   void take(const events::DirectMessage& message) { dispatcher_.take(message); }
   void rekey(const Keyring& keyring) { total_order_.rekey(keyring); }

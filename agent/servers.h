@@ -52,9 +52,9 @@ class Servers {
   const DnsServer* dns() const { return discovery_->dns(); }
   // The HTTP routes. They must match the table in docs/reference/http-api.md.
   const HttpRoutes& routes() const { return routes_; }
-  // The agent calls these whether or not clients are connected. on_event receives each engine event
-  // after the other components have processed it, on_stats the statistics once per second, and
-  // publish each event as it is delivered to handlers.
+  // The agent calls these three whether or not clients are connected. on_event() receives each
+  // engine event after the other components have processed it. on_stats() receives the statistics
+  // once per second. publish() receives each event as it is delivered to handlers.
   void on_event(const Event& event) { accusations_.apply(event); }
   void on_stats(const starling::Stats& stats) { stats_history_.add(EventLoop::now(), stats); }
   void publish(const HandlerEvent& event) { events_.notify(event); }

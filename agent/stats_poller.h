@@ -1,8 +1,8 @@
 // Periodically requests the engine's statistics and passes them to their consumers.
 //
-// Once per second they go to the metrics and their sinks, and to the JoinManager, which needs the
-// number of live peers. The snapshot receives the Lamport clocks on request. Owned by the agent;
-// control thread only.
+// Once per second the statistics go to the metrics and their sinks, and to the JoinManager, which
+// needs the number of live peers. The poller also fetches the Lamport clocks whenever the snapshot
+// requests them. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>

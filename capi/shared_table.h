@@ -2,9 +2,9 @@
 //
 // The thread that reads the engine's events is the only writer; any number of threads may read.
 // Each row is a seqlock: a reader retries if the row changed during the read, so it never sees a
-// torn row. The table is stored in the caller's memory. It has one row per member index and a
-// change log of at least the same length. A reader that falls more than half the log behind scans
-// all rows that were ever used.
+// torn row. The table is stored in the caller's memory. It has one row per member index, and a
+// circular change log with at least as many entries. If a reader lags by more than half the log's
+// length, it scans all rows that were ever used instead.
 #pragma once
 
 #include <array>
@@ -83,7 +83,8 @@ class SharedTable {
         cursor = {.change = latest, .next = 0, .all = 1};
       }
       if (cursor.all != 0) {
-        // Includes reaped members, which the reader may still hold.
+        // The full scan includes reaped members, because the reader may not have seen their
+        // removal.
         if (cursor.next < used_end_.load(std::memory_order_relaxed)) {
           Row& row = rows_[cursor.next];
           const bool ever_used = shared(row.version).load(std::memory_order_relaxed) != 0;

@@ -30,8 +30,8 @@ namespace {
 // Request ids of the commands whose results become events.
 constexpr std::uint64_t join_request_id = 1, leave_request_id = 2, counters_request_id = 3;
 constexpr std::size_t burst = Shard::rx_burst_preferred;
-// Maximum poll interval with several shards. Shards exchange messages, and the C API has no way to
-// wake a shard.
+// Maximum poll interval with several shards. The C API cannot wake a shard when another shard sends
+// it a message, so each shard must be polled this often.
 constexpr std::uint64_t shard_poll_interval_ns = 1'000'000;
 // Size of the name and payload of Serf's largest user event, plus a terminating NUL for each.
 constexpr std::size_t text_bytes = user_event_bytes_sane + 2;
@@ -66,7 +66,7 @@ std::uint64_t nanoseconds_of(Instant at, std::uint64_t start_ns) {
   return start_ns + static_cast<std::uint64_t>((due - first_instant).count());
 }
 
-// Returns the fields that the caller's version of the header has, and defaults for the rest.
+// Copies `given`, and uses defaults for the fields that the caller's older header lacks.
 starling_options with_defaults(const starling_options* given) {
   starling_options options;
   starling_options_init(&options, sizeof options);
@@ -113,8 +113,8 @@ EngineOptions engine_options(const starling_options& options) {
   const std::size_t state = (std::size_t{options.members_max} + 256) * 1'024;
   engine.capacity.stream_frame_bytes_max = std::min(state, engine.capacity.stream_frame_bytes_max);
   if (!engine.swim.streams) {
-    // Without streams no push/pull state is exchanged, and with huge pages even untouched memory is
-    // resident.
+    // Without streams there is no push/pull, so shrink its buffers. Leaving them untouched is not
+    // enough: with huge pages, even untouched memory is resident.
     engine.capacity.stream_frame_bytes_max = engine.state_limits.bytes_max = 1u << 16;
   }
   engine.capacity.stream_frames_bytes_max = 2 * engine.capacity.stream_frame_bytes_max;
@@ -224,7 +224,8 @@ struct starling_node {
       return true;
     }
     if (const auto* user = event.as<events::User>()) {
-      // Like Serf, the engine accepts events of any size that a datagram decompresses to.
+      // Skip events too large for `strings`. Like Serf, the engine does not limit the size of a
+      // received event, and a compressed datagram can carry a very large one.
       if (user->name.size() + user->payload.size() > user_event_bytes_sane) return false;
       out.kind = STARLING_USER_EVENT;
       out.name = copy_text(user->name, used);
@@ -424,7 +425,9 @@ int starling_set_tags(starling_node* node, const char* const* keys_and_values, s
 int starling_send_event(starling_node* node, const char* name, const void* payload, size_t bytes) {
   if (name == nullptr || (payload == nullptr && bytes > 0)) return STARLING_EINVAL;
   const std::string_view text(name);
-  constexpr LamportTime latest{UINT64_MAX};  // longest encoding, so the event fits at any time
+  // The largest Lamport time has the longest encoding, so an event that passes this check always
+  // fits.
+  constexpr LamportTime latest{UINT64_MAX};
   if (encoded_bytes({text.size(), bytes, latest}) > user_event_bytes_default) {
     return STARLING_ETOOLARGE;
   }

@@ -180,8 +180,8 @@ STARLING_API size_t starling_tx_buffer_size(const starling_node* node);
    `now_ns`. Call from the shard's thread.
 
    `now_ns` must never decrease. Any shard accepts any datagram. Pass all waiting datagrams, because
-   an `rx_count` of 0 means that none is waiting; `rx` may then be NULL. `tx_count` must be at
-   least 8; 64 is best. With several shards, the deadline is at most 1 ms away.
+   the node takes an `rx_count` of 0 to mean that none is waiting; `rx` may then be NULL. `tx_count`
+   must be at least 8; 64 is best. With several shards, the deadline is at most 1 ms away.
 
    Returns STARLING_OK; STARLING_EINVAL if `shard` is out of range, `tx_count` is below 8 or
    `result` is NULL; STARLING_EBUSY if `shard` is 0 and stream operations are pending (drain
@@ -199,8 +199,8 @@ typedef struct {
 } starling_budget;
 
 /* Works like starling_poll(), but stops early when `budget` is spent. Calls `budget->clock` on the
-   calling thread after each step: a command, a datagram or a timer. Once the budget is spent, only
-   the first step of each kind still runs, so that no kind starves. Remaining work is due
+   calling thread after each step: a command, a datagram or a timer. Even if the budget is spent,
+   one pending step of each of these kinds runs, so that no kind starves. Remaining work is due
    immediately. A NULL `budget` or `budget->clock` means no limit.
 
    Returns the same codes as starling_poll(), and STARLING_EINVAL if `budget->size` is too small. */

@@ -37,8 +37,8 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
   const bool tcp = type == SOCK_STREAM;
   File file(::socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!file.open()) return error_of(tcp ? "open tcp socket for" : "open udp socket for", endpoint);
-  // As in Go, SO_REUSEADDR lets a listener restart while old connections are still closing. On UDP
-  // it would let two processes share the port.
+  // As in Go, SO_REUSEADDR lets a listener restart while old connections are still closing. It is
+  // not set for UDP, where it would let two processes share the port.
   if (tcp) set_option(file, SOL_SOCKET, SO_REUSEADDR, 1);
   // The shards of a node share one UDP port. The TCP listener is not shared, so a second node still
   // fails to bind.
@@ -54,7 +54,8 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
 }
 
 // Sets the largest receive buffer that the kernel grants, halving the request as memberlist does.
-// Privileged processes can exceed the system limit. The kernel reports twice the usable size.
+// SO_RCVBUFFORCE lets a privileged process exceed the system limit. getsockopt() reports twice the
+// usable size.
 void enlarge_receive_buffer(const File& file, std::size_t requested_bytes) {
   for (std::size_t bytes = requested_bytes; bytes >= 65'536; bytes /= 2) {
     const int value = static_cast<int>(std::min<std::size_t>(bytes, 1u << 30));

@@ -28,8 +28,8 @@ class Segmentation {
   // not be empty.
   std::size_t run(std::span<const TxPacket> packets) const;
 
-  // Returns true if `error_number`, from sending a run, means that the kernel does not segment it.
-  // The caller should then call refused() and send the packets individually.
+  // Returns true if `error_number`, from sending a run, means that the kernel cannot segment the
+  // run. The caller should then call refused() and send the packets individually.
   static bool is_refusal(int error_number);
   // Records that a run with segments of `segment_bytes` was rejected. EINVAL and EMSGSIZE disable
   // runs of that size and larger. Any other error disables runs of all sizes.

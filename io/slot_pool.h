@@ -21,7 +21,8 @@ class SlotPool {
   };
   // Creates a pool with all slots free. Returns an error if the memory cannot be mapped.
   static std::expected<SlotPool, std::string> create(Options options) {
-    // The padding spreads slots over cache sets; a power-of-two stride would use only a few.
+    // Three cache lines of padding make the slots start in different CPU cache sets. With a
+    // power-of-two stride they would compete for a few sets.
     const std::size_t stride = (options.slot_bytes + 63) / 64 * 64 + 3 * 64;
     auto memory = MappedMemory::map({.bytes = stride * options.slots});
     if (!memory) return std::unexpected(std::move(memory.error()));

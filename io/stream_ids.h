@@ -34,7 +34,8 @@ class StreamIds {
     entry.used = true;
     return entry.id;
   }
-  // Invalidates the id of `slot`. The transport may keep using the slot for a lingering stream.
+  // Invalidates the id of `slot`. The transport may keep using the slot while the closed stream
+  // waits for the peer's FIN.
   void forget(std::size_t slot) { entries_[slot].used = false; }
 
   // Returns the slot of `id`, or nullopt if the id is unknown or was forgotten.

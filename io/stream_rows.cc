@@ -10,11 +10,11 @@ namespace starling::io {
 
 namespace {
 
-// Outbound, accepted, detached and gone streams get streams_max rows each. Long-lived streams are
-// extra.
+// The table has streams_max rows for each of four kinds of stream: outbound, accepted, detached and
+// gone. It has long_lived_max more rows for long-lived streams.
 constexpr std::size_t kinds_of_rows = 4;
-// Between two drains of next_task(), a row gets at most one read, end_output and close_socket task.
-// One operation from the shard adds only a few more.
+// Sizes the task queue. Before the transport empties the queue, each row adds at most one `read`,
+// one `end_output` and one `close_socket` task. An operation from the shard adds only a few more.
 constexpr std::size_t tasks_per_row = 3;
 
 bool known_to_shard(StreamRows::Phase phase) {
@@ -59,7 +59,7 @@ void StreamRows::dial(const StreamOp& op) {
   CHECK(!is_accepted(op.stream));
   const std::optional<std::size_t> row = free_row();
   if (dialled_ == limits_.streams_max || !row) {
-    // Each rejection belongs to one of the shard's pending streams, which bounds the list.
+    // The shard has a bounded number of pending connects, so this list is bounded too.
     if (refused_.size() < refused_.capacity()) refused_.push_back(op);
     return;
   }
@@ -94,7 +94,8 @@ void StreamRows::half_close(std::size_t row, Instant now) {
 
 void StreamRows::close(std::size_t row, Instant now) {
   const Stream& stream = streams_[row];
-  // Do not linger if no output is in flight or if the pending output is being abandoned.
+  // Close the socket without lingering if the stream never connected, has a write that is being
+  // abandoned, was ended by the peer, or has failed.
   const bool abandon = stream.phase == Phase::connecting || !stream.unwritten.empty() ||
                        stream.peer_ended || stream.error_number != 0;
   if (abandon) return retire(row);

@@ -1,10 +1,15 @@
-// StreamRows: the sans-I/O state machine for a transport's TCP streams, with one row per stream.
+// StreamRows: the sans-I/O state machine for a transport's TCP streams. It is a table with one row
+// per stream.
 //
-// A stream closes in several steps. The peer can end its side while this node is still writing.
-// Closing a socket with unread input makes the kernel send a reset, which can destroy bytes that
-// the peer has not read, so a closed stream lingers. The kernel can also still be using a socket
-// whose id the shard has released. A row therefore passes through these phases, of which it can
-// skip all but the last two:
+// A stream closes in several steps, for three reasons:
+//
+// - The peer can end its side while this node is still writing.
+// - Closing a socket with unread input makes the kernel send a reset, which can destroy bytes that
+//   the peer has not read. A closed stream therefore lingers: its socket stays open until the
+//   peer's FIN or a deadline.
+// - The kernel can still be using a socket after the shard has closed the stream.
+//
+// A row passes through these phases in order. It may skip any except `gone` and `free`:
 //
 //   connecting -> open -> half_closed -> detached -> gone -> free
 //
@@ -61,9 +66,9 @@ class StreamRows {
   // A socket operation that the transport must perform for `row`.
   struct Task {
     enum class Kind : std::uint8_t {
-      connect,       // connect to `peer`, then call connected() or failed()
-      write,         // write `unwritten`, then call wrote() or failed()
-      read,          // `chunk` is consumed: read, then call received(), peer_ended() or failed()
+      connect,  // connect to `peer`, then call connected() or failed()
+      write,    // write `unwritten`, then call wrote() or failed()
+      read,     // `chunk` was consumed: read more, then call received(), peer_ended() or failed()
       end_output,    // half-close the socket
       keep_alive,    // enable TCP keepalive
       close_socket,  // close the socket, then call free()
@@ -105,8 +110,8 @@ class StreamRows {
   // Delivers the pending events of all streams to `sink` and ends the streams whose linger deadline
   // has passed. Returns the number of events delivered.
   std::size_t deliver(Instant now, StreamTransport::Sink& sink);
-  // Delivers the pending events of one row and returns their number. For a transport that must
-  // reuse the buffer of `chunk` before the next deliver().
+  // Delivers the pending events of one row and returns their number. A transport calls it when it
+  // must reuse the buffer of `chunk` before the next deliver().
   std::size_t report(std::size_t row, Instant now, StreamTransport::Sink& sink);
   // Returns true if deliver() may have events now.
   bool due() const { return !due_.empty() || !refused_.empty(); }

@@ -111,10 +111,10 @@ class Transport {
   virtual std::string_view name() const = 0;
   // Returns the live counters, valid as long as the transport. Thread-safe.
   virtual const TransportCounters& counters() const = 0;
-  // Releases the resources that only the shard's thread can release; this is that thread's last
-  // call. Afterwards only counters(), wake() and the destructor may be called, from any thread. The
-  // call is optional, but without it the kernel may keep the address bound for some milliseconds
-  // after destruction. It is unrelated to leaving the cluster.
+  // Releases the resources that only the shard's thread can release. It must be that thread's last
+  // call on the transport. Afterwards only counters(), wake() and the destructor may be called,
+  // from any thread. The call is optional, but without it the kernel may keep the address bound for
+  // some milliseconds after destruction. It is unrelated to leaving the cluster.
   virtual void leave() {}
 };
 

@@ -27,9 +27,9 @@ struct TransportOptions {
   // IPv4 only; "::" binds both families.
   Endpoint bind;
   Zone zone = Zone::none;  // the interface for link-local IPv6 addresses, local or remote
-  // How long to retry binding a fixed port that is in use. Zero means one attempt. The kernel
-  // releases the sockets of a killed io_uring process with a delay (measured: 10 to 40 ms on an
-  // idle machine), while a supervisor restarts the process immediately.
+  // How long to retry binding a fixed port that is in use. Zero means one attempt. Retries are
+  // needed because a supervisor restarts a killed process immediately, but the kernel releases
+  // io_uring sockets with a delay (measured: 10 to 40 ms on an idle machine).
   Duration bind_timeout = std::chrono::seconds(1);
   // The backend to open. In-process networks ignore it.
   TransportChoice choice = TransportChoice::automatic;
@@ -38,8 +38,9 @@ struct TransportOptions {
   std::uint32_t shards = 1;
   // The shard that this transport serves, less than `shards`. Only shard 0 uses streams.
   std::uint32_t shard = 0;
-  // DPDK's EAL arguments, split as in a shell: "--vdev=net_af_packet0,iface=eth0". DPDK starts once
-  // per process; opening a later transport with different arguments fails.
+  // Arguments for DPDK's Environment Abstraction Layer (EAL), split as in a shell:
+  // "--vdev=net_af_packet0,iface=eth0". DPDK starts once per process; opening a later transport
+  // with different arguments fails.
   std::string dpdk_arguments = {};
 
   // Size of each buffer that borrow() lends. Must be at least EngineOptions::tx_buffer_bytes().
@@ -48,7 +49,7 @@ struct TransportOptions {
   // UDP datagram, as memberlist does; only the pages that datagrams fill take physical memory.
   std::size_t datagram_bytes_max = 65'536;
   // Maximum datagrams received and not yet released. io_uring rounds it up to a power of two, and
-  // lowers it if locked memory is short.
+  // lowers it if the limit on locked memory (RLIMIT_MEMLOCK) requires that.
   std::size_t receive_slots = 512;
   std::size_t send_slots = 256;  // maximum transmit buffers lent at a time
   // Requested size of the kernel's UDP receive buffer. The request is halved until it is granted.
@@ -58,7 +59,7 @@ struct TransportOptions {
   // connects fail with ENOBUFS, and further inbound connections wait in the kernel's backlog.
   std::size_t streams_max = 64;
   // Maximum long-lived streams (StreamOp::Kind::keep), which do not count against `streams_max`.
-  // Beyond this limit they count as ordinary streams.
+  // Long-lived streams beyond this limit do count against `streams_max`.
   std::size_t long_lived_max = 128;
   // How long a finished or closed stream waits for the peer's FIN before its socket is closed.
   Duration linger_max = std::chrono::seconds(1);

@@ -7,11 +7,13 @@ namespace starling::order {
 
 namespace {
 
-// After spread_time the sequencer gossips events that it has not seen. Wait for that first, because
-// Serf peers cannot fetch.
+// An extra wait before fetching. After spread_time, the sequencer itself gossips events that it has
+// not received by gossip. Members wait for that instead of fetching, because Serf peers cannot
+// fetch and depend on that gossip.
 constexpr Duration second_gossip_time = std::chrono::seconds(3);
-// A response may be as long as its request. The request is padded to fit the named topics, as many
-// others, and two of maximum length.
+// A response must not be longer than its request. The request is therefore padded to twice its size
+// plus spare_bytes, so that the response can hold the named topics, as many other topics, and two
+// more with names of maximum length.
 constexpr std::size_t spare_bytes = 2 * (2 + topic_bytes_max + sizeof(Hlc));
 constexpr std::size_t named_bytes_max = (direct_message_bytes_max - spare_bytes) / 2;
 constexpr std::size_t awaited_max = 256;

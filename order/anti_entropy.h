@@ -6,8 +6,8 @@
 // journal's heads. Events that gossip has not delivered a few seconds later are fetched from the
 // sequencer. Wall clocks are not involved.
 //
-// Each request names a few dozen topics, in rotation. Of the remaining topics, the response
-// includes the few with the newest events.
+// Each request names a few dozen topics, in rotation. The response covers those topics and, as
+// space allows, the other topics with the newest events.
 //
 // Used by the hold-back queue's thread. The application polls it only while a sequencer is known,
 // so other clusters pay nothing. Tracks at most 256 heads.
@@ -27,7 +27,8 @@
 
 namespace starling::order {
 
-// The total request rate at a sequencer when all members recheck at once.
+// The target rate of fetch requests at a sequencer, per second, when all members fetch at once.
+// Members add random delays to stay near it.
 inline constexpr double rechecks_per_second = 2'000;
 
 class AntiEntropy {
@@ -38,8 +39,9 @@ class AntiEntropy {
 
   AntiEntropy(DirectSender& post, std::uint64_t seed) : post_(&post), rng_(seed) {}
 
-  // Calls `heads` (HoldbackQueue::heads) when a request is due. Returns the peers' heads that
-  // gossip should have delivered by now, for HoldbackQueue::hint_head.
+  // Sends a heads request if one is due, with the local heads from `heads` (HoldbackQueue::heads).
+  // Returns the heads that peers reported and that gossip should have delivered by now. Pass them
+  // to HoldbackQueue::hint_head.
   Positions poll(Instant now, const std::function<Positions()>& heads);
   // Accepts one response per request. `spread_time` is the time gossip needs to reach all members;
   // `has` is HoldbackQueue::has. Delays grow with the cluster size to spread out the fetches.

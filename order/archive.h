@@ -1,9 +1,10 @@
 // The sequencer's in-memory index of recent events, by topic and by submission.
 //
-// It serves fetches and deduplicates retried submissions. To recognize retries of evicted events,
-// one watermark suffices: senders use HLC timestamps, so a new submission from an unknown sender
-// must be newer than all evicted ones. A submitted timestamp counts at most as the id assigned to
-// it, so that a sender with a fast clock cannot lock out others.
+// It serves fetches and deduplicates retried submissions. Retries of evicted events are recognized
+// by a watermark: the highest submitted timestamp of any evicted event. Senders use HLC timestamps,
+// so a submission from a sender without retained events is new only if it is above the watermark.
+// An event raises the watermark at most to its assigned id, so that a sender with a fast clock
+// cannot lock out others.
 //
 // Holds the newest journal batches up to a size limit, and is rebuilt from them at startup. A
 // batch:
@@ -40,11 +41,12 @@ class Archive {
  public:
   struct Options {
     std::size_t bytes_max = 64u << 20;  // including the indexes
-    // Beyond this, the longest idle topic is evicted, and its next event counts as its first.
+    // At this limit, a new topic evicts the one that has been idle longest. The next event of an
+    // evicted topic has no predecessor.
     std::uint32_t topics_max = 4'096;
   };
   struct Topic {
-    Hlc last{};                                // exceeds the last event if peers reported more
+    Hlc last{};  // head; above the last event's id if a peer reported one
     std::deque<const SequencedEvent*> events;  // by id
   };
 
@@ -66,7 +68,8 @@ class Archive {
   const SequencedEvent* find(std::string_view topic, std::string_view sender, Hlc submitted) const;
   // The sender's highest submitted timestamp among retained events, or 0.
   Hlc last_submitted(std::string_view topic, std::string_view sender) const;
-  // The watermark: from an unknown sender, only higher timestamps are new.
+  // Returns the watermark. A submission from a sender without retained events is new only if its
+  // timestamp is higher.
   Hlc forgotten() const { return batches_.empty() ? Hlc{} : batches_.front().settled; }
   // Calls `visit` for the events with ids in (after, until], in order.
   template <class Visit>
@@ -119,8 +122,8 @@ class Archive {
   std::size_t bytes_since_heads_ = 0;
   Hlc last_{};
   Hlc settled_{};           // watermark of all batches so far
-  Hlc heads_at_{};          // the last batch that contains heads
-  bool heads_due_ = false;  // peers reported higher heads
+  Hlc heads_at_{};          // first id of the last batch that contains heads
+  bool heads_due_ = false;  // peers reported higher heads, so the next batch must contain heads
 };
 
 }  // namespace starling::order

@@ -16,8 +16,8 @@ namespace starling::order {
 struct ReplyTo {
   Endpoint at;
   SyncCookie cookie{};
-  // The sender has proved that it receives at this address. Otherwise, a response must not be
-  // larger than the request.
+  // True if the sender has proved, by echoing a cookie, that it receives packets at this address.
+  // If false, a response must not be larger than the request.
   bool proven = false;
 };
 

@@ -41,17 +41,22 @@ class FetchScheduler {
 
   // Whether a fetch is in progress. Ignore responses otherwise.
   bool is_open(std::string_view topic) const { return open_.contains(topic); }
-  // The id up to which events omitted from this response are lost, or 0 if that is unknown because
-  // earlier parts of the response may still arrive.
+  // Returns the id up to which events that this response omits are lost. Returns 0 if that is
+  // unknown, because earlier messages of the response may still arrive.
   static Hlc lost_until(const Events& answer, const std::vector<HoldbackQueue::Missing>& missing) {
     const auto lack = std::ranges::find(missing, answer.topic, &HoldbackQueue::Missing::topic);
     if (lack == missing.end() || lack->after == clock_request_hlc) return Hlc{};
     return answer.after <= lack->after ? answer.until : Hlc{};
   }
-  // Whether to apply the rest of a response after its events were passed to the queue. An event for
-  // which `has` is false had an outdated token or did not fit. It counts as lost only after 30 s of
-  // such responses, which means that this member has the wrong keys. `lost_until` is the result of
-  // lost_until(); a non-contiguous message implies nothing about the first event.
+  // Call after passing a response's events to the queue. Returns whether to also apply the
+  // response's range and head (`until` and `last`).
+  //
+  // If `has` is false for an event, the queue rejected it for an outdated token or for lack of
+  // space. Applying the range would report that event as lost, so the result is false. After 30 s
+  // of such responses it is true, because this member then presumably has the wrong keys.
+  //
+  // `lost_until` is the result of lost_until(). If it is 0, the message may not include the first
+  // missing event, so it cannot show that the rejections have ended.
   template <class Has>
   bool counts(Instant now, const Events& answer, Hlc lost_until, Has&& has) {
     const auto fetch = open_.find(answer.topic);
@@ -96,9 +101,10 @@ class FetchScheduler {
     Instant next;
     Duration wait = first_wait;
     std::uint32_t attempts = 0;
-    bool answered = false;             // the last attempt got a response
-    Hlc reached{};                     // highest id requested or received
-    Instant refused = Instant::max();  // responses have been unusable since then
+    bool answered = false;  // the last attempt got a response
+    Hlc reached{};          // highest id requested or received
+    // start of the run of responses with rejected events; max: none
+    Instant refused = Instant::max();
   };
   std::map<std::string, Fetch, std::less<>> open_;  // by topic
 };

@@ -12,17 +12,19 @@
 
 namespace starling::order {
 
-// How far ahead a timestamp may be and still advance the local clock. One wrong clock must not move
-// all others.
+// How far a timestamp may be ahead of the wall clock and still advance the local HLC: 10 s, in
+// microseconds. The limit keeps one member's wrong clock from moving all other clocks.
 inline constexpr std::uint64_t hlc_lead_max = 10'000'000;
-// How far ahead a sequencer's ids may be and still be accepted: 24 hours.
+// How far a sequencer's ids may be ahead of the wall clock and still be accepted: 24 hours, in
+// microseconds.
 inline constexpr std::uint64_t head_lead_max = 86'400'000'000;
 
 class HybridClock {
  public:
-  // `salt` is random per process, so that a restarted sender that sees the same events does not
-  // reuse timestamps. It is reduced to under a millisecond, so that chains of replies do not outrun
-  // the wall clock.
+  // `salt` is added to each witnessed timestamp. It is random per process, so that a restarted
+  // sender that sees the same events does not reuse timestamps. It is reduced to under a
+  // millisecond, so that events published in reply to each other do not run ahead of the wall
+  // clock.
   explicit HybridClock(std::uint16_t salt = 0) : salt_(salt % 1'000) {}
 
   // Returns the next timestamp. `now` is the wall clock in microseconds since 1970.
@@ -62,8 +64,8 @@ inline std::uint64_t identity_of(std::string_view topic, std::string_view sender
   return hash_bytes(as_bytes(sender), spread(in_topic));
 }
 
-// The chain of a stamp: one per topic in total order, otherwise one per sender and process
-// lifetime.
+// Returns the id of the stamp's chain. In total order, a topic has one chain. In other orders, it
+// has one per order, sender and run of the sender's process.
 inline ChainId chain_of(const Stamp& stamp) {
   const bool total = stamp.order == Order::total;
   std::uint64_t hash =

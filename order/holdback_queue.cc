@@ -10,7 +10,7 @@ namespace starling::order {
 namespace {
 
 constexpr std::size_t recent_max = 16'384;
-// In microseconds. A slewed clock drifts less than this between two calls.
+// A larger jump of the wall clock, in microseconds, counts as a step. Slewing moves it less.
 constexpr std::uint64_t clock_steps_min = 1'000'000;
 
 Stamp stamp_of(Bytes raw) {
@@ -52,7 +52,7 @@ HoldbackQueue::Chain& HoldbackQueue::chain_for(const Stamp& stamp) {
   return chain;
 }
 
-// Evicts the least recently used eighth at once, because each scan visits all chains.
+// Evicts the least recently used eighth of the chains in one batch, to amortize the full scan.
 void HoldbackQueue::forget_chains() {
   std::vector<std::pair<std::uint64_t, ChainId>> quiet;
   for (const auto& [id, chain] : chains_) {
@@ -94,8 +94,8 @@ void HoldbackQueue::set_clock(Instant now, Hlc clock) {
   now_ = now;
 }
 
-// Events arrive soon after they are stamped, so a timestamp approximates the remote clock. The
-// event with the least delay gives the best estimate.
+// Estimates this member's join time on the chain's clock. Events arrive soon after they are
+// stamped, so `hlc` approximates that clock. The least delayed event gives the best estimate.
 void HoldbackQueue::compare_clocks(Chain& chain, Hlc hlc) const {
   if (!since_ || chain.done != Hlc{}) return;
   const std::uint64_t since = to_number(*since_), there = to_number(hlc), here = to_number(clock_);
@@ -184,7 +184,7 @@ void HoldbackQueue::take(Instant now, Hlc clock, const OrderedEvent& event) {
   }
   chain.seen = std::max(chain.seen, stamp.hlc);
   if (chain.held.contains(stamp.hlc)) return;
-  // An event that was reported lost did not exist yet at that time.
+  // The range reported as lost reaches into the future and includes this newer event. Reopen it.
   if (chain.lost_after && !is_plausible(chain.done) && stamp.hlc > *chain.lost_after &&
       stamp.hlc <= chain.done) {
     chain.done = *std::exchange(chain.lost_after, std::nullopt);
@@ -242,7 +242,7 @@ bool HoldbackQueue::deliver_ready(Chain& chain) {
 // Delivers the ready events of this chain, then of the chains that it was blocking.
 void HoldbackQueue::advance(ChainId first) {
   std::vector<ChainId> work{first};
-  bool moved = true;  // the first
+  bool moved = true;  // the caller has advanced the first chain
   while (!work.empty()) {
     const ChainId id = work.back();
     work.pop_back();
@@ -274,7 +274,7 @@ void HoldbackQueue::deliver(Chain& chain, const OrderedEvent& event) {
   if (is_plausible(stamp.hlc)) topic.greatest = std::max(topic.greatest, stamp.hlc);
   if (stamp.order == Order::causal) {
     for (const Dependency& named : stamp.dependencies()) {
-      if (!is_plausible(stamp.hlc)) break;  // too far ahead to be named, so it covers nothing
+      if (!is_plausible(stamp.hlc)) break;  // new events cannot name it, so keep its dependencies
       const auto known = topic.frontier.find(named.chain);
       if (known != topic.frontier.end() && known->second <= named.hlc) topic.frontier.erase(known);
     }
@@ -317,7 +317,7 @@ bool HoldbackQueue::delivered_before(const Stamp& stamp) {
 void HoldbackQueue::skip_to(ChainId first, Hlc up_to) {
   std::set<std::pair<Hlc, ChainId>> all;
   std::vector<Dependency> work{{first, up_to}};
-  std::unordered_map<ChainId, Hlc> walked;  // so far, of each chain
+  std::unordered_map<ChainId, Hlc> walked;  // the highest id visited in each chain
   while (!work.empty()) {
     const Dependency part = work.back();
     work.pop_back();
@@ -363,7 +363,7 @@ void HoldbackQueue::poll(Instant now, Hlc clock) {
     } else if (chain.done == Hlc{}) {
       begin_topic(chain);
     } else {
-      // Holes between the first events are fetched from the sequencer.
+      // The topic has started, so wait without a timeout and fetch the missing events.
       dues_.erase(dues_.begin());
       dues_.insert({chain.held.at(due.hlc).due = Instant::max(), due.chain, due.hlc});
       update_missing(chain);
@@ -442,8 +442,8 @@ void HoldbackQueue::deliver_by_time(Topic& topic, const std::pair<Hlc, std::stri
 
 // ---- queries ------------------------------------------------------------------------------------
 
-// Events older than gap_time may still be missing behind a partition, so they are named too. They
-// must not block publishing, so only the newest fill up a short list.
+// A member behind a partition may still lack events older than gap_time, so they are listed too.
+// Too many dependencies would make publishing fail, so only the newest that fit are added.
 std::vector<Dependency> HoldbackQueue::frontier(std::string_view topic, Hlc clock) const {
   constexpr std::size_t names_with_old_max = 16;
   const auto found = topics_.find(topic);

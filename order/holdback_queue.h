@@ -4,14 +4,14 @@
 // predecessor in its chain and, in causal order, the events that its sender had delivered. Topics
 // are independent.
 //
-// Events sent before this member joined never arrive. Clock skew makes that boundary uncertain by
-// seconds, so a predecessor near it is awaited for `settle_time` only. Other predecessors are
-// awaited for `gap_time`; then the queue reports a gap and continues. Total order instead waits for
-// the sequencer, which retains its events (see missing()). Larger skew is estimated from a chain's
-// first event.
+// Events sent before this member joined never arrive. Clock skew makes it uncertain whether a
+// predecessor stamped within seconds of the join is one of them, so the queue waits only
+// `settle_time` for it. Larger skew is estimated from a chain's first event. For a later
+// predecessor, the queue waits `gap_time`, then reports a gap and continues. In total order there
+// is no such timeout: the predecessor is fetched from the sequencer (see missing()).
 //
-// Single-threaded. At `HoldbackLimits`, the queue continues early with a gap; in total order it
-// drops the newest events, which can be fetched again.
+// Single-threaded. When the held events exceed `held_bytes_max`, the queue stops waiting early and
+// reports a gap. In total order it instead drops the newest events, which can be fetched again.
 #pragma once
 
 #include <map>
@@ -33,7 +33,8 @@ struct HoldbackLimits {
   std::size_t chains_max = 16'384;
   Duration gap_time = std::chrono::seconds(30);
   Duration settle_time = std::chrono::seconds(3);
-  // Timestamp order: the time allowed for gossip and anti-entropy.
+  // In timestamp order, how long an event is held after its timestamp, so that gossip and
+  // anti-entropy can deliver older events first.
   Duration time_delay = std::chrono::milliseconds(1'400);
 };
 
@@ -48,12 +49,12 @@ struct OrderedEvent {
   bool late = false;               // timestamp order: newer events were delivered first
 };
 
-// Lost events: those between two ids of a chain.
+// The lost events of a chain: those with ids between `after` and `before`, both exclusive.
 struct Gap {
   Order order{};
   std::string_view topic;
   std::string_view sender;  // empty in total order
-  Hlc after{}, before{};    // after == 0: all before `before`
+  Hlc after{}, before{};    // `after` is 0 if all events before `before` were lost
 };
 
 class HoldbackQueue {
@@ -93,24 +94,26 @@ class HoldbackQueue {
   std::vector<Missing> missing() const;
   // Reports that the sequencer retains no events up to `until` other than those received.
   void lost(std::string_view topic, Hlc until);
-  // Reports the topic's newest id. After resume(), events count as missing until this is called.
+  // Sets the topic's newest id, as reported by the sequencer. After resume(), missing() lists the
+  // topic until this is called.
   void ends(std::string_view topic, Hlc last);
   // Schedules a fetch for a known topic in which events may have been missed.
   void recheck(std::string_view topic);
-  // Records unverified evidence of an event (a peer's head or an invalid token), and schedules a
-  // fetch unless the event has arrived. At most 256 unknown topics are kept; one more clears them
-  // all.
+  // Records an unverified hint that an event exists: a head reported by a peer, or an event with an
+  // invalid token. Schedules a fetch unless the event has arrived. Hints are kept for at most 256
+  // unknown topics; a hint beyond that discards the earlier ones.
   void hint_head(std::string_view topic, Hlc hlc);
-  // Starts a topic known only from hint_head() at the join time, converted to the sequencer's clock
-  // `there` (microseconds since 1970). `last` is the topic's head, or 0 if the sequencer does not
-  // know the topic. Other topics are unaffected.
+  // Sets the start position of a topic that is known only from hint_head(), and ignores other
+  // topics. The position is this member's join time, converted to the sequencer's clock. `there` is
+  // that clock's current time, in microseconds since 1970. `last` is the topic's head, or 0 if the
+  // sequencer does not know the topic.
   void begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last);
   // Stops waiting for the predecessors of the first held event, or for a topic known only from
   // hint_head().
   void skip(std::string_view topic);
   // Whether this event has been received, delivered or not.
   bool has(std::string_view topic, Hlc hlc) const;
-  // Whether an event was recently delivered, by its sender's timestamp.
+  // Whether an event was recently delivered. `submitted` is the timestamp that its sender assigned.
   bool delivered(std::string_view topic, std::string_view sender, Hlc submitted) const;
   // Restores a topic's position after a restart.
   void resume(std::string_view topic, Hlc delivered);
@@ -121,8 +124,9 @@ class HoldbackQueue {
 
   // ---- publishing
 
-  // The dependencies of a new causal event: each chain's last delivered event that no other has
-  // named, sorted by chain. Those older than `gap_time` are included only up to 16 entries.
+  // Returns the dependencies of a new causal event, sorted by chain: the last delivered event of
+  // each chain, unless another delivered event already depends on it. Events older than `gap_time`
+  // are added only while the list has fewer than 16 entries.
   std::vector<Dependency> frontier(std::string_view topic, Hlc clock) const;
   // The highest plausible timestamp delivered in a topic.
   Hlc greatest(std::string_view topic) const;
@@ -171,12 +175,14 @@ class HoldbackQueue {
     Hlc done{};    // delivered up to here
     Hlc seen{};    // highest id received
     Hlc begun{};   // initial `done` of a topic known from hint_head(); not an event id
-    Hlc silent{};  // skipped up to here without a gap, as possibly sent before joining
-    // The join time by this chain's clock, or earlier. 0: unknown.
+    Hlc silent{};  // events up to this id were skipped without a gap, as they may predate the join
+    // This member's join time on the clock that stamps this chain. The estimate can be too early. 0
+    // if unknown.
     Hlc joined{};
-    // The last id actually delivered, if the sequencer reported the rest up to `done` as lost.
+    // Set if the sequencer reported the events up to `done` as lost: the last id that was delivered
+    // before them.
     std::optional<Hlc> lost_after;
-    Hlc old{};  // timestamp order: delivered up to here, but evicted from recent_
+    Hlc old{};  // timestamp order: highest delivered id that was evicted from recent_
     std::map<Hlc, Held> held;
     std::optional<ChainId> waits_for;  // the chain that blocks the first held event
     std::uint64_t used = 0;            // logical time of last use

@@ -80,17 +80,19 @@ void HoldbackQueue::hint_head(std::string_view topic, Hlc hlc) {
   if (has(topic, hlc)) return;
   if (total_chain(topic) != nullptr) return recheck(topic);
   if (!since_ || hlc <= forgotten_) return;
-  // These topics may be bogus. Real ones are reported again.
+  // Hinted topics may be bogus, so they can be discarded. A real topic will be hinted again.
   if (hinted_topics_.size() >= hinted_topics_max) hinted_topics_.clear();
   hinted_topics_.insert_or_assign(std::string(topic), hlc);
 }
 
-// A delayed response makes the topic start earlier, which loses nothing.
+// If the sequencer's response was delayed, `there` is too low and the topic starts too early. That
+// loses no events.
 void HoldbackQueue::begins(Instant now, Hlc clock, std::string_view topic, Hlc there, Hlc last) {
   const auto hint = hinted_topics_.find(topic);
   if (hint == hinted_topics_.end()) return;
-  // Never start beyond the head, because the sequencer's clock may be set back. A deposed sequencer
-  // does not know the last events.
+  // Never start beyond the newest known id: the sequencer's clock may be set back later, and new
+  // ids would then fall before the start. The hint counts too, because a deposed sequencer does not
+  // know the last events.
   const Hlc newest = std::max(last, hint->second);
   hinted_topics_.erase(hint);
   if (last == Hlc{} || total_chain(topic) != nullptr) return;

@@ -1,8 +1,8 @@
 // The interface to a sequencer's durable log: a sequence of batches with one writer at a time.
 //
 // Batches are opaque bytes (order/archive.h has the format). A sequencer acknowledges an event only
-// once it is durable, so the journal alone fences writers: of two sequencers that both consider
-// themselves the writer, only one can append.
+// once it is durable, so no fencing is needed beyond the journal's own: of two sequencers that both
+// consider themselves the writer, only one can append.
 //
 // Calls and callbacks run on the application's thread, which polls the sequencer after each
 // callback.

@@ -26,7 +26,8 @@ class MapFile {
   static std::expected<MapFile, std::string> read(std::string content);
 
   Hlc written() const { return written_; }
-  // Whether peers may have dropped tombstones since, so that merging could resurrect deleted keys.
+  // Whether the file is older than the tombstone lifetime. Peers may then have dropped tombstones,
+  // so merging the file could resurrect deleted keys.
   bool is_old(Hlc now) const { return to_number(written_) + map_deleted_us < to_number(now); }
   // Calls the callback for each entry that changes the map.
   template <class OnChanged>

@@ -1,7 +1,7 @@
 // The direct messages (wire/direct_message.h) that synchronize KV replicas.
 //
-// Two replicas reconcile in six steps of one or a few messages. The exchange is stateless, so any
-// message may be lost:
+// Two replicas, A and B, reconcile in the steps below, each of one or a few messages. The exchange
+// is stateless, so it tolerates the loss of any message. A part is one of 64 ranges of key hashes:
 //
 //   sums      A requests B's total checksum
 //   sums      B responds; if the totals are equal, the exchange ends

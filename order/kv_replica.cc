@@ -12,8 +12,9 @@ constexpr Duration map_burst = milliseconds(50);
 constexpr Duration forget_deleted_interval = std::chrono::minutes(1);
 // Used while catching up, or until enough peers have responded.
 constexpr Duration quick_ask_interval = milliseconds(100);
-// Replicas can differ for long, if one is full or a clock expires tombstones early. After every
-// failed_requests_free useless comparisons the pause grows by one interval, up to the maximum.
+// Two replicas can differ for a long time if one is full or if a wrong clock expires tombstones
+// early. After every failed_requests_free comparisons that find a difference but add no entry, the
+// pause between comparisons grows by one ask_interval, up to pause_intervals_max intervals.
 constexpr std::uint32_t failed_requests_free = 8;
 constexpr std::uint32_t pause_intervals_max = 16;
 // An empty replica rarely compares, so that an unused store costs almost nothing.
@@ -141,7 +142,7 @@ std::size_t KvReplica::copies() const {
 
 void KvReplica::pass_on(const MapEntry& entry, Instant now) {
   if (members_ <= 1) return;
-  ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // the replica may have been empty
+  ask_at_ = std::min(ask_at_, now + options_.ask_interval);  // an empty replica had a long pause
   if (updates_.size() == kv_updates_max) updates_.pop_front();
   updates_.push_back({.key = std::string(entry.key), .hlc = entry.hlc});
 }

@@ -52,15 +52,15 @@ class KvReplica {
   std::expected<MapEntry, std::string> write(const LwwMap::Write& write, Time time);
   // Handles a KV message.
   void take(const ReplyTo& from, Bytes message, Time time);
-  // Runs due work and returns the next deadline. A write can move the deadline forward, so query it
-  // again afterwards.
+  // Runs due work and returns the next deadline. A write can make the deadline earlier, so call
+  // next_deadline() after each write.
   Instant poll(Time time);
   Instant next_deadline() const;
 
   // A joining member compares at a high rate until it has this many responses.
   static constexpr std::size_t responses_min = 3;
-  // Since the member was last alone: the number of checksum responses, and whether any was
-  // non-empty.
+  // The checksum responses received since this member last had no peers: their number, and whether
+  // any came from a non-empty replica.
   struct Others {
     std::size_t answers = 0;
     bool have_entries = false;
@@ -71,8 +71,8 @@ class KvReplica {
     std::uint64_t direct_messages_sent = 0;
     std::uint64_t bytes_out = 0;
     std::uint64_t direct_messages_malformed = 0;
-    std::uint64_t entries_in = 0;       // that changed the map
-    std::uint64_t entries_refused = 0;  // the store was full
+    std::uint64_t entries_in = 0;       // received entries that changed the map
+    std::uint64_t entries_refused = 0;  // received entries rejected because the store was full
   };
   const Counters& counters() const { return counters_; }
 

@@ -82,7 +82,9 @@ std::expected<MapEntry, std::string> LwwMap::write(const Write& write, Hlc now) 
     return std::unexpected("key not found: " + quoted(write.key));
   }
   const std::uint64_t known = is_known ? to_number(old->second.hlc) : 0;
-  // Peers would drop the tombstone immediately, and a peer that missed it would resurrect the key.
+  // The local clock is more than a day behind the entry, so the tombstone would get the entry's
+  // timestamp plus one, which may be old. Peers could then drop it immediately as expired, and a
+  // peer that missed it would resurrect the key.
   if (write.deletes && known > to_number(now) + map_deleted_us) {
     return std::unexpected("cannot delete " + quoted(write.key) +
                            ": the local clock is more than a day behind the writer's; delete it "

@@ -2,8 +2,8 @@
 //
 // Of two entries for a key, the one with the higher timestamp wins, then the higher writer name.
 // Replicas that have seen the same entries are therefore equal, regardless of order and duplicates.
-// A write gets a timestamp above every version that its writer has seen, so a fast clock cannot
-// block later writes. Among concurrent writes, the later wall clock wins.
+// A write gets a timestamp above every version that its writer has seen, so an entry from a fast
+// clock cannot block later writes. Among concurrent writes, the later wall clock wins.
 //
 // Tombstones are kept for a day, so that a returning member does not resurrect deleted keys. Local
 // writes are rejected at the limits and remote entries at twice the limits, so that members with
@@ -26,7 +26,7 @@ inline constexpr std::size_t map_key_bytes_max = 128;
 inline constexpr std::size_t map_value_bytes_max = 1'000;
 // Key, value and writer together, so that an entry fits in a direct message.
 inline constexpr std::size_t map_entry_bytes_max = 1'184;
-// Beyond any real clock, and low enough that incrementing cannot overflow.
+// The highest valid timestamp: beyond any real clock, but too low to overflow when incremented.
 inline constexpr Hlc key_versions_max{std::uint64_t{1} << 62};
 // The lifetime of a tombstone, in microseconds.
 inline constexpr std::uint64_t map_deleted_us = 24ULL * 3600 * 1'000'000;
@@ -39,8 +39,9 @@ struct MapEntry {
   bool deleted = false;
   friend bool operator==(const MapEntry&, const MapEntry&) = default;
 };
-// Whether `a` supersedes `b`, which has the same key. The remaining fields break ties, because a
-// member that lost its map and had its clock set back can reuse a timestamp.
+// Whether `a` supersedes `b`, which has the same key. Compares timestamps, then writers, then the
+// deleted flag and the value. The last two are needed because a member that lost its map and had
+// its clock set back can reuse a timestamp.
 bool wins(const MapEntry& a, const MapEntry& b);
 
 // The hash that orders keys for anti-entropy. On a collision (about 1 in 10^18), anti-entropy may
@@ -59,7 +60,8 @@ struct KeyVersion {
   friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
 };
 
-// Checksums of the entries, bucketed by the top bits of the key hash.
+// Anti-entropy splits the entries into parts by the top bits of the key hash. Each part has a
+// checksum.
 inline constexpr std::size_t map_parts = 64;
 using MapParts = std::array<std::uint64_t, map_parts>;
 struct KeyRange {

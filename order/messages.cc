@@ -330,7 +330,8 @@ void put_after(const FetchRequest& message, Writer& out) {
   put_kind(DirectMessageKind::fetch_request, out);
   put_short(message.topic, out);
   out.u64(to_number(message.hlc));
-  // Pad to the size of an empty response, whose cookie verifies the address for the next request.
+  // Pad to the size of an empty response, so that the sequencer may respond to an unverified
+  // address. The response carries a cookie, with which the next request verifies the address.
   for (int i = 0; i < 2; ++i) out.u64(0);
 }
 

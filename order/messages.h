@@ -53,11 +53,12 @@ struct TopicHead {
   Hlc last{};
 };
 
-// A failed sequencer. It keeps its topics, because it may only be partitioned.
+// A sequencer that is marked as failed. Its topics stay assigned to it, because it may only be
+// partitioned.
 struct FailedSequencer {
   std::string_view name;
   std::string_view topics;  // the value of its tag
-  Hlc since{};              // when it became active; 0: shared journal
+  Hlc since{};              // when it became active; 0 if it uses a shared journal
 };
 
 // Each returns false at the end of the list or if `in` fails.
@@ -111,7 +112,8 @@ struct Submission {
   std::string_view sender;  // the member's name
   Items<SubmittedEvent> events;
 };
-// Gossiped while sequencing is in progress (order/optimistic.h). A withdrawal uses only timestamps.
+// Announces tentative events while they are being sequenced (order/optimistic.h), or withdraws
+// them. In a withdrawal, only the timestamps of the events are used.
 struct OptimisticMessage {
   bool withdrawn = false;
   std::string_view topic;
@@ -138,13 +140,16 @@ constexpr bool is_final(Refusal why) {
 }
 struct Refused {
   std::string_view topic;
-  Hlc submitted{};  // the rejected event, or the submission's first; 0: a FetchRequest
+  // The timestamp of the rejected event, or of the first event if the whole submission is rejected.
+  // 0 if a FetchRequest is rejected.
+  Hlc submitted{};
   Refusal why{};
   std::string_view sequencer;  // the member to try instead; empty: unknown
 };
 
-// A FetchRequest for this id returns no events, but the sequencer's clock in `after` and `until`. A
-// member uses it to convert its join time for a new topic, because its own clock may be wrong.
+// A FetchRequest with this id asks for the sequencer's clock instead of events. The response has
+// the clock in `after` and `until`. A member uses it to convert its join time to the sequencer's
+// clock when it starts a new topic, because its own clock may be wrong.
 inline constexpr Hlc clock_request_hlc{UINT64_MAX};
 // Requests the events after an id.
 struct FetchRequest {
@@ -171,8 +176,8 @@ struct Heads {
   Items<TopicHead> heads;
 };
 
-// Asks for the failed sequencers of these topics (in tag format), which a new member cannot learn
-// of through gossip.
+// Asks a peer for the failed sequencers of these topics, because a new member cannot learn of them
+// through gossip. `topics` has the format of a sequencer's tag value.
 struct FailedSequencersRequest {
   std::string_view topics;
 };
@@ -208,8 +213,8 @@ bool put(const Item& item, Writer& out) {
   return false;
 }
 // Writes the response to a HeadsRequest, given the local heads (HoldbackQueue::heads). Includes as
-// many topics in which this member is ahead as fit: the newest, then the named ones, then the rest
-// by age.
+// many topics in which this member is ahead as fit. The topic with the highest id comes first, then
+// the topics that the request names, then the others, each group newest first.
 void put_heads(const HeadsRequest& request, std::span<const std::pair<std::string, Hlc>> positions,
                Writer& out);
 // Pads a request to the size of the largest response that it should allow.

@@ -65,8 +65,9 @@ class OptimisticDelivery {
   void withdraw(Instant now, std::string_view topic, Hlc hlc);
   // `clock`: microseconds since 1970.
   void take(Instant now, Hlc clock, const OptimisticMessage& message, Bytes raw);
-  // Call on final delivery. Returns whether the event was tentative. `ordered` means that it was
-  // sequenced, so no earlier submission of its sender will follow.
+  // Call when the hold-back queue delivers an event. Returns whether the event was tentative.
+  // `ordered` means that the event was sequenced. Its sender's earlier tentative events in the
+  // topic then become void, because they can no longer be sequenced.
   bool settle(std::string_view topic, std::string_view sender, Hlc hlc, bool ordered = true);
 
   void poll(Instant now);

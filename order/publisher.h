@@ -43,8 +43,8 @@ class Publisher {
   class Delegate {
    public:
     virtual ~Delegate() = default;
-    // Returns the topic's sequencer, or empty if none is known. `attempt` increases with each
-    // unresponsive sequencer, so that another can be returned.
+    // Returns the topic's sequencer, or empty if none is known. `attempt` increases each time a
+    // sequencer does not respond or cannot serve, so that the delegate can return another one.
     virtual std::string_view sequencer_of(std::string_view topic, std::uint32_t attempt) = 0;
     // The delegate must gossip the event. The views are valid only during the call.
     virtual void on_sequenced(std::uint64_t token, const StampedEvent& event) = 0;
@@ -92,7 +92,7 @@ class Publisher {
     Instant next_send = Instant::min();
     Instant next_deadline = Instant::max();  // not later than the first deadline
     Hlc in_flight{};                         // the last event of the datagram in flight
-    std::uint32_t unanswered = 0;            // consecutive datagrams
+    std::uint32_t unanswered = 0;            // consecutive datagrams without a response
     std::uint32_t attempt = 0;
     std::uint32_t redirections = 0;  // since the last sequenced event
     std::string redirected;          // the sequencer named in a redirect

@@ -51,9 +51,10 @@ class Draft {
  public:
   explicit Draft(const Archive& archive) : archive_(&archive), last_(archive.last()) {}
 
-  // Whether to sequence an event. Duplicates and events overtaken by later ones of their sender are
-  // not. A timestamp far behind the sender's last one is accepted, because the sender has restarted
-  // after its clock (or an impostor's) ran ahead.
+  // Whether to sequence an event. Returns false for a duplicate, and for an event that a later one
+  // of its sender has overtaken. A timestamp at least hlc_lead_max behind the sender's last one
+  // does not count as overtaken. It means that the last one came from a fast clock, before the
+  // sender restarted, or from an impostor.
   bool is_new(std::string_view topic, std::string_view sender, Hlc hlc) {
     const auto [slot, fresh] = submitted_.try_emplace({topic, sender});
     Hlc& last = slot->second;
@@ -186,7 +187,7 @@ void Sequencer::take_submission(const ReplyTo& requester, const Submission& subm
 
 Hlc Sequencer::next_hlc(Hlc last, Hlc submitted) const {
   std::uint64_t hlc = std::max(to_number(clock_), to_number(last) + 1);
-  // The id must exceed the sender's timestamp, unless the sender's clock is wrong.
+  // The id must exceed the sender's timestamp, unless that timestamp is implausibly far ahead.
   if (to_number(submitted) <= to_number(clock_) + hlc_lead_max) {
     hlc = std::max(hlc, to_number(submitted) + 1);
   }
@@ -375,7 +376,8 @@ void Sequencer::respond_to_fetch(Instant now, const ReplyTo& requester, const Fe
       events.until = (*next)->hlc;
       ++next;
     }
-    // These are all retained events. Others were evicted or sequenced by another member.
+    // Once all retained events are included, the range extends to the head. Any other events in it
+    // were evicted or were sequenced by another member.
     const bool all = next == topic.events.end();
     if (all && !behind_) events.until = std::max(events.after, topic.last);
     if (all && events.until == events.after && events.after < topic.last) return;
@@ -390,7 +392,7 @@ void Sequencer::respond_to_fetch(Instant now, const ReplyTo& requester, const Fe
   }
 }
 
-// The response is never longer than a request.
+// Needs no size check: the response is never longer than the padded request.
 void Sequencer::send_clock(Instant now, const ReplyTo& requester, Events answer) {
   const auto since_poll =
       std::max<std::int64_t>((now - polled_at_) / std::chrono::microseconds(1), 0);

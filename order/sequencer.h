@@ -76,8 +76,9 @@ class Sequencer final : private Journal::User {
 
   // Whether the topic matches this sequencer's prefixes.
   bool serves(std::string_view topic) const;
-  // `member` has sequenced the same topics and is stepping down. Polls its heads for a few seconds,
-  // and sequences nothing during the first second.
+  // Call when `member` has been sequencing the same topics and is stepping down. This sequencer
+  // then requests that member's heads for a few seconds, and sequences nothing during the first
+  // second.
   void recover_from(std::string_view member, Instant now);
   // Returns false if the message is not for a sequencer.
   bool on_direct_message(Instant now, const ReplyTo& requester, Bytes message);
@@ -86,7 +87,8 @@ class Sequencer final : private Journal::User {
   // Instant::max() if no timer is pending.
   Instant next_due() const;
 
-  // Raises this member's `heads` (HoldbackQueue::heads) to the journal's, while serving.
+  // Returns `heads` (HoldbackQueue::heads) merged with the journal's heads, keeping the higher id
+  // of each topic. Returns `heads` unchanged unless this sequencer is serving.
   std::vector<std::pair<std::string, Hlc>> with_journal(
       std::vector<std::pair<std::string, Hlc>> heads) const;
 
@@ -173,8 +175,8 @@ class Sequencer final : private Journal::User {
   };
   Competitor competitor_;
   std::map<std::string, Hlc, std::less<>> reached_;  // peers' positions in topics with events
-  // Peers are ahead of the journal: it is a stale copy, or another member has taken it over. The
-  // next append shows which.
+  // Peers have reported ids that the journal lacks. Either the journal is a stale copy, or another
+  // member has become its writer. The result of the next append shows which.
   bool behind_ = false;
 
   std::deque<Check> checks_;  // by deadline

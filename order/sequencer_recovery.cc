@@ -14,7 +14,8 @@ constexpr Duration ask_again = std::chrono::milliseconds(200);
 constexpr Duration heads_response_time = std::chrono::seconds(5);
 // How long a competing sequencer may continue before it learns of this one.
 constexpr Duration competitor_time = std::chrono::seconds(3);
-// The previous writer's events of this final period (microseconds) may never have been gossiped.
+// Events within this many microseconds of the journal's last id may never have been gossiped,
+// because the previous writer may have died first.
 constexpr std::uint64_t takeover_check = 2'000'000;
 // Such events are checked only up to this age, in microseconds.
 constexpr std::uint64_t takeover_age_max = 30'000'000;
@@ -82,7 +83,8 @@ void Sequencer::request_heads(Instant now) {
   Writer out(buffer);
   begin_heads(DirectMessageKind::heads_request, out);
   for (TopicHead head : heads) {
-    // Peers respond only where they are ahead, which reveals whether they have the last events.
+    // Understate the head. A peer responds only for topics in which it is ahead, so its response
+    // then shows whether it has the last events.
     head.last = std::min(head.last, gossiped);
     if (head.last != Hlc{} && !put(head, out)) break;
   }
@@ -99,7 +101,7 @@ void Sequencer::take_heads(const ReplyTo& requester, const Heads& heads) {
   for (const TopicHead& head : heads.heads) {
     const bool sane = to_number(head.last) <= to_number(clock_) + head_lead_max;
     if (!sane || !serves(head.topic)) continue;
-    // Must not overtake ids that are being written.
+    // Do not raise a head during an append, because it could exceed the ids in that batch.
     const bool more = !batch_ && archive_.level(head.topic, head.last);
     // A competitor's events will never be in this journal.
     behind_ |= more && competitor_.name.empty();
@@ -120,22 +122,25 @@ void Sequencer::record_reached(std::string_view name, Hlc last) {
   reached = std::max(reached, last);
 }
 
-// The previous writer may have died before its last events were gossiped. Older ones are safe.
+// Returns the id up to which events are assumed to have been gossiped. The previous writer may have
+// died before its last events were gossiped.
 Hlc Sequencer::surely_gossiped() const {
   const std::uint64_t last = to_number(archive_.last());
   if (last + takeover_age_max < to_number(clock_)) return archive_.last();
   return Hlc{last - std::min(last, takeover_check)};
 }
 
-// For events from before this member started, rely on peers' positions, because Serf peers would
-// deliver a repeated event twice. Starling peers fetch any event that they still lack.
+// Whether peers have reported an event that was sequenced before this member started. Such an event
+// is not gossiped again, because Serf peers would deliver it twice. Starling peers fetch any event
+// that they still lack.
 bool Sequencer::others_have(const SequencedEvent& event) const {
   const auto reached = reached_.find(event.topic);
   return event.hlc < started_ && reached != reached_.end() && event.hlc <= reached->second;
 }
 
-// A member that has just joined may not know any starling peer yet, so it keeps asking until the
-// gossip check is due.
+// Returns when to request heads again. A member that has just joined may not know any starling peer
+// yet. It therefore keeps asking while serving, until a peer responds or check_spread() is due for
+// the previous writer's last events.
 Instant Sequencer::next_heads_request() const {
   const bool asks = state_ == State::serving && recovered_by_.empty() && ask_next_ < recovery_ends_;
   return asks || state_ == State::recovering ? ask_next_ : Instant::max();

@@ -36,7 +36,8 @@ std::expected<Stamp, std::string> Stamper::stamp(Order order, std::string_view t
   if (order == Order::causal) {
     const ChainId own = chain_of(stamp);
     for (const Dependency& seen : holdback.frontier(topic, clock)) {
-      // Only lower timestamps can be named. A higher one comes from a clock that is far ahead.
+      // A dependency must have a lower timestamp than the event. A higher one comes from a clock
+      // that is far ahead.
       if (seen.chain == own || seen.hlc >= stamp.hlc) continue;
       if (stamp.named_count == dependencies_max) {
         return std::unexpected(

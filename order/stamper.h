@@ -1,4 +1,5 @@
-// Stamps locally published events in all orders except total order, where the sequencer does.
+// Stamper: creates the stamps of events that this member publishes. Total order is the exception:
+// there, the sequencer assigns the id and the predecessor.
 //
 // Each topic has one chain per order, starting with this process's first event. Single-threaded. At
 // `chains_max`, the longest idle chain is evicted, and its topic's next event starts a new one.
@@ -23,8 +24,8 @@ class Stamper {
   // error. The event is ordered after those that `holdback` has delivered.
   std::expected<Stamp, std::string> stamp(Order order, std::string_view topic, Hlc clock,
                                           const HoldbackQueue& holdback);
-  // Stamps an unsequenced event for FIFO fallback. It keeps its timestamp, so that it is
-  // deduplicated if it is sequenced later.
+  // Stamps a total order event that could not be sequenced and is sent in FIFO order instead. The
+  // event keeps its timestamp, so that members deduplicate it if it is sequenced later.
   Stamp unordered(std::string_view topic, Hlc hlc);
   // Rolls back the stamp of an event that was not sent. Has no effect if another event has
   // followed; receivers then wait and report a gap.

@@ -6,8 +6,8 @@
 // Any holder of a gossip key can create tokens. Clusters that do not trust all members use Ed25519
 // signatures instead, with the public key on every member; HMAC tokens are then rejected.
 //
-// A TokenKeys is single-threaded. Creating or checking a token takes under a microsecond, a
-// signature a few hundred.
+// A TokenKeys is single-threaded. Creating or checking an HMAC token takes under a microsecond. A
+// signature takes a few hundred microseconds.
 #pragma once
 
 #include <memory>
@@ -51,7 +51,8 @@ class TokenKeys {
   TokenKeys(TokenKeys&&) noexcept;
   TokenKeys& operator=(TokenKeys&&) noexcept;
 
-  // Tokens of removed keys become invalid. The sequencer creates new ones on fetch.
+  // Derives the token keys from a changed keyring. Tokens of removed keys become invalid; the
+  // sequencer creates new tokens when members fetch those events.
   void rekey(const Keyring& keyring);
   // Switches make() to signatures. Returns false if the key is invalid.
   bool sign_with(Bytes secret);

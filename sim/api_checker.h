@@ -24,9 +24,9 @@ struct ApplicationLimits {
   std::uint32_t shards = 1;
   std::uint32_t hosted_max = 1;  // maximum number of members that one engine hosts
 
-  // udp_buffer_bytes limits gossip packets, including label and encryption. A checksum and one
-  // length field may exceed it (protocol/memberlist section 4.6). Unicast user messages have only
-  // their own size limits.
+  // Derives the limits from `options`. udp_buffer_bytes limits a gossip packet, including label and
+  // encryption, but a checksum and one length field may be added to it (protocol/memberlist section
+  // 4.6). Queries and responses sent by unicast are bound only by their own size limits.
   static ApplicationLimits of(const EngineOptions& options);
 };
 
@@ -45,8 +45,8 @@ class ApiChecker {
   ApiChecker(const ApplicationLimits& limits, std::size_t nodes, Violations& violations);
 
   void on_start(NodeId node);
-  // Until the node restarts, its application drains events late, so its counts may be ahead of
-  // them.
+  // Records that the node's application drains events late. The engine's counts may then be ahead
+  // of the events, so they are not compared until the node restarts.
   void on_slow_application(NodeId node) { slow_[index_of(node)] = true; }
   void on_command(NodeId node, std::uint64_t request_id) {
     pending_[index_of(node)].insert(request_id);

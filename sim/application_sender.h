@@ -30,8 +30,9 @@ class ApplicationSender final : public order::DirectSender {
   ApplicationSender& operator=(const ApplicationSender&) = delete;
 
   bool running() const { return world_.running(node_) && world_.generation(node_) == generation_; }
-  // Schedules the callback for `when` at the latest, or for the end of a pause. The callback must
-  // schedule its next call.
+  // Schedules the `on_wake` callback for `when`, unless it is already scheduled earlier. While the
+  // process is paused, the call is postponed. The timer fires once, so the callback must set it
+  // again.
   void wake_at(Instant when);
 
   void send(std::string_view member, Bytes message) override;
@@ -46,8 +47,8 @@ class ApplicationSender final : public order::DirectSender {
   const NodeId node_;
   const std::uint32_t generation_;
   std::function<void()> on_wake_;
-  // The world cannot cancel scheduled actions. A stale action finds this value changed or
-  // destroyed.
+  // The time of the next callback. The world cannot cancel scheduled actions, so each action holds
+  // a weak pointer to this value and does nothing if the value has changed or been destroyed.
   std::shared_ptr<Instant> wake_time_ = std::make_shared<Instant>(Instant::max());
 };
 

@@ -8,14 +8,15 @@
 
 namespace starling::sim {
 
-// Minimum suspicion timeout in a cluster of any size. The node scale is at least 1, its value for
-// up to ten nodes.
+// Minimum suspicion timeout in a cluster of any size. It uses memberlist's smallest node scale, 1,
+// which applies to clusters of up to ten nodes.
 Duration suspicion_min(const SwimOptions& swim);
 // Maximum suspicion timeout: no confirmations arrive, and the node list has `nodes` entries.
 Duration suspicion_max(const SwimOptions& swim, std::size_t nodes);
 
-// Maximum further delay until a member is declared dead. Nodes that only received the suspicion
-// wait for another node's dead message, and two quorum probes may be inconclusive.
+// Maximum delay between the suspicion timeout and the declaration of death. A node that only
+// received the suspicion by gossip first waits for another node's dead message. The bound also
+// allows for two inconclusive quorum probes.
 Duration declaration_delay_max(const SwimOptions& swim);
 
 // Time until gossip has reached all nodes or stopped. Each node sends an update at most
@@ -38,8 +39,8 @@ Duration detection(const SwimOptions& swim, std::size_t nodes);
 // of an uninformed node almost certainly reaches an informed one. Allows for four push/pulls.
 Duration delivery(const SwimOptions& swim, std::size_t nodes);
 
-// Time for which a member that sent a leave intent, but stayed or rejoined, is shown as leaving:
-// twice the longest leave, plus one reap interval.
+// Maximum time for which peers show a member as leaving if it sent a leave intent but then stayed
+// or rejoined: twice the longest duration of a leave, plus one reap interval.
 Duration stale_leaving_max(const SerfOptions& serf);
 
 // Time until a member that restarted at another address is accepted. Each node must detect the

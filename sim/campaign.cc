@@ -149,7 +149,8 @@ class Run {
     if (world_.report()[Count::moves] + world_.report()[Count::hosted_members_admitted] > 0) {
       result_.convergence_bound += moved(swim(), members());
     }
-    // Groups that moves have isolated must first find each other.
+    // Address changes can split the cluster into groups that know only each other's old addresses.
+    // Allow time for the partition check to reconnect them.
     if (world_.report()[Count::moves] > 0) {
       result_.convergence_bound += world_.options().partition_check_interval;
     }
@@ -211,8 +212,8 @@ class Run {
     }
   }
 
-  // Only gossip carries queries, and nothing repairs its misses. But the reply of every node that
-  // receives the query must arrive.
+  // Queries spread only by gossip, without repair, so some nodes may miss one. But every node that
+  // receives the query must get its reply through to the sender.
   void check_query() {
     const LatencyModel& latency = world_.options().latency;
     const Duration one_way = latency.floor_max + latency.jitter_max;
@@ -251,7 +252,7 @@ class Run {
 
   void check_leave() {
     const NodeId node = pick_node();
-    // they leave with their node
+    // Hosted members leave together with their node.
     const std::vector<NodeId> hosted_members = hosted_members_of(node);
     if (!world_.leave(node)) return fail(Rule::over_bound, "command ring full: leave");
     const Duration bound = 2 * world_.options().serf.broadcast_timeout +

@@ -49,8 +49,8 @@ class CausalOrderWorkload::Delegate : public order::HoldbackQueue::Reader {
       fault(Rule::out_of_order, found->name + " delivered after a later event");
     last = found->hlc;
     for (const std::size_t earlier : found->seen) {
-      // A gap is reported for the chain that waited, regardless of which sender's event was
-      // missing.
+      // A gap names the chain that was waiting, which may not be the chain of the missing event. So
+      // any gap that ends after the missing event excuses its absence.
       if (!misses(earlier) || workload_.sent_[earlier].hlc < last_gap_end_) continue;
       fault(Rule::out_of_order, found->name + " delivered before " + workload_.sent_[earlier].name);
     }

@@ -6,7 +6,7 @@
 namespace starling::sim {
 
 QuerySpec query_of(const Fault& fault, std::uint32_t number) {
-  // Each choice uses different digits of the same random number.
+  // Each choice below is derived from different digits of the fault's random `amount`.
   const auto digit = [&](unsigned step, unsigned below) {
     return static_cast<unsigned>(fault.amount * step * below) % below;
   };
@@ -42,7 +42,8 @@ StopRule pick_stop_rule(Random random) {
 }
 
 namespace {
-// Returns a random number below 1000, for a kind of fault that does not use `amount` otherwise.
+// Derives a number below 1000 from the random `amount`. Only for kinds of fault in which `amount`
+// has no other meaning.
 std::uint64_t choice_of(const Fault& fault) {
   return static_cast<std::uint64_t>(fault.amount * 1000);
 }

@@ -1,9 +1,9 @@
 // The fault plan of a run: when each fault and user operation begins and ends.
 //
-// The whole plan is generated from the seed before the run. Some kinds are disabled (swarm
-// testing), because a run with every fault at once rarely gets far enough to expose subtle defects.
-// Random numbers are consumed for disabled kinds too, so disabling a kind to reduce a failure
-// preserves the schedule of the others. Value types; single-threaded.
+// The whole plan is generated from the seed before the run. The seed also disables some kinds of
+// fault (swarm testing), because a run with every fault at once rarely gets far enough to expose
+// subtle defects. Disabled kinds still consume their random numbers, so disabling one to simplify a
+// failing run does not change the schedule of the others. Value types; single-threaded.
 #pragma once
 
 #include <bitset>
@@ -32,7 +32,7 @@ enum class FaultKind : std::uint8_t {
   stall,             // messages to and from `node` wait while its timers run, as in Lifeguard
   slow_streams,      // `amount`: bytes per second per stream
   stream_loss,       // `amount`: probability per chunk
-  leave,             // `node` leaves gracefully and restarts at the end
+  leave,             // `node` leaves gracefully and restarts when the fault ends
   set_meta,          // `node` changes its metadata; no end
   user_event,        // `node` sends a user event; no end
   force_leave,       // `node` force-leaves `other`, even if that is alive; no end

@@ -1,5 +1,6 @@
-// Builds datagrams that only a broken or hostile member would send, in the cluster's envelope. A
-// Forger copies the keyring at construction, so create a new one for each use.
+// Forger: builds datagrams that only a broken or hostile member would send, using the cluster's
+// label, compression and encryption. It copies the keyring at construction, so create a new Forger
+// for each use.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,8 @@ class Forger {
   // `options` may be those of any engine in the cluster.
   explicit Forger(const EngineOptions& options);
 
-  // Returns an alive message that puts `name` at `endpoint`, with the lowest incarnation.
+  // Returns an alive message, with the lowest incarnation, which claims that member `name` has the
+  // address `endpoint`.
   Bytes claim(std::string_view name, const Endpoint& endpoint);
   // Returns a message that every node must reject without changing its tables. The argument selects
   // which one.

@@ -43,7 +43,7 @@ class KeyRotation {
   };
   struct PendingSteps {
     std::deque<Step> steps;
-    std::uint64_t request_id = 0;  // request id of the first step
+    std::uint64_t request_id = 0;  // request id of the command for steps.front()
   };
   void send_to_all(Change change, const AesKey& key);
   void send_step(NodeId node);

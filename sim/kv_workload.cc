@@ -10,7 +10,8 @@ namespace starling::sim {
 namespace {
 constexpr int kv_writes_per_run = 12;
 constexpr std::uint64_t kv_key_count = 4;  // few keys, so that writes conflict
-// An empty replica syncs twice a minute and may pick another empty one, so allow several rounds.
+// An empty replica syncs only twice a minute, and its random peer may be empty too. The timeout
+// therefore allows for several attempts.
 constexpr Duration kv_convergence_timeout = std::chrono::minutes(3);
 constexpr Duration kv_check_interval = std::chrono::milliseconds(500);
 }  // namespace

@@ -34,7 +34,8 @@ class Machine {
   bool paused() const { return paused_ > 0; }
   void start(const EngineOptions& options, Instant now);
   void stop();
-  // Suspend and resume the process. Calls nest. Return true if the state changed.
+  // pause() suspends the process and resume() continues it. Calls nest. Both return true if the
+  // state changed.
   bool pause();
   bool resume();
   // A stall holds back incoming and outgoing datagrams while the timers keep running. Calls nest.

@@ -10,7 +10,7 @@
 namespace starling::sim {
 namespace {
 
-// The current seed, which on_abort() prints if a CHECK aborts the process.
+// If a CHECK aborts the process, on_abort() prints `current_seed` once.
 volatile std::sig_atomic_t aborted = 0;
 std::uint64_t current_seed = 0;
 
@@ -76,7 +76,8 @@ int run_campaign(const CommandLine& line) {
   for (const Count count : missing) {
     std::printf("never seen: %s\n", std::string(to_text(count)).c_str());
   }
-  // Without faults gossip misses few nodes, like Serf's with the same number of transmissions.
+  // Without faults, gossip should miss only a few nodes, as Serf does with the same number of
+  // transmissions.
   const bool low_reach = total.query_reach() < query_reach_min;
   if (low_reach) std::printf("queries reached only %.3f of the nodes\n", total.query_reach());
   return line.demand_all && (low_reach || !missing.empty()) ? 1 : 0;

@@ -55,7 +55,8 @@ class MemoryJournal {
     }
 
     bool appending() const { return pending_.has_value(); }
-    // Completes the pending append with `result`. `written` stores the batch despite a failure.
+    // Completes the pending append with `result`. If `written` is true, the batch is stored even
+    // though `result` reports a failure.
     void finish(Result result, bool written = false) {
       CHECK(pending_.has_value());
       if (shared_->writer_ != this) {
@@ -90,7 +91,8 @@ class MemoryJournal {
   bool has_writer() const { return writer_ != nullptr; }
   // Sets how many batches are retained. Batches that are still needed are kept beyond that.
   void set_kept(std::size_t batches) { kept_ = batches; }
-  // Simulates restoring an old backup that has only the first `batches`. There must be no writer.
+  // Simulates restoring an old backup: keeps only the oldest `batches` batches. There must be no
+  // writer.
   void restore(std::size_t batches) {
     CHECK(writer_ == nullptr && batches <= batches_.size());
     batches_.erase(batches_.begin() + static_cast<std::ptrdiff_t>(batches), batches_.end());

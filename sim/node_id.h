@@ -25,7 +25,8 @@ inline std::string name_of(NodeId node) {
   std::string digits = std::to_string(index_of(node));
   return "n" + std::string(digits.size() < 3 ? 3 - digits.size() : 0, '0') + digits;
 }
-// Returns 10.home.high.low:7946, where `home` is the number of moves; see Links::move.
+// Returns the address 10.<home>.<high byte of id>.<low byte of id>:7946. `home` is the number of
+// times that the node has changed its address; see Links::move.
 inline Endpoint endpoint_of(NodeId node, std::uint8_t home = 0) {
   const auto number = static_cast<std::uint16_t>(node);
   return {IpAddress::v4(10, home, static_cast<std::uint8_t>(number >> 8),

@@ -173,7 +173,7 @@ class OrderChecker::TopicCheck {
   void completeness(const std::string& name, const std::vector<Delivery>& all, std::uint32_t resets,
                     std::optional<std::uint64_t> since) {
     std::set<std::uint64_t> has;
-    std::map<std::uint64_t, std::uint64_t> gaps;  // the greatest `before` by `after`
+    std::map<std::uint64_t, std::uint64_t> gaps;  // maps a gap's `after` to its greatest `before`
     for (const Delivery& delivered : all) {
       if (delivered.resets != resets) continue;
       if (delivered.after) {

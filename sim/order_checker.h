@@ -55,9 +55,9 @@ class OrderChecker {
   void published(OrderedCall call);
   void ordered(const OrderedDelivery& delivery);
   void gap(const OrderedGap& gap);
-  // Requires the member to deliver everything published from `since_us` on, by the clock of the
-  // calls. Members not registered here may start late or stop early. A second call records a
-  // restart without saved state.
+  // Records that the member has been running since `since_us`, on the clock of OrderedCall. It must
+  // deliver every event published from then on. A member without such a record may start late or
+  // stop early. A second call for the same member records a restart without saved state.
   void running_since(const std::string& member, std::uint64_t since_us);
   // Records a restart with saved state. The member's most recent deliveries may be repeated.
   void restarted(const std::string& member) { ++members_[member].generation; }

@@ -16,8 +16,8 @@ std::string_view word(Profile profile) {
   return profile == Profile::lan ? "lan" : profile == Profile::wan ? "wan" : "local";
 }
 
-// Applies `cause` to each subject and records when each other node notices. `noticed` returns the
-// name of the member for which an event reports the change, or an empty string.
+// Applies `cause` to each subject and records when each other node notices the change. `noticed`
+// returns the subject's name if the event reports the change, and an empty string otherwise.
 std::vector<ProbeSample> measure_spread(
     World& world, const std::vector<NodeId>& subjects, const std::function<void(NodeId)>& cause,
     const std::function<std::string_view(const Event&)>& noticed) {

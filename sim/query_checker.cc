@@ -126,7 +126,8 @@ QueryChecker::Part* QueryChecker::part_of(Instant now, NodeId observer, SentQuer
 bool QueryChecker::may_have_acked(const SentQuery& sent, NodeId node) const {
   const auto part = sent.parts.find(node);
   if (part != sent.parts.end() && part->second.acked_at) return true;
-  // An engine acks its own query before it reports the query.
+  // The ack may precede its record here: an engine acks its own query before it reports the query,
+  // and a slow application drains the report late.
   if (node == sent.sender || slow_.contains(node)) return true;
   return std::ranges::any_of(hosts_[index_of(node)],
                              [&](NodeId host) { return may_have_acked(sent, host); });

@@ -47,8 +47,8 @@ class QueryChecker {
   void on_invalid_response(std::uint64_t request_id, const std::string& name) {
     invalid_responses_[request_id] = name;
   }
-  // Handles a completed command: a query starts now, and an invalid response must have been
-  // rejected.
+  // Handles a completed command. If it sent a query, the query starts now. If it was an invalid
+  // response, the engine must have rejected it.
   void on_command_done(Instant now, NodeId observer, const events::Done& event);
   void on_responded(Instant now, NodeId node, const std::string& name, const std::string& payload);
   void on_acknowledged(Instant now, NodeId node, const std::string& name);
@@ -69,8 +69,8 @@ class QueryChecker {
   // Checks a finished query of the fault-free phase. Every reply sent at least `before_the_end`
   // before the query ended must have arrived.
   void expect_replies(Instant now, const std::string& name, Duration before_the_end);
-  // Counts the queries of the node's current process that are still open `late` after their
-  // timeout.
+  // Counts the queries of the node's current process that are still open although their timeout
+  // expired more than `late` ago.
   std::size_t unfinished(Instant now, NodeId node, Duration late) const;
 
  private:

@@ -6,8 +6,8 @@ namespace starling::sim {
 
 namespace {
 
-// Response sizes in bytes. Every engine rejects the long ones: some exceed the limit only after
-// encoding, others already as payloads.
+// Response sizes in bytes. Every engine rejects a long response: at `long_response` bytes it
+// exceeds the size limit once encoded, and at twice that size the payload alone exceeds it.
 constexpr std::size_t short_response_max = 300;
 constexpr std::size_t long_response = 1000;
 // The tag that QuerySpec::tagged filters on. The application compares it with the node's name.

@@ -1,8 +1,8 @@
-// A workload that sends queries and plays the applications that respond to them.
+// A workload that sends queries and simulates the applications that respond to them.
 //
 // An application evaluates the tag filters, then responds like a handler script: at once or late,
-// sometimes twice or with an oversized payload. QueryChecker checks the results. The workload takes
-// over the world's event hook. Owned by a campaign; single-threaded.
+// sometimes twice or with an oversized payload. QueryChecker checks the results. The workload
+// replaces the world's event hook. Owned by a campaign; single-threaded.
 #pragma once
 
 #include "sim/world.h"

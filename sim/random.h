@@ -35,8 +35,8 @@ class Random {
     return Random(mix(hash ^ mix(number + 1)));
   }
 
-  // Returns 0 to bound - 1. The bias of the multiplication is below 2^-32 for every bound used
-  // here.
+  // Returns a number from 0 to bound - 1. The probability of each result differs from uniform by
+  // less than 2^-32.
   std::uint64_t below(std::uint64_t bound) {
     CHECK(bound > 0 && bound <= 0xffff'ffffULL);
     return ((next() >> 32) * bound) >> 32;

@@ -104,8 +104,10 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
   if (!sent_.contains({name, payload})) {
     violations_.add(Rule::unexpected_event, now, observer, name);
   }
-  // An event may be delivered again, flagged as repeated, with the stamp that it lacked. It may
-  // also be delivered with another stamp if the key for its token has changed.
+  // Two kinds of repeated delivery are allowed. An event that first arrived without its stamp may
+  // be delivered again with the stamp, flagged as `repeated`. An event may also be delivered again
+  // with a different stamp, because the stamp's authentication token changes with the encryption
+  // key.
   std::set<std::string>& stamps = delivered_[index_of(observer)][{name, payload, event.time}];
   if (event.repeated) stamps.erase("");
   const bool is_new = stamps.emplace(as_text(event.stamp)).second;

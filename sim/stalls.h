@@ -34,7 +34,8 @@ struct StallReports {
 
 StallReports run_stalls(const StallOptions& options);
 
-// Returns the experiment's 80 combinations of member count, stall time and time between stalls.
+// Returns the experiment's 80 combinations of the number of stalled members, the stall time and the
+// time between stalls.
 std::vector<StallOptions> stall_grid(const StallOptions& common);
 
 }  // namespace starling::sim

@@ -45,7 +45,7 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
     Side& self = connections_.at(number).sides[side];
     switch (op.kind) {
       case StreamOp::Kind::connect:
-      case StreamOp::Kind::keep:  // the model has no limit on kept streams
+      case StreamOp::Kind::keep:  // the model does not limit how many streams stay open
         break;
       case StreamOp::Kind::write:
         CHECK(!self.writing && !self.finishing);  // one write at a time per stream

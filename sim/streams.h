@@ -1,10 +1,10 @@
 // An in-memory model of TCP: connect, accept, refuse, ordered chunks, windows, slow links, resets.
 //
 // The world submits the shards' operations and pops events, with the semantics of
-// core/api/streams.h. The model plays the kernel: it retransmits a chunk that meets a closed link,
+// core/api/streams.h. The model acts as the kernel: it retransmits a chunk if the link is closed,
 // answers data for an exited process with a reset, and keeps the window of a paused process closed.
-// Like a transport, it reads the bytes of a write from the shard's memory until `written` is due.
-// The window and the shards' session limits bound its memory.
+// Like a transport, it reads the bytes of a write from the shard's memory, so they must stay valid
+// until the `written` event. The window and the shards' session limits bound its memory.
 //
 // Owned by the world; single-threaded.
 #pragma once

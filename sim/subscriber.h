@@ -19,8 +19,8 @@ namespace starling::sim {
 
 class Subscriber final : private order::HoldbackQueue::Reader {
  public:
-  // `hasty` injects a bug: events that a fetch response omits count as lost, even if earlier
-  // responses are missing.
+  // `hasty` injects a bug for tests of the checker: the subscriber treats the events that a fetch
+  // response omits as lost, even if they belong to an earlier response that has not arrived.
   Subscriber(std::string name, order::TokenKeys& keys, OrderChecker& checker, bool hasty = false)
       : name_(std::move(name)), keys_(&keys), checker_(&checker), hasty_(hasty) {}
 

@@ -75,7 +75,7 @@ void SwimChecker::on_trace(Instant now, NodeId observer, NodeId subject,
     case TraceKind::suspect_timed_out:
       return on_timeout(now, observer, subject);
     case TraceKind::quorum_result:
-      // The suspicion restarts.
+      // If the voters reached the member, the suspicion timer restarts.
       if (event.text == to_text(QuorumResult::alive)) view(observer, subject).changed = now;
       return;
     case TraceKind::heartbeat_failed:

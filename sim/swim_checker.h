@@ -29,7 +29,8 @@ class SwimChecker {
   void on_start(NodeId node);              // resets the node's views and incarnation
   void on_leave(NodeId node);              // allows the node to be reported as left from now on
   void on_late(Instant now, NodeId node);  // a pause ended, so its timers fire late
-  // `node` starts to host the member and may not know its previous incarnation.
+  // Records that `node` starts to host the member. The node may not know the member's previous
+  // incarnation, so its last refutation is reset.
   void on_hosted(NodeId hosted_member, NodeId node) {
     last_refutation(node, hosted_member) = Incarnation{};
   }
@@ -85,8 +86,9 @@ class SwimChecker {
   std::set<std::string> untraced_;  // nodes whose death declarations may have gone untraced
   // Deaths that a node declared from its own suspicion, as (accuser, member, incarnation).
   std::set<std::tuple<std::string, NodeId, Incarnation>> declared_;
-  // Deaths that a node has accepted, as (node, member, incarnation). The node sends them under its
-  // own name to peers that missed them, and may have seen a refutation by the time they arrive.
+  // Deaths that a node has accepted, as (node, member, incarnation). The node may forward such a
+  // death, with itself as the accuser, to peers that missed it. The entry is kept after a
+  // refutation, because the forwarded message may still be in flight.
   std::set<std::tuple<std::string, NodeId, Incarnation>> held_dead_;
 };
 

@@ -18,7 +18,8 @@ namespace {
 constexpr int total_events_per_run = 16;
 constexpr std::string_view total_topic = "ledger";
 constexpr Duration total_timeout = std::chrono::seconds(5);
-// An agent's delays before it opens its journal: without peers, and after it finds the first peer.
+// An agent opens its journal after the first delay if it has no peers, or after the second delay
+// once it finds its first peer.
 constexpr Duration sequencer_isolated_start_delay = std::chrono::seconds(2);
 constexpr Duration sequencer_peers_settle_time = std::chrono::milliseconds(500);
 // A slow disk, so that a process sometimes exits during an append.
@@ -331,7 +332,8 @@ bool TotalOrderWorkload::wait_for_all() {
 
 void TotalOrderWorkload::expect_all() {
   if (starlings_.empty()) return;
-  // Check before the last event too, because that event would reveal missing ones to every member.
+  // Check once before publishing the final event. That event would make every member notice and
+  // fetch the events that it lacks, which could hide a defect.
   if (wait_for_all()) {
     const NodeId node = starlings_[random_.below(starlings_.size())];
     const std::size_t number = calls_.size();

@@ -38,13 +38,14 @@ enum class Rule : std::uint8_t {
   total_order_broken,   // a violation found by order_checker.h
   never_sequenced,      // the sequencer did not acknowledge an event after the faults
   replicas_differ,      // KV replicas differ after the faults
-  write_lost,           // a replica lacks a write known to a running process, and any later one
-  unexpected_entry,     // a KV entry that was never written
-  unexpected_query,     // a query that was never sent, or does not target the reporting node
-  query_twice,          // a query delivered a second time to one process
-  query_lost,           // a query in the fault-free phase reached only its sender
-  query_end,            // a query ended early or never, or accepted a late reply
-  unexpected_reply,     // an ack or response that was never sent, or not to this process
+  // a replica has neither a write that a running process has seen nor a later one to the same key
+  write_lost,
+  unexpected_entry,           // a KV entry that was never written
+  unexpected_query,           // a query that was never sent, or does not target the reporting node
+  query_twice,                // a query delivered a second time to one process
+  query_lost,                 // a query in the fault-free phase reached only its sender
+  query_end,                  // a query ended early or never, or accepted a late reply
+  unexpected_reply,           // an ack or response that was never sent, or not to this process
   invalid_response_accepted,  // an engine accepted a late, duplicate or oversized response
   reply_twice,                // a second ack or response from one member to one query
   reply_lost,                 // an ack or response in the fault-free phase never arrived
@@ -53,7 +54,8 @@ enum class Rule : std::uint8_t {
   clock_decreased,            // a Lamport clock went backward
   over_bound,                 // a queue or table beyond its limit
   counts_disagree,            // the engine's counts differ from those that its events imply
-  reports_lost,  // traces lost or member events deferred although the application drains
+  // traces were lost or member events deferred, although the application was not slow
+  reports_lost,
   packet_too_large,
   never_idle,  // a shard keeps requesting polls at the same instant
   not_converged,

@@ -180,9 +180,9 @@ void World::forge(NodeId from, NodeId to, Bytes bytes) {
 }
 
 void World::claim(NodeId node, NodeId to, NodeId subject) {
-  // By the protocol, a node that does not know the member would accept the forged address. The
-  // receiver must therefore know the member as alive when it reads the message: its reported rows
-  // must be current, and the message must not wait.
+  // The protocol accepts any address for an unknown member, so send the forgery only if the
+  // receiver will know the member as alive when it reads the message. This requires that the
+  // checker's copy of its table is current and that it reads the message at once.
   const Machine& reader = *machines_[index_of(to)];
   if (!reader.running() || reader.paused() || reader.stalled() || reader.application_slow()) return;
   if (checkers_.serf().row(to, subject).status != MemberStatus::alive) return;
@@ -331,9 +331,9 @@ bool World::isolated(NodeId node) const {
          serf.rows(node, MemberStatus::leaving) == 0;
 }
 
-// Nodes that moved may form their own cluster while the others try their old addresses. So each
-// node periodically joins a contact at whose address it knows no live member, as agents do
-// (agent/cluster/auto_rejoin.h).
+// Detects a split cluster. Nodes that changed address may form their own cluster while the other
+// nodes keep trying the old addresses. So each node periodically joins a contact at whose address
+// it knows no live member, as agents do (agent/cluster/auto_rejoin.h).
 void World::check_partition(NodeId node, std::uint32_t node_generation) {
   NodeRecord& of = records_[index_of(node)];
   if (!running(node) || of.number != node_generation) return;

@@ -43,7 +43,8 @@ struct WorldOptions {
   // Starts a restarted node with the incarnation from its previous process's last stats, like an
   // agent with a snapshot.
   bool remember_incarnations = false;
-  // A node joins through one of the first `contacts` nodes, trying each until one responds.
+  // A node joins through a contact, which is one of the first `contacts` nodes. It tries them in
+  // sequence until one responds.
   std::size_t contacts = 3;
   Duration join_retry_delay = std::chrono::seconds(1);
   Duration isolated_timeout = std::chrono::seconds(30);
@@ -105,8 +106,8 @@ class World : private MachineOutput {
   bool command(NodeId node, const commands::Any& what);  // see last_request_id()
   std::uint64_t last_request_id() const { return request_ids_; }
 
-  // Forged messages from `node` to `to`: an alive message with a wrong address for the given
-  // member, or an invalid message that must be rejected. See Forger.
+  // Send a forged message from `node` to `to`. claim() sends an alive message with a wrong address
+  // for `subject`. send_invalid_message() sends a message that must be rejected. See Forger.
   void claim(NodeId node, NodeId to, NodeId subject);
   void send_invalid_message(NodeId node, NodeId to, std::uint64_t choice);
 

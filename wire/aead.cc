@@ -60,8 +60,8 @@ struct Cipher::Impl {
     const bool in_place = sealed.data() == output.data();
     for (std::size_t key = 0; key < key_count; ++key) {
       if (engine.decrypt(key, nonce, associated, sealed, output.data(), tag)) return true;
-      // GCM XORs the data with a key stream. Encrypting the garbage with the same key therefore
-      // restores the ciphertext for the next key.
+      // A failed in-place decryption has overwritten the ciphertext. GCM XORs the data with a key
+      // stream, so encrypting the result with the same key restores it for the next key.
       std::array<std::byte, gcm_tag_bytes> unused;
       if (in_place) engine.encrypt(key, nonce, {}, output, output.data(), unused);
     }

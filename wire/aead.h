@@ -37,7 +37,8 @@ class Cipher {
  public:
   enum class Engine : std::uint8_t { best, openssl, ipsec_mb };
 
-  // Only this constructor, reserve(), and rekey() beyond the reserved capacity allocate.
+  // Memory is allocated only here, in reserve(), and in a rekey() that exceeds the reserved
+  // capacity.
   explicit Cipher(const Keyring& keyring, Engine engine = Engine::best);
   ~Cipher();
   Cipher(Cipher&&) noexcept;

@@ -44,7 +44,8 @@ bool same_tag(std::span<const std::byte, gcm_tag_bytes> one,
 struct IpsecMbGcm::State {
   std::vector<Schedule> schedules;
   gcm_context_data context{};
-  // Needed only for key expansion and about 256 KB large, so it is retained only after reserve().
+  // The manager takes about 256 KB and is needed only for key expansion. It is kept only if
+  // reserve() was called, so that rekey() then does not allocate.
   Manager retained_manager;
 
   ~State() { wipe_keys(); }

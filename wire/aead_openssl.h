@@ -1,8 +1,8 @@
 // AES-GCM using OpenSSL: the reference engine, available in every build.
 //
-// One context is kept per key slot and key size. A packet therefore only sets a nonce, and a key
-// change does not allocate. GCM uses the same key schedule in both directions, so one context
-// serves both. Owned by a Cipher; not thread-safe.
+// One OpenSSL context is kept per key slot and key size. Processing a packet therefore needs no
+// setup except for the nonce, and a key change does not allocate. GCM uses the same key schedule
+// for encryption and decryption, so one context serves both. Owned by a Cipher; not thread-safe.
 #pragma once
 
 #include <array>

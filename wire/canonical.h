@@ -76,7 +76,7 @@ class CanonicalReader {
     return true;
   }
 
-  // Reads a fixraw or a raw with a 16-bit length.
+  // Reads a msgpack string in fixraw or raw16 form.
   [[gnu::always_inline]] bool blob(Bytes& value) {
     if (left() == 0) [[unlikely]]
       return false;
@@ -95,7 +95,7 @@ class CanonicalReader {
     return true;
   }
 
-  // Reads a fixint, cc, cd or ce. Fails if the encoding is wider than the field.
+  // Reads a msgpack fixint, uint8, uint16 or uint32. Fails if the encoding is wider than the field.
   template <std::size_t BytesMax, class Number>
   [[gnu::always_inline]] bool number(Number& value) {
     if (left() == 0) [[unlikely]]

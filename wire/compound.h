@@ -1,7 +1,7 @@
 // Compound datagrams (type 7): a table of 16-bit lengths followed by the messages.
 //
-// See protocol/memberlist section 4.1. Peers older than 0.2.4 misread 128 or more parts and crash
-// on an empty part, so the builder produces neither.
+// See protocol/memberlist section 4.1. memberlist versions before 0.2.4 misread 128 or more parts
+// and crash on an empty part, so the builder produces neither.
 #pragma once
 
 #include "wire/base/bytes.h"
@@ -36,9 +36,9 @@ class CompoundReader {
   bool cut_short_ = false;
 };
 
-// Packs messages into one datagram body. add() copies each part to the front of the buffer, after
-// the previous one. finish() shifts the parts to insert the length table, whose size is known only
-// then. A single part gets no compound header, and no parts yield an empty result.
+// Packs messages into one datagram body. add() copies the parts into the buffer back to back.
+// finish() shifts them to insert the length table, whose size is known only then. A single part
+// gets no compound header. Without any part, the result is empty.
 class CompoundBuilder {
  public:
   // The size of `buffer` limits the finished datagram, including the header.

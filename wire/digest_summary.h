@@ -1,11 +1,11 @@
-// The digest summary: a fingerprint of a node's member table, carried in an extra key of pings and
-// acks. Push/pull headers have the same key, as a flag.
+// The digest summary: a fingerprint of a node's member table, carried in the extra msgpack key "~"
+// of pings and acks. A push/pull header has the same key, but with a boolean value.
 //
-// Go's decoders skip unknown keys, so starling peers also use the key to recognize each other. It
-// takes 20 bytes on the wire: the key "~", then a raw that holds a version byte, the digest's root
-// and count, and a hash of the recent user events. An ack adds a 4-byte cookie. A peer that echoes
-// the cookie proves that it receives packets at its address, and may request more bytes than it
-// sends (wire/sync.h).
+// Go's decoders skip unknown keys, so starling peers also use the key to recognize each other. Key
+// and value take 20 bytes on the wire. The value is a byte string that holds a version byte, the
+// digest's root and count, and a hash of the recent user events. An ack adds a 4-byte cookie. A
+// peer that echoes the cookie proves that it receives packets at its address, and may then request
+// responses that are larger than its requests (wire/sync.h).
 #pragma once
 
 #include <optional>
@@ -22,7 +22,7 @@ constexpr std::uint32_t to_number(SyncCookie cookie) {
 }
 
 struct DigestSummary {
-  std::uint64_t root = 0;    // core/digest/digest_table.h
+  std::uint64_t root = 0;    // sum of the row hashes; see core/digest/digest_table.h
   std::uint32_t count = 0;   // rows in the digest
   std::uint32_t events = 0;  // hash of the events that push/pull would replay
   SyncCookie cookie{};       // issued to the recipient; unused in pings
@@ -34,8 +34,9 @@ inline constexpr std::size_t digest_summary_cookie_bytes = 4;
 using DigestSummaryBuffer =
     std::array<std::byte, digest_summary_bytes + digest_summary_cookie_bytes>;
 
-// As the value of the key in a ping, requests a minimal ack: no digest summary, coordinate or
-// gossip. Observers and voters only need to know that the member is reachable.
+// A special value of the "~" key in a ping. It requests a minimal ack, without digest summary,
+// coordinate or gossip. Observers and voters send it, because they only need to know that the
+// member is reachable.
 inline constexpr std::array<std::byte, 1> digest_summary_brief{};
 
 // Encodes the value of the key. Returns a view into `buffer`.

@@ -145,7 +145,8 @@ void EnvelopeDecoder::unpack_compressed(Pass& pass, Bytes body, std::size_t dept
   if (!size) {
     if (size.error().fault != WireFault::too_large) return pass.fail(size.error());
     if (space < pass.inflate_left) return pass.fail(error_of("compress", WireFault::no_space));
-    pass.inflate_left = 0;  // many decompression bombs cost no more than one
+    // Use up the budget, so that further decompression bombs in this datagram fail at once.
+    pass.inflate_left = 0;
     return pass.fail(error_of("compress", WireFault::too_large, "Buf"));
   }
   const Bytes inflated = Bytes(workspace_).subspan(used_, *size);

@@ -1,4 +1,5 @@
-// Encodes and decodes the layers around messages: label > encryption > crc > compress > compound.
+// The envelope: the layers around messages. From the outermost to the innermost, they are label,
+// encryption, CRC, compression and compound.
 //
 // See protocol/memberlist sections 1, 4 and 5. A datagram decodes to a flat list of messages.
 // Stream messages are encoded whole here and decoded incrementally in core/stream. Nothing
@@ -91,11 +92,11 @@ class EnvelopeEncoder {
   std::size_t datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy, Cipher& cipher,
                        const Nonce& nonce, MutableBytes out);
 
-  // Encodes a whole message for a stream. If compression is enabled, compresses even when the
-  // result is larger, as Go does, unless the message exceeds `compress_bytes_max`. Then encrypts it
-  // into a frame. Only the dialing side sets `with_label`. `scratch` must hold the compressed form,
-  // at most LzwEncoder::bound(). Returns the number of bytes written, or 0 if a buffer is too
-  // small.
+  // Encodes a whole message for a stream. If compression is enabled and the message is at most
+  // `compress_bytes_max` bytes, compresses it even when the result is larger, as Go does. If
+  // encryption is enabled, then encrypts it into a frame. Only the dialing side sets `with_label`.
+  // `scratch` must hold the compressed form, at most LzwEncoder::bound() bytes. Returns the number
+  // of bytes written, or 0 if a buffer is too small.
   std::size_t stream(Bytes message, bool with_label, std::size_t compress_bytes_max,
                      const EnvelopePolicy& policy, Cipher& cipher, const Nonce& nonce,
                      MutableBytes scratch, MutableBytes out);

@@ -12,16 +12,16 @@
 //        Requests these events.
 //    2 EventIdList         from u64, to u64, oldest u64, older u32, refs
 //        Lists all of the sender's events with a Lamport time in [from, to), and requests any
-//        others. `older` is the checksum of the events in [oldest, from). The sender accepts no
-//        events before `oldest`.
+//        in that range that the list lacks. `older` is the checksum of the events in
+//        [oldest, from). The sender accepts no events before `oldest`.
 //    3 EventChecksum       sum u32
 //        The checksum of the sender's recent events.
 //    4 EventChecksumReply  equal u8
 //        Whether the responder's checksum is the same.
 //    5 TraceRequest        id u64, echo u64, 15 zero bytes
 //        Requests the delivery report for an event.
-//    6 TraceResponse       id u64, echo u64, age u64, has u8, source u8, hops u8, copies u8,
-//                          ids u8, answers u8, sent u8
+//    6 TraceResponse       id u64, echo u64, age u64, received u8, source u8, hops u8,
+//                          copies u8, ids u8, served u8, sent u8
 //        Has the same length as the request, and repeats its `echo`. `age` is the time since the
 //        event arrived, in microseconds, so the clocks of the peers need not agree.
 //    7 DirectMessageFrame  echoed cookie u32, content
@@ -35,16 +35,19 @@
 //
 // An id is the 64-bit hash of an event's time, name, payload and stamp. A ref is the event's time
 // relative to `from`, u16, followed by its id. A requested event is sent as a normal user event.
-// A short id is the lower half of an id and denotes the event that its sender stores under it
-// (core/serf/event_buffer.h). If all ids in an EventIHave or EventIWant are short, each takes four
-// bytes and 128 is added to the kind. Among full ids, a short id has a zero upper half.
+//
+// A short id is the lower 32 bits of an id. A node announces it instead of the full id if it refers
+// to the same event in that node's buffer (core/serf/event_buffer.h). If all ids in an EventIHave
+// or EventIWant are short, each takes four bytes and 128 is added to the kind. Otherwise each takes
+// eight bytes, and a short id has zeros in its upper 32 bits.
+//
 // A member is identified by the hash of its name (core/base/hash.h). The response to MemberIWant is
 // an alive message.
 //
 // Anti-amplification: an event is larger than its request, so it must not be sent to a spoofed
-// address. In EventIHave, EventIdList, EventChecksum, TraceRequest and MemberIHave, the cookie is
-// issued to the recipient. EventIWant, MemberIWant, EventChecksumReply and TraceResponse echo that
-// cookie. DirectMessageFrame carries both an issued and an echoed cookie.
+// address. In EventIHave, EventIdList, EventChecksum, TraceRequest and MemberIHave, the sender
+// issues a cookie to the recipient. EventIWant, MemberIWant, EventChecksumReply and TraceResponse
+// echo it to prove their source address. DirectMessageFrame carries an issued and an echoed cookie.
 //
 // All types are values. Decoding returns views into the datagram and does not allocate.
 #pragma once
@@ -238,9 +241,9 @@ void put_member_id(const MemberId& id, Writer& out);
 
 // ---- event parts: starling's additions to a Serf user event ------------------------------------
 
-// The "~" key of a user event holds a series of parts. Each is a kind, a length (wire/varint.h) and
-// that many bytes. Serf ignores the key and forwards it; starling treats unknown parts likewise.
-// This is the maximum total size of the parts.
+// The extra msgpack key "~" of a user event holds a series of parts. Each part is a kind, a length
+// (wire/varint.h) and that many bytes. Serf ignores the key but forwards it. starling ignores and
+// forwards parts of unknown kind. This constant is the maximum total size of the parts.
 inline constexpr std::size_t event_parts_bytes_max = 1'000;
 
 enum class EventPart : std::uint8_t {  // append only

@@ -1,6 +1,6 @@
-// The encoder and the decoder count codes identically. `high` is the newest code that the other
-// side can know. The code width grows when `high` reaches a power of two. At 4095 the encoder
-// clears its dictionary.
+// The LZW encoder and decoder. Both count codes identically: `high` is the newest code that the
+// other side can know, and the code width grows when `high` reaches a power of two. When `high`
+// reaches 4095, the encoder clears its dictionary.
 #include "wire/lzw.h"
 
 #include <bit>
@@ -84,7 +84,8 @@ inline void LzwDecoder::extend(unsigned code, unsigned prefix, std::uint8_t suff
 inline bool LzwDecoder::update_dictionary(State& state, unsigned code) {
   if (code > state.high) return false;
   if (state.last != no_code) {
-    // The code that is being defined starts with the same byte as the previous code.
+    // The new entry is the previous expansion plus the first byte of `code`. If `code` is that new
+    // entry itself, its first byte is that of the previous expansion.
     extend(state.high, state.last, expansions_[code == state.high ? state.last : code].first);
   }
   state.last = code;
@@ -218,8 +219,8 @@ inline bool LzwEncoder::State::count_code() {
   return false;
 }
 
-// Flushes whole bytes to the output. Returns false if two more codes might overflow the
-// accumulator.
+// Flushes whole bytes to the output. Returns false if State::bits may still lack space for two more
+// codes.
 inline bool LzwEncoder::State::drain(MutableBytes output, std::size_t& at) {
   while (bit_count >= 8 && at < output.size()) {
     output[at++] = static_cast<std::byte>(bits & 0xff);

@@ -35,9 +35,9 @@ class LzwDecoder {
  private:
   static constexpr std::size_t codes_max = 4096;
 
-  // The bytes that a code expands to: the expansion of `before` (none if `length` <= 8), then
-  // `count` bytes of `tail`, stored in memory order. Every link except the last holds eight bytes,
-  // so long runs are copied a word at a time.
+  // The bytes that a code expands to, as a linked list: the expansion of the code `before` (none if
+  // `length` <= 8), then `count` bytes of `tail`, stored in memory order. Every link except the
+  // last holds eight bytes, so a long expansion is copied a word at a time.
   struct Expansion {
     std::uint64_t tail;
     std::uint16_t length;
@@ -98,8 +98,9 @@ class LzwEncoder {
   static constexpr unsigned slot_bits = 13;  // at most half full: 3837 codes in 8192 slots
   static constexpr unsigned codes_max = 4096;
 
-  // Each slot stores a code, and each code's entry stores its slot. The two agree only if the slot
-  // was filled since the last clear code. Clearing is therefore O(1): it only resets State::high.
+  // The dictionary is a hash table: slots_ maps a slot to a code, and entries_ maps the code back
+  // to its slot. A slot is in use only if its code is at most State::high and maps back to it.
+  // Clearing the dictionary is therefore O(1): it only resets State::high.
   struct Entry {
     std::uint32_t key;
     std::uint16_t slot;

@@ -8,8 +8,8 @@
 namespace starling {
 namespace {
 
-// Field names in Go's declaration order, which the array form of a struct uses. The switch cases
-// below are indexes into these tables.
+// Field names in Go's declaration order, which is also the field order of a struct encoded as an
+// array. The switch cases below are indexes into these tables.
 constexpr std::array<std::string_view, 6> ping_keys{"SeqNo",      "Node",       "SourceAddr",
                                                     "SourcePort", "SourceNode", "~"};
 constexpr std::array<std::string_view, 8> indirect_ping_keys{

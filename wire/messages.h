@@ -135,8 +135,8 @@ void encode(const Dead& message, Writer& out);
 void encode(const ErrorMessage& message, Writer& out);
 void encode(const Compressed& message, Writer& out);
 
-// Encodes the six numbers that Go knows. core/swim/versions.h has the decoder and the seventh
-// number.
+// Encodes the six version numbers that memberlist defines. core/swim/versions.h has the decoder,
+// and handles the seventh number that starling adds.
 inline std::array<std::byte, 6> encode_versions(const Versions& versions) {
   return {std::byte{versions.protocol_min},     std::byte{versions.protocol_max},
           std::byte{versions.protocol_current}, std::byte{versions.delegate_min},

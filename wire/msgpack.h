@@ -19,9 +19,10 @@
 //   if (!in.ok()) return std::unexpected(in.error());
 // Reading a list: for (auto n = read_array_header(in); n > 0 && in.ok(); --n) ...
 //
-// Use write_text and write_bytes for the gossip dialect, and write_str and write_bin for the RPC
-// dialect (protocol/serf section 17). All other writers, including write_key, suit both dialects.
-// The caller must write struct keys in sorted order.
+// Serf encodes strings and bytes differently in gossip and in RPC (protocol/serf section 17). Use
+// write_text and write_bytes for the gossip dialect, and write_str and write_bin for the RPC
+// dialect. All other writers, including write_key, suit both. The caller must write struct keys in
+// sorted order.
 #pragma once
 
 #include <utility>
@@ -108,8 +109,9 @@ inline std::string_view read_text(Reader& in, Scratch& scratch) {
   return as_text(detail::read_bytes_slow(in, lead, scratch));
 }
 
-// Accepts the str family, bin, nil (empty), and an array or flattened map of integers 0..255 (a nil
-// element is 0). Arrays and maps are copied into `scratch`; fails with no_space if it is full.
+// Accepts the str family, bin, nil (empty), and an array of integers 0..255 (a nil element is 0). A
+// map of such integers is read as key, value, key and so on. Arrays and maps are copied into
+// `scratch`; fails with no_space if it is full.
 inline Bytes read_bytes(Reader& in, Scratch& scratch) {
   const std::uint8_t lead = in.u8();
   if ((lead & 0xe0) == 0xa0) return in.take(lead & 0x1fU);
@@ -215,7 +217,7 @@ inline void write_nil(Writer& out) {
 inline void write_bool(Writer& out, bool value) {
   out.u8(value ? 0xc3 : 0xc2);
 }
-// Writes the shortest of fixint, cc, cd, ce and cf.
+// Writes the shortest of fixint, uint8, uint16, uint32 and uint64.
 inline void write_unsigned(Writer& out, std::uint64_t value) {
   if (value < 0x80) return out.u8(static_cast<std::uint8_t>(value));
   detail::write_unsigned_slow(out, value);
@@ -235,7 +237,7 @@ inline void write_key(Writer& out, const char (&key)[Size]) {
   out.put(as_bytes({encoded.data(), Size}));
 }
 
-// Gossip dialect: fixraw, da, db; never str8 or bin.
+// Writes a string in the gossip dialect: fixraw, raw16 or raw32; never str8 or bin.
 inline void write_text(Writer& out, std::string_view text) {
   if (text.size() < 32) {
     out.u8(static_cast<std::uint8_t>(0xa0 + text.size()));
@@ -250,7 +252,8 @@ inline void write_bytes(Writer& out, Bytes bytes) {
   write_text(out, as_text(bytes));
 }
 
-// RPC dialect: fixstr, d9, da, db and c4, c5, c6. write_bin writes the empty value as c4 00.
+// Write a string (fixstr, str8, str16, str32) or bytes (bin8, bin16, bin32) in the RPC dialect.
+// write_bin writes empty bytes as a bin8 of length 0, not as nil.
 void write_str(Writer& out, std::string_view text);
 void write_bin(Writer& out, Bytes bytes);
 

@@ -60,7 +60,7 @@ concept PushPullSink = requires(Sink sink, const PushPullHeader& header, const N
   { sink.on_user_state(part) } -> std::same_as<bool>;  // the next chunk, in order
 };
 
-// Maximum number of nodes that the reader decodes ahead.
+// Maximum number of nodes that the reader decodes in one batch before it delivers them.
 inline constexpr std::size_t nodes_ahead_max = 16;
 
 // Reads the bytes after type byte 6. If the sink has expect_nodes(std::span<const NodeState>), the

@@ -4,7 +4,7 @@
 namespace starling {
 namespace {
 
-// Field names in Go's declaration order, which the array form of a struct uses.
+// Field names in Go's declaration order, which is also their order in a struct encoded as an array.
 constexpr std::array<std::string_view, 11> member_keys{
     "Name",        "Addr",        "Port",        "Tags",        "Status",     "ProtocolMin",
     "ProtocolMax", "ProtocolCur", "DelegateMin", "DelegateMax", "DelegateCur"};
@@ -113,7 +113,8 @@ void encode(const KeyRequest& message, Writer& out) {
   out.u8(static_cast<std::uint8_t>(SerfType::key_request));
   msgpack::write_map_header(out, key_request_keys.size());
   msgpack::write_key(out, "Key");
-  msgpack::write_text(out, as_text(message.key));  // an empty key is a0, not nil
+  // write_text, because Go encodes an empty key as an empty string, not as nil.
+  msgpack::write_text(out, as_text(message.key));
 }
 
 Decoded<KeyResponse> decode_key_response(Bytes body) {

@@ -5,7 +5,7 @@
 namespace starling {
 namespace {
 
-// Field names in Go's declaration order, which the array form of a struct uses.
+// Field names in Go's declaration order, which is also their order in a struct encoded as an array.
 constexpr std::array<std::string_view, 3> leave_keys{"LTime", "Node", "Prune"};
 constexpr std::array<std::string_view, 2> join_keys{"LTime", "Node"};
 constexpr std::array<std::string_view, 5> event_keys{"LTime", "Name", "Payload", "CC", "~"};

@@ -4,7 +4,7 @@
 namespace starling {
 namespace {
 
-// Field names in Go's declaration order, which the array form of a struct uses.
+// Field names in Go's declaration order, which is also their order in a struct encoded as an array.
 constexpr std::array<std::string_view, 11> query_keys{
     "LTime", "ID",          "Addr",    "Port", "SourceNode", "Filters",
     "Flags", "RelayFactor", "Timeout", "Name", "Payload"};

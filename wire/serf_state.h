@@ -10,7 +10,8 @@
 
 namespace starling {
 
-inline constexpr std::size_t event_slots = 512;  // ring slots in a push/pull state
+// size of Serf's event buffer: one slot per Lamport time
+inline constexpr std::size_t event_slots = 512;
 
 struct SerfClocks {
   LamportTime member{}, event{}, query{};
@@ -36,10 +37,10 @@ class SerfStateReader {
   static constexpr std::size_t time_buffer_bytes = 16;
 
   // `carry` buffers an item that spans chunks. It must be larger than time_buffer_bytes and outlive
-  // the reader. Its size minus time_buffer_bytes limits every item, split or not, so the result
-  // never depends on chunk boundaries. An oversized name is an error. An oversized event slot (all
-  // events of one Lamport time) is skipped and counted, because losing old events must not fail a
-  // join.
+  // the reader. No item may exceed carry.size() - time_buffer_bytes, even if it arrives in one
+  // chunk, so the result never depends on chunk boundaries. An oversized name is an error. An
+  // oversized event slot (all events of one Lamport time) is skipped and counted, because losing
+  // old events must not fail a join.
   explicit SerfStateReader(MutableBytes carry);
 
   enum class Progress : std::uint8_t { more, done };
@@ -118,8 +119,9 @@ class SerfStateReader {
 
   MutableBytes carry_;
   ValueScanner scanner_;
-  std::size_t held_ = 0;             // buffered bytes of a split value
-  std::size_t kept_name_bytes_ = 0;  // a status name at the front of carry_, until its time arrives
+  std::size_t held_ = 0;  // buffered bytes of a split value
+  // length of a member name kept in carry_ until its status time arrives
+  std::size_t kept_name_bytes_ = 0;
   std::uint64_t value_bytes_ = 0;
   std::array<std::byte, 5> header_{};
   std::size_t header_bytes_ = 0;

@@ -76,7 +76,8 @@ struct Stamp {
   // Causal order only: the dependencies, sorted by chain, at most one per chain.
   std::array<Dependency, dependencies_max> named{};
   std::uint8_t named_count = 0;
-  // Total order only: the sender's own timestamp, and the token that authenticates the sequencer's.
+  // Total order only: the timestamp that the sender assigned on submission, and the token that
+  // proves that the sequencer assigned `hlc` (order/token.h).
   Hlc submitted{};
   std::uint8_t key = 0;  // identifies the key that produced the token
   Bytes token;

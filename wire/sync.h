@@ -20,7 +20,8 @@
 //   7 finished               serial u8, root u64, count u32
 //
 // A coded symbol is sum u64, check u32, count u8. It is an element of a rateless IBLT (Yang, Gilad,
-// Alizadeh 2024; core/digest/rateless.h). A fold of f means that the message merges the 4096
+// Alizadeh 2024; core/digest/rateless.h). Root and count summarize the sender's whole table: the
+// sum of its row hashes, and its number of rows. A fold of f means that the message merges the 4096
 // buckets into 2^f groups. All types are values. Decoding returns views into the datagram and does
 // not allocate.
 //
@@ -104,7 +105,8 @@ class SyncSymbols {
   Bytes raw_;
 };
 
-// Opens an exchange or refines it. Carries checksums of the bucket groups from `first_bucket` on.
+// Opens an exchange, or repeats the comparison in more detail. Carries one byte of the checksum of
+// each bucket group, starting at group `first_bucket`.
 struct SyncDigest {
   std::uint64_t root = 0;
   std::uint32_t count = 0;  // rows in the digest
@@ -117,6 +119,7 @@ struct SyncDigest {
   SyncCodedSymbols coded_symbols;  // starting at index 0
 };
 
+// The response to a SyncDigest: a bitmap of the bucket groups whose checksums differ.
 struct SyncDiffering {
   std::uint64_t root = 0;
   std::uint32_t count = 0;
@@ -137,13 +140,15 @@ struct SyncCodedSymbolsRequest {
   std::uint32_t count = 0;
 };
 
-// Coded symbols of the table with this root. Symbols of different tables must not be combined.
+// Consecutive coded symbols, starting at index `first`, of the table whose digest is `root`. Coded
+// symbols with different roots must not be combined.
 struct SyncCodedSymbolsPart {
   std::uint64_t root = 0;
   std::uint32_t first = 0;
   SyncCodedSymbols coded_symbols;
 };
 
+// Requests rows by their 64-bit source symbols (core/digest/symbol.h).
 struct SyncWant {
   bool last = false;    // the sender's final message
   SyncSymbols symbols;  // at most sync_want_symbols_max
@@ -154,7 +159,7 @@ struct SyncRangeRequest {
   std::uint16_t first_bucket = 0;
   std::uint16_t buckets = 0;
   std::uint16_t page = 0;
-  std::uint64_t sum = 0;  // of the sender's rows in the range; if it matches, no rows are sent
+  std::uint64_t sum = 0;  // the sender's checksum of the range; if it matches, no rows are sent
 };
 
 struct SyncRange {
@@ -166,7 +171,7 @@ struct SyncRange {
 };
 
 struct SyncRecords {
-  // responds to a record; must not trigger a response
+  // These records respond to records from the peer, and must not trigger a further response.
   static constexpr std::uint8_t flag_reply = 1;
   static constexpr std::uint8_t flag_last = 2;  // the sender's final message
   static constexpr std::uint8_t flag_range = 4;
@@ -181,8 +186,9 @@ struct SyncRecords {
   bool of_range() const { return (flags & flag_range) != 0; }
 };
 
-// Reports the sender's current root and count, either as a request for the peer's or as a response.
-// A response repeats the request's serial; a response to a digest has serial 0.
+// Carries the root and count of the sender's current digest. The same message serves as a request
+// for the peer's values and as the response. A response repeats the request's `serial`, or has
+// serial 0 if it responds to a SyncDigest.
 struct SyncFinished {
   std::uint8_t serial = 0;
   std::uint64_t root = 0;
@@ -201,7 +207,8 @@ struct SyncMessage {
 // buckets.
 Decoded<SyncMessage> decode_sync(Bytes body);
 
-// Returns true if `message`, including its type byte, has this kind and was sent by this side.
+// Returns true if `message`, including its type byte, is a sync message of this kind and its
+// responder bit equals `from_responder`.
 bool is_sync(Bytes message, SyncKind kind, bool from_responder);
 bool is_from_responder(Bytes message);
 

@@ -19,8 +19,9 @@
 //   meta         as selected by head
 //
 // The first record is encoded against an empty name, port 0, Versions{} and an empty meta. The last
-// 32 addresses and 16 metas that were written in full have indexes, assigned round-robin. All types
-// are values. Readers and writers are stack objects and do not allocate.
+// 32 addresses and 16 metas that were written in full can be referenced by index; indexes are
+// assigned round-robin. All types are values. Readers and writers are stack objects and do not
+// allocate.
 #pragma once
 
 #include "wire/base/bytes.h"

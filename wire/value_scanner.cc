@@ -173,7 +173,8 @@ Decoded<std::size_t> ValueScanner::scan(Bytes input) {
 }
 
 Decoded<Bytes> ValueCarry::next(Bytes& chunk) {
-  // Do not scan beyond the limit, so that an error there cannot mask too_large.
+  // Scan only up to the size limit. Otherwise an invalid byte beyond it would be reported instead
+  // of too_large.
   const std::size_t space = buffer_.size() - held_;
   const auto taken = scanner_.scan(chunk.first(std::min(chunk.size(), space)));
   if (!taken) return std::unexpected(taken.error());

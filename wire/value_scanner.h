@@ -47,8 +47,9 @@ class ValueScanner {
 
 class ValueCarry {
  public:
-  // `buffer` holds a value that spans chunks and must outlive this object. Its size limits every
-  // value, split or not, so the result never depends on chunk boundaries.
+  // `buffer` holds a value that spans chunks and must outlive this object. No value may be larger
+  // than the buffer, even if it arrives in one chunk, so the result never depends on chunk
+  // boundaries.
   explicit ValueCarry(MutableBytes buffer) : buffer_(buffer) {}
 
   // Consumes the next value from `chunk`. Returns a view into `chunk` if the value is not split,

@@ -37,11 +37,13 @@ Repeats repeats_at(std::string_view text) {
           .max_count = std::min(std::max(min_count, max_count), repeats_max)};
 }
 
-// Returns an upper estimate, roughly in microseconds, of RE2's work before it knows the program
-// size. Text that merely resembles an expensive construct is also counted.
+// Returns an upper estimate of the time that RE2 needs to parse `text`, roughly in microseconds.
+// RE2 spends this time before it checks its size limit. Text that only looks like an expensive
+// construct is also counted.
 std::size_t estimate_parse_cost(std::string_view text) {
   constexpr std::size_t any = 32, unicode_class = 512, folded_range = 32, option = 8;
-  // The cost of optional repetitions is quadratic, and RE2 merges adjacent ones.
+  // Parse time grows with the square of the number of optional repetitions. They are counted over
+  // the whole text, because RE2 merges adjacent ones.
   constexpr std::size_t optional_pairs_per_work = 150;
   std::size_t optional = 0;
   const bool folds = may_fold(text);

@@ -27,8 +27,8 @@ class BoundedRegex {
 
   // Returns true if the expression matches anywhere in `text`.
   bool partial_match(std::string_view text) const;
-  // Returns the number of program instructions. A match takes at most this many steps of about 60
-  // ns per input byte, and usually one.
+  // Returns the number of program instructions. For each input byte, a match usually executes one
+  // instruction and at worst all of them. An instruction takes about 60 ns.
   std::size_t size() const;
 
  private:
@@ -40,11 +40,12 @@ class BoundedRegex {
 // The compilation budget shared by the expressions of one request.
 class RegexBudget {
  public:
-  // `instructions_max` limits the total size of all programs. It also limits the total parse time,
-  // to about that many microseconds.
+  // `instructions_max` limits the total size of all compiled programs. The same number, read as
+  // microseconds, roughly limits the total parse time.
   explicit RegexBudget(std::size_t instructions_max);
 
-  // The error is RE2's, e.g. "missing ): (web", or reports that the budget is exhausted.
+  // Compiles `text` and charges it to the budget. The error is RE2's, e.g. "missing ): (web", or
+  // reports that the budget is exhausted.
   std::expected<BoundedRegex, std::string> compile(std::string_view text);
 
  private:

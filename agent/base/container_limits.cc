@@ -62,8 +62,8 @@ void read_memory(const std::string& group, ContainerLimits& limits) {
   }
 }
 
-// Reads `group` and its ancestors up to the root. Inside a container the path may be the host's, in
-// which case only the root exists.
+// Reads the limits of the cgroup `group` and of its ancestors up to `root`. Inside a container,
+// `group` may be a path on the host, in which case only `root` exists.
 void read_upwards(const std::string& root, std::string group, ContainerLimits& limits) {
   for (std::size_t level = 0; level < levels_max; ++level) {
     read_cpu(root + group, limits);

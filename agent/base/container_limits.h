@@ -24,7 +24,8 @@ ContainerLimits container_limits(const ContainerPaths& paths = {});
 // Returns how many shards or threads to run: `cores`, capped by the CPU quota, and at least 1.
 unsigned worth_of(unsigned cores, const ContainerLimits& limits);
 
-// Returns the available bytes, the lower of host and container, or 0 if neither is known.
+// Returns the available memory in bytes: the lower of the host's and the container's value, or 0 if
+// neither is known.
 std::uint64_t memory_available();
 
 }  // namespace starling::agent

@@ -17,8 +17,8 @@ struct DeprecatedName {
   std::string_view new_name;
 };
 
-// An entry applies only to commands that define the new flag and not the old one, so
-// `decode -port` keeps its meaning.
+// An entry applies only to commands that define the new flag and not the old one. For example,
+// `decode` defines its own `-port`, which is therefore not treated as `-transport`.
 inline constexpr std::array<DeprecatedName, 7> deprecated_flags{{
     {"lanes", "shards"},
     {"pin-lanes", "pin-shards"},

@@ -11,7 +11,8 @@ void FileSaver::save(std::string content) {
   CHECK(!busy());
   thread_.join();
   content_ = std::move(content);
-  ended_.store(false, std::memory_order_relaxed);  // starting the thread publishes it
+  // starting the thread makes this store visible to it
+  ended_.store(false, std::memory_order_relaxed);
   if (auto started = io::Thread::start([this] { run(); })) {
     thread_ = std::move(*started);
   } else {

@@ -1,5 +1,5 @@
-// Rewrites a small file on a background thread, so that a slow disk does not block the caller. See
-// write_text_file for crash safety. Call from one thread only.
+// FileSaver: rewrites a small file on a background thread, so that a slow disk does not block the
+// caller. write_text_file() describes what a crash leaves behind. Call from one thread only.
 #pragma once
 
 #include <atomic>
@@ -15,8 +15,7 @@ class FileSaver {
   FileSaver(const FileSaver&) = delete;
   FileSaver& operator=(const FileSaver&) = delete;
 
-  // Returns true while a write is in progress.
-  // pairs with run()'s release
+  // Returns true while a write is in progress. The load pairs with the release store in run().
   bool busy() const { return !ended_.load(std::memory_order_acquire); }
   // Starts a write. Requires !busy().
   void save(std::string content);

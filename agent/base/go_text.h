@@ -20,8 +20,8 @@ bool is_terminal_control(char32_t code);
 // Go's %q: double quotes, backslash escapes, \x for bytes that are not UTF-8.
 std::string go_quote(std::string_view text);
 
-// Makes untrusted text safe for a terminal or a log line. Escapes control characters, format
-// characters and invalid UTF-8 as %q does, and leaves the rest unchanged.
+// Makes untrusted text safe for a terminal or a log line. Escapes control characters, Unicode
+// format characters and invalid UTF-8 as Go's %q does. Other characters are unchanged.
 std::string printable(std::string_view text);
 // Like printable(), but keeps newlines and tabs.
 std::string printable_text(std::string_view text);
@@ -33,8 +33,8 @@ std::string base64_encode(std::string_view bytes);
 // The error is Go's, e.g. "illegal base64 data at input byte 3". Line breaks are skipped.
 std::expected<std::string, std::string> base64_decode(std::string_view text);
 
-// The first character of a non-empty text: its bytes, and whether they are valid UTF-8. An invalid
-// sequence yields one byte.
+// The result of first_character(), which decodes the first UTF-8 character of a non-empty text. For
+// an invalid sequence, `valid` is false and `bytes` holds one byte.
 struct Character {
   std::string_view bytes;
   char32_t code = 0;

@@ -12,13 +12,14 @@
 
 namespace starling::agent {
 
-// "1 000 000"
+// Formats a count in groups of three digits: "1 000 000".
 std::string grouped(std::uint64_t count);
 // "512 B", "1.50 KiB", "20.0 GiB": three significant digits.
 std::string bytes_text(double bytes);
 // "3.2 ms", "53 ms", "1.23 s", "12.3 s", "2m05s", "1h02m"
 std::string time_text(Duration time);
-// Returns a bar of `width` columns with `share` (0..1) filled, in eighths of a column.
+// Returns a bar that is `width` columns wide, with the fraction `share` (0 to 1) filled. The
+// resolution is an eighth of a column.
 std::string bar(double share, std::size_t width);
 // Plots the last `width` values in eight levels, scaled from 0 to the largest value.
 std::string sparkline(std::span<const double> values, std::size_t width);

@@ -13,8 +13,9 @@ namespace starling::agent {
 
 inline constexpr std::size_t json_lines_depth_max = 4;
 
-// Paths are "key" (lowercased) at the top level, and "key[name]" or "key[0]" below it. Line numbers
-// start at 1. An object member has the line of its key.
+// Maps the path of each value to its line number, starting at 1. A path is "key" (lowercased) at
+// the top level, and "key[name]" or "key[0]" below it. For an object member, the line is that of
+// its key.
 using JsonLines = std::map<std::string, std::size_t>;
 JsonLines json_lines(std::string_view json);
 

@@ -17,7 +17,8 @@ namespace starling::agent {
 template <class Job>
 class SerialQueue {
  public:
-  // `begin` starts the job that has become current(). The job must call end(), then or later.
+  // The queue calls `begin` to start a job, which is then current(). The job must call end() when
+  // it is done, either inside `begin` or later.
   explicit SerialQueue(std::function<void(Job&)> begin) : begin_(std::move(begin)) {}
   SerialQueue(const SerialQueue&) = delete;
   SerialQueue& operator=(const SerialQueue&) = delete;

@@ -1,10 +1,13 @@
-// Reports the agent's state to systemd with sd_notify(3) datagrams, sent to NOTIFY_SOCKET.
+// ServiceManager: reports the agent's state to systemd with sd_notify(3) datagrams, sent to
+// NOTIFY_SOCKET. Does nothing if that variable is not set.
 //
 // With Type=notify, the unit counts as started once the agent is ready, and `systemctl status`
-// shows the member count. With WatchdogSec, systemd restarts an agent whose shards hang. The
-// variables stay in the environment, because systemd ignores notifications from child processes
-// unless NotifyAccess allows them. Does nothing without a socket. Never blocks: alive() repeats a
-// lost notification. Owned by the agent; control thread only.
+// shows the member count. With WatchdogSec, systemd restarts an agent whose shards hang. Child
+// processes inherit systemd's environment variables. That is harmless, because systemd ignores
+// their notifications unless NotifyAccess allows them.
+//
+// Never blocks. If alive() cannot send its notification, its next call tries again. Owned by the
+// agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -28,8 +31,8 @@ class ServiceManager {
 
   explicit ServiceManager(const Settings& settings);
 
-  // Call about once per second, and only while all shards respond. `not_ready_reason` is empty if
-  // the agent is ready.
+  // Sends readiness, status and watchdog pings as needed. Call about once per second, and only
+  // while all shards respond. `not_ready_reason` is empty if the agent is ready.
   void alive(Instant now, std::string_view not_ready_reason, const starling::Stats& stats);
   // Calls `read`, which reloads the configuration, between RELOADING=1 and READY=1.
   void reload(Instant now, const std::function<void()>& read);

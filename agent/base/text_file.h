@@ -1,4 +1,4 @@
-// Small text files: configuration, keyrings, tags.
+// Reads and writes small text files, such as configuration, keyring and tags files.
 #pragma once
 
 #include <expected>

@@ -140,7 +140,8 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
     console.err << help << "\n";
     return std::unexpected(0);
   }
-  // Parsing stopped at the invalid flag, so look for these two in the remaining arguments.
+  // Parsing stopped at the invalid flag, so search the arguments directly for -strict and
+  // -format=json, which decide how the error is printed.
   console.strict |= has_flag(flags, "strict", arguments, {"-strict", "--strict"});
   console.json |= has_flag(flags, "format", arguments, {"-format=json", "--format=json"});
   if (console.json) return std::unexpected(console.fail(positional.error().text));

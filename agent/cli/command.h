@@ -1,8 +1,8 @@
 // The Command type and the parts that all subcommands share: the console, RPC flags and help.
 //
-// protocol/serf section 18. Each subcommand has its own file, with one function that returns its
-// Command. As in Serf, output and errors go to `out`; only flag errors and requested help go to
-// `err`.
+// See docs/protocol/serf.md section 18. Each subcommand has its own file, with one function that
+// returns its Command. As in Serf, results and errors go to Console::out by default; only flag
+// errors and requested help go to Console::err.
 #pragma once
 
 #include <expected>
@@ -108,8 +108,8 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
                                                          std::span<const std::string> arguments,
                                                          std::string_view help, Console& console);
 
-// Parses the flags of a command that takes one name, which may appear anywhere among them. Returns
-// the name, or an empty string if there is none or more than one.
+// Parses the flags of a command that takes one positional argument, a name, before, between or
+// after the flags. Returns the name, or an empty string if there is none or more than one.
 std::expected<std::string, int> parse_flags_and_name(FlagSet& flags,
                                                      std::span<const std::string> arguments,
                                                      std::string_view help, Console& console);
@@ -117,8 +117,8 @@ std::expected<std::string, int> parse_flags_and_name(FlagSet& flags,
 // Connects to the agent. On failure, prints "Error connecting ..." and returns nullopt.
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console);
 
-// Prints `message`, an empty line and the help; in JSON mode, only the message. Returns exit status
-// 1.
+// Reports a usage error: prints `message`, an empty line and the help, or only the message in JSON
+// mode. Returns exit status 1.
 int refuse(std::string_view message, std::string_view help, Console& console);
 
 Command agent_command();

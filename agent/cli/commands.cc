@@ -62,7 +62,8 @@ std::vector<Command> all_commands() {
 
 int run(std::span<const std::string> arguments, Console& console) {
   const std::vector<Command> commands = all_commands();
-  // As in Serf, -h and -v apply in any position, except for kv, where they may be values.
+  // As in Serf, -h and -v apply in any position. The kv command is exempt, because it may be given
+  // "-h" or "-v" as a value to store.
   const bool has_values = !arguments.empty() && arguments.front() == "kv";
   const auto end = has_values ? arguments.begin() : std::ranges::find(arguments, "--");
   const bool help = std::any_of(arguments.begin(), end, is_help);

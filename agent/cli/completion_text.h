@@ -1,7 +1,8 @@
 // Generates shell completion scripts from the commands' help. Pure functions.
 //
-// The scripts complete commands and flags. They complete a flag's value if its hint lists the
-// choices ("text|json") or names a file or directory.
+// The scripts complete commands and flags. They also complete a flag's value if its hint (the
+// placeholder in the help) lists the choices, as "text|json" does, or stands for a file or
+// directory.
 #pragma once
 
 #include <span>

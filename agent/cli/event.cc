@@ -112,7 +112,7 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   }
 
   if (const auto error = options.format.validate()) return console.fail(*error);
-  // Validated in the client, because a Serf agent would silently ignore the field.
+  // The client validates the rule, because a Serf agent would silently ignore the gossip field.
   if (!options.gossip.empty()) {
     if (const auto rule = parse_gossip(options.gossip); !rule) return console.fail(rule.error());
   }

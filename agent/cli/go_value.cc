@@ -22,7 +22,8 @@ std::string format_bytes(Bytes bytes, std::string_view element) {
   return out + "}";
 }
 
-// The first byte determines the Go type: fixint and the signed formats are int64, the rest uint64.
+// The msgpack format byte determines the Go type: fixint and the signed formats become int64, which
+// prints in decimal; the unsigned formats become uint64, which prints in hex.
 std::string format_integer(Reader& in) {
   const auto lead = std::to_integer<std::uint8_t>(in.rest()[0]);
   const bool is_unsigned = lead >= 0xcc && lead <= 0xcf;

@@ -12,8 +12,8 @@
 namespace starling::agent::cli {
 namespace {
 
-// State of the signal handler. The single InterruptDescriptor writes it, either on the thread that
-// receives the signal or before another thread can receive one.
+// State of the signal handler. The single InterruptDescriptor initializes it before installing the
+// handler, so the handler sees it on whichever thread receives the signal.
 std::atomic<int> handler_event_fd = -1;
 std::atomic<bool> signal_received = false;
 

@@ -1,9 +1,10 @@
-// Converts SIGINT and SIGTERM into a readable file descriptor, for commands that wait for records.
+// Converts SIGINT and SIGTERM into a readable file descriptor, for commands that run until
+// interrupted.
 //
 // While an InterruptDescriptor exists, the first signal makes the descriptor readable instead of
-// terminating the program. A second signal terminates it as usual, even if the command is blocked,
-// for example on terminal output. At most one instance may exist at a time. It must be created and
-// used on the thread that runs the command.
+// terminating the program. A second signal terminates the program as usual, even if the command is
+// blocked, for example on terminal output. At most one instance may exist at a time. It must be
+// created and used on the thread that runs the command.
 #pragma once
 
 #include <chrono>

@@ -77,7 +77,8 @@ void print_kv_response_json(const KvRequest& request, const KvResponse& answer,
   print_json(console.out, {{"entries", std::move(entries)}});
 }
 
-// The text format is the kv operation that would repeat the change.
+// Prints a change as JSON, or as the kv operation that would repeat it: "set KEY VALUE" or "delete
+// KEY".
 void print_change(const KvChange& change, bool as_json, const Console& console) {
   if (as_json) {
     nlohmann::ordered_json shown = entry_json(

@@ -49,7 +49,8 @@ int MemberPrinter::fail(std::string_view error) {
   if (format_ == "json" && started_) {
     json_.finish(error);
     console_.out << "\n";
-    if (!console_.strict) return 1;  // the error is already on the error stream, in the document
+    // Without -strict, errors go to `out`, where the JSON document already contains this one.
+    if (!console_.strict) return 1;
   }
   return console_.fail(error);
 }

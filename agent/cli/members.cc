@@ -78,8 +78,8 @@ void print_differences(const MembersByName& before, const MembersByName& now, Co
   }
 }
 
-// Polls the member list every 500 ms, or pauses ten times as long as a listing took if that is
-// longer.
+// Polls the member list and prints changes. The pause between polls is 500 ms, or ten times the
+// duration of the last request if that is longer.
 int watch(RpcClient& client, const MembersFilteredRequest& filter, const MembersFlags& options,
           Console& console) {
   using Clock = std::chrono::steady_clock;

@@ -138,8 +138,8 @@ int run_query(std::span<const std::string> arguments, Console& console) {
     const auto reply = decode_as<QueryRecord>(as_bytes((*record)->body));
     if (!reply) return print_reason ? console.fail("Invalid response from the agent") : 1;
     if (reply->type == "done") break;
-    // A Serf agent closes its channels before it ends the stream. In between it may send hundreds
-    // of empty acks and responses, read from the closed channels.
+    // A Serf agent closes the query's Go channels before it sends "done". In between, it may read
+    // hundreds of zero values from them and send those as acks and responses without a sender.
     if (reply->from.empty()) continue;
     if (!json) {
       text.add(*reply);

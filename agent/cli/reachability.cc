@@ -148,7 +148,8 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
     }
     const auto reply = decode_as<QueryRecord>(as_bytes((*record)->body));
     if (!reply || reply->type == "done") break;
-    if (reply->type != "ack" || reply->from.empty()) continue;  // see query.cc on empty senders
+    // A Serf agent may send spurious acks without a sender; see query.cc.
+    if (reply->type != "ack" || reply->from.empty()) continue;
     if (options.verbose && !json)
       console.out << "\tAck from '" << printable(reply->from) << "'\n" << std::flush;
     ++result.acks;

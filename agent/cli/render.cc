@@ -26,7 +26,7 @@ constexpr Duration retry_interval = std::chrono::seconds(30);
 struct RenderFlags {
   RpcFlags rpc;
   std::string service, template_path, wait = "2s:10s";
-  std::vector<std::string> service_tags;  // empty means role
+  std::vector<std::string> service_tags;  // empty means {"role"}
   FileSwap file;
   bool once = false, allow_empty = false;
   FlagSet flags() {
@@ -159,7 +159,8 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   if (options.service_tags.empty()) options.service_tags = {"role"};
   const auto times = DebounceTimes::from(options.wait);
   if (!times) return console.fail("-wait: " + times.error());
-  // A check or reload command that does not read its input must not kill this process.
+  // Block SIGPIPE, so that a check or reload command that does not read its input cannot kill this
+  // process.
   sigset_t pipe;
   ::sigemptyset(&pipe);
   ::sigaddset(&pipe, SIGPIPE);

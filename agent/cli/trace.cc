@@ -14,8 +14,9 @@
 namespace starling::agent::cli {
 namespace {
 
-constexpr int trace_sample_max = 250;         // the engine's limit
-constexpr std::size_t unaware_shown_max = 8;  // members listed by name
+constexpr int trace_sample_max = 250;  // the engine's limit
+// maximum number of members without a record that are listed by name
+constexpr std::size_t unaware_shown_max = 8;
 
 struct TraceFlags {
   RpcFlags rpc;
@@ -122,8 +123,8 @@ class Summary {
   static std::string named(const MemberDelivery& delivery_report) {
     return delivery_report.member.empty() ? "?" : printable(delivery_report.member);
   }
-  // Time until this share of the members had received the event, measured from when it was sent or
-  // first seen.
+  // Returns the time until the fraction `share` (0 to 1) of the sampled receivers had the event. It
+  // is measured from the send, or from the first receipt if the sender was not sampled.
   std::string after(double share) const {
     const auto rank =
         static_cast<std::size_t>(std::ceil(share * static_cast<double>(ages_.size())));
@@ -134,8 +135,9 @@ class Summary {
 
   const EventTrace& trace_;
   const TracedEvent& event_;
-  const MemberDelivery* sender_ = nullptr;       // null if the sender was not sampled
-  std::vector<std::chrono::microseconds> ages_;  // of receivers, oldest first
+  const MemberDelivery* sender_ = nullptr;  // null if the sender was not sampled
+  // time since each receiver got the event, longest first
+  std::vector<std::chrono::microseconds> ages_;
   std::vector<std::string> unaware_;
   std::map<std::string, std::size_t> sources_;
   Count copies_, ids_, sent_, served_;

@@ -10,8 +10,9 @@
 namespace starling::agent {
 namespace {
 
-// Per attempt of an isolated agent: how many targets of each kind, and addresses of one name, are
-// tried. Enough for a group of agents that start simultaneously to converge in the first round.
+// In one attempt, an isolated agent tries up to this many configured targets, this many former
+// members, and this many addresses per resolved name. That is enough for agents that start
+// simultaneously to form one cluster in their first attempt.
 constexpr std::size_t tries_alone = 3;
 constexpr Duration partition_check_interval_max = std::chrono::minutes(5);
 constexpr Duration pause_per_member = std::chrono::seconds(1);
@@ -88,7 +89,8 @@ void AutoRejoin::set_pause(Instant now, Duration pause) {
   next_ = now + pause / 2 + Duration(rng_.below(pause.count() / 2 + 1));
 }
 
-// The engine tracks live members. If one fails and is reaped, remember() adds it again.
+// Removes former members that are alive again and, unless the agent is isolated, those that have
+// expired. If a removed member later fails and is reaped, remember() adds it again.
 void AutoRejoin::forget_found(Instant now) {
   std::vector<Endpoint> targets;
   for (const Remembered& each : remembered_) targets.push_back(each.target);
@@ -154,8 +156,9 @@ void AutoRejoin::dial(const Endpoint& endpoint) {
   });
 }
 
-// The result is sorted, with IPv4-mapped addresses converted to IPv4. This scans all members, which
-// takes a few milliseconds for a million; at that size it is rarely called.
+// Returns the endpoints at which no live member is known, sorted, with IPv4-mapped addresses
+// converted to IPv4. This scans all members, which takes a few milliseconds for a million; in a
+// cluster of that size it is rarely called.
 std::vector<Endpoint> AutoRejoin::without_live_members(std::vector<Endpoint> endpoints) const {
   for (Endpoint& endpoint : endpoints) endpoint = unmapped_endpoint(endpoint);
   std::ranges::sort(endpoints);

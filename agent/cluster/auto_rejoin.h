@@ -1,14 +1,15 @@
 // Auto-rejoin: finds the cluster again after isolation or a partition.
 //
-// The initial join runs only at startup. Later, all other members can fail or move, or they may
-// have been unreachable then. So an agent without live peers retries the -join and -retry-join
+// The initial join runs only at startup. Its targets may have been unreachable then, and all other
+// members can fail or move later. So an agent without live peers retries the -join and -retry-join
 // addresses (resolving names again each time), the members in its snapshot, and failed members that
-// were reaped. The delay backs off to `pause_alone_max`; the agent never gives up.
+// were reaped. The delay between attempts grows to `pause_alone_max`; the agent never gives up.
 //
 // An agent with live peers can still be in a partition, so it occasionally tries one address that
-// has no known live member. The whole cluster makes at most about one such check per second,
-// regardless of its size. Each agent backs off to at least five minutes, or to `pause_alone_max` if
-// more former members are missing than peers are alive.
+// has no known live member. The delay between these partition checks grows to five minutes, or only
+// to `pause_alone_max` if more former members are missing than peers are alive. That limit is
+// raised to one second per live peer, so that a cluster of any size makes about one check per
+// second at most.
 //
 // The agent never dials its own address or that of a live member. As in Serf's reconnect, a
 // successful attempt is a push/pull without a join intent. Owned by the agent; control thread only.
@@ -43,13 +44,13 @@ class AutoRejoin {
     std::uint64_t seed = 0;
   };
 
-  // Concurrent name lookups. One thread more than an attempt needs, so that a hung lookup blocks
-  // nothing.
+  // The number of resolver threads: one more than an attempt needs, so that one hung lookup does
+  // not block the others.
   static constexpr std::size_t concurrent_lookups = 4;
 
-  // `resolver` must be dedicated to this class: without a name server it is always busy, and would
-  // delay joins that clients request. `found` is called when an isolated agent that has tried to
-  // rejoin has live peers again.
+  // `resolver` must be dedicated to this class: while no name server responds, these lookups keep
+  // it busy, which would delay the joins that clients request. `found` is called when an isolated
+  // agent that has tried to rejoin has live peers again.
   AutoRejoin(EngineRunner& engine, Resolver& resolver, const MembersMirror& members, Log& log,
              Options options, std::function<void()> found);
   AutoRejoin(const AutoRejoin&) = delete;
@@ -89,19 +90,20 @@ class AutoRejoin {
   std::function<void()> found_;
   Rng rng_;
 
-  std::vector<std::string> configured_;                    // shuffled, like the initial remembered_
-  std::vector<Remembered> remembered_;                     // not alive as of the last attempt
+  std::vector<std::string> configured_;  // shuffled, like the initial remembered_
+  std::vector<Remembered> remembered_;   // former members that were not alive at the last attempt
   std::size_t next_configured_ = 0, next_remembered_ = 0;  // round-robin cursors
   bool try_remembered_ = false;  // partition checks alternate between the two lists
 
   bool began_ = false;
   bool alone_ = true;
   bool tried_alone_ = false;
-  // has had a peer in this run or, according to the snapshot, in the previous one
+  // Whether the agent has had a peer in this run or, according to the snapshot, in the previous
+  // one.
   bool had_peers_ = false;
   bool stopped_ = false;
-  std::size_t dials_ = 0;          // in flight; the next attempt waits for them
-  std::set<std::string> lookups_;  // in flight; the next attempt skips these names
+  std::size_t dials_ = 0;          // dials in flight; the next attempt waits for them
+  std::set<std::string> lookups_;  // names being resolved; the next attempt skips them
   Duration pause_{};
   Instant next_{};
 };

@@ -41,7 +41,8 @@ class Backend {
 
   // Local state, available without a request to the engine.
   virtual MembersMirror& members() = 0;
-  virtual bool hosts(std::string_view name) const = 0;  // false for the local member
+  // true for a hosted member, false for the local one
+  virtual bool hosts(std::string_view name) const = 0;
   virtual Log& log() = 0;
   virtual void count(std::string_view metric) = 0;  // increments a counter
 
@@ -61,7 +62,7 @@ class Backend {
   virtual QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
                                  Done done) = 0;
   virtual void forget_query(QueryTicket ticket) = 0;  // cancels the query's callbacks
-  // `query` is HandlerEvent::query.
+  // Responds to an incoming query. `query` is the id in HandlerEvent::query.
   virtual void respond_to_query(std::uint64_t query, std::string payload, Done done) = 0;
 
   // The local member and hosted members.

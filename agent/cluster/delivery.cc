@@ -15,7 +15,8 @@ std::size_t bytes_of(const HandlerEvent& event) {
          event.position->sender.size();
 }
 
-// How long timestamp order waits for gossip and anti-entropy: 1.4 s on a LAN.
+// How long `time` order holds an event back, so that earlier events can still arrive by gossip or
+// anti-entropy: 1.4 s on a LAN.
 Duration gossip_time(const Config& config) {
   return 7 * SwimOptions::of(*profile_from(config.profile)).gossip_interval;
 }
@@ -128,8 +129,9 @@ bool Ordering::only_verified(std::string_view topic) const {
          parts_.config.order_verified.end();
 }
 
-// Only holders of a gossip key can create a token. A total order event with an invalid token is
-// fetched again, because the token may stem from a key that has been removed.
+// Returns whether the event may be delivered. A total order event needs a valid sequencer token,
+// which only holders of a gossip key can create. An event with an invalid token is dropped and then
+// fetched from the sequencer, because the token may come from a key that has since been removed.
 bool Ordering::acceptable(const Stamp& stamp, const events::User& event) {
   const bool total = stamp.order == Order::total;
   const bool proven = total && total_.check && total_.check(stamp, event.name, event.payload);

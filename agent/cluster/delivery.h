@@ -1,8 +1,9 @@
 // Publishes and delivers ordered events. See docs/guides/ordered-events.md.
 //
-// Connects the engine, which carries stamped events, to the state machines that order them
-// (order/holdback_queue.h, order/stamper.h). Up to `log_bytes_max` of recently delivered events are
-// retained for clients that reconnect. Owned by the agent; control thread only.
+// The engine gossips each event with its stamp (ordering metadata). This class connects the engine
+// to the state machines that create stamps (order/stamper.h) and put events in order
+// (order/holdback_queue.h). Up to `log_bytes_max` of recently delivered events are retained for
+// clients that reconnect. Owned by the agent; control thread only.
 #pragma once
 
 #include <deque>
@@ -33,11 +34,12 @@ class Ordering : private order::HoldbackQueue::Reader {
     Log& log;
     std::function<void(HandlerEvent event)> sink;
   };
-  // `salt`: random, see order::HybridClock.
+  // `salt` is a random number that keeps a restarted agent from reusing timestamps; see
+  // order::HybridClock.
   Ordering(Parts parts, std::uint16_t salt);
   ~Ordering() override;
 
-  // Call when the agent sees its first peer. Events sent earlier are not expected.
+  // Call when the agent sees its first peer. The agent does not wait for events sent before then.
   void joined();
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
   // Handles a stamped user event. Returns false if the stamp cannot be decoded; the event is then a
@@ -46,11 +48,11 @@ class Ordering : private order::HoldbackQueue::Reader {
 
   // Hooks into TotalOrder.
   struct TotalOrderHooks {
-    // Returns whether the stamp's token is valid.
+    // Returns whether the stamp's token, the proof that a sequencer ordered the event, is valid.
     std::function<bool(const Stamp& stamp, std::string_view name, Bytes payload)> check;
     // Called when events are missing.
     std::function<void()> on_missing;
-    // Called on delivery. Returns whether the event was delivered as tentative before.
+    // Called when an event is delivered. Returns whether it was delivered earlier as tentative.
     std::function<bool(const Stamp& stamp)> settle;
     // Returns the name of the topic's sequencer, or empty if there is none.
     std::function<std::string_view(std::string_view topic)> sequencer_of;
@@ -66,12 +68,13 @@ class Ordering : private order::HoldbackQueue::Reader {
   bool delivered(std::string_view topic, std::string_view sender, Hlc submitted) const {
     return holdback_.delivered(topic, sender, submitted);
   }
-  // Whether this agent accepts only events with a sequencer's token in this topic.
+  // Returns whether the topic is in `order_verified`, so that it accepts only sequenced events.
   bool only_verified(std::string_view topic) const;
   // Delivers a tentative or void event.
   void deliver_optimistic(const HandlerEvent& event) { parts_.sink(event); }
-  // Applies a fetch response: every event that the sequencer retains up to `until` has been
-  // received, and `last` is the topic's newest event.
+  // Applies the sequencer's response to a fetch of missing events. Events up to `until` that have
+  // not been received are lost, because the sequencer no longer has them. `last` is the id of the
+  // topic's newest event.
   void caught_up(std::string_view topic, Hlc until, Hlc last);
   // Returns an error if the event exceeds the size limit, otherwise an empty string.
   std::string too_large(const PublishRequest& request) const;
@@ -81,19 +84,21 @@ class Ordering : private order::HoldbackQueue::Reader {
   }
   // Schedules a fetch from the topic's sequencer, because events may have been missed.
   void recheck(std::string_view topic) { holdback_.recheck(topic); }
-  // See order::HoldbackQueue.
+  // The next two forward to the order::HoldbackQueue methods of the same name.
   void hint_head(std::string_view topic, Hlc hlc) { holdback_.hint_head(topic, hlc); }
   void begins(std::string_view topic, Hlc there, Hlc last);
-  // Fallback for when no sequencer has responded: publishes in FIFO order.
+  // Publishes a total order event in FIFO order instead, because no sequencer has responded.
   void publish_unordered(Hlc hlc, const PublishRequest& request, StopRule gossip,
                          Backend::PublishDone done);
 
   std::vector<HandlerEvent> lately(const FollowRequest& request) const;
-  // Returns one section per topic. Fails if the topic to skip is not blocked.
+  // Reports the state of each topic. If `request.skip` names a topic, that topic first stops
+  // waiting for its missing events; the request fails if none are missing.
   void topics(const TopicsRequest& request, Backend::ExplainDone done);
 
  private:
-  // `chain` is the order under which the stamper tracks this event's chain.
+  // Broadcasts the event. If that fails, its stamp is removed from the stamper's chain of events
+  // for the order `chain`.
   void send(const Stamp& stamp, Order chain, const PublishRequest& request, StopRule gossip,
             Backend::PublishDone done);
   // Logs a warning if clock skew kept this causal stamp from naming all its dependencies.
@@ -112,8 +117,8 @@ class Ordering : private order::HoldbackQueue::Reader {
   EventLoop::TimerId timer_ = 0;
   std::deque<HandlerEvent> delivered_log_;
   std::size_t delivered_log_bytes_ = 0;
-  // Events up to this id have been evicted from the log. Events from before `started_` are not in
-  // the log either, except in the total order topics of `resumed_`.
+  // `forgotten_` is the highest id evicted from `delivered_log_`. The log also begins only at
+  // `started_`, or, for a total order topic in `resumed_`, at the id restored from the snapshot.
   std::uint64_t forgotten_ = 0;
   const std::uint64_t started_ = to_number(wall_clock());
   std::map<std::string, std::uint64_t, std::less<>> resumed_;

@@ -7,7 +7,8 @@ void DirectDispatcher::read(std::initializer_list<DirectMessageKind> kinds, cons
 }
 
 void DirectDispatcher::take(const events::DirectMessage& message) const {
-  // Readers use the request's length to bound their response.
+  // Readers limit a response to the length of its request, so an oversized request must not reach
+  // them.
   if (message.content.empty() || message.content.size() > direct_message_bytes_max) return;
   const auto reader =
       readers_.find(DirectMessageKind{std::to_integer<std::uint8_t>(message.content[0])});

@@ -4,8 +4,9 @@ namespace starling::agent {
 
 namespace {
 
-// A client's field can be larger than the command ring, so it is truncated to this length. That
-// still exceeds every engine limit, so the engine rejects the command with Serf's error message.
+// A field supplied by a client can be larger than the command ring, so it is truncated to this
+// length. The truncated field still exceeds every engine limit, so the engine rejects the command
+// with Serf's error message.
 constexpr std::size_t field_bytes_max = 64 << 10;
 
 void truncate_fields(commands::Any& command) {

@@ -36,9 +36,9 @@ class EngineRunner {
   EngineRunner(const EngineRunner&) = delete;
   EngineRunner& operator=(const EngineRunner&) = delete;
 
-  // Sends a command. The data that it refers to is copied, and is queued here while the command
-  // ring is full. Returns the request id, which related events carry. Delivery reports arrive
-  // before `on_done` is called.
+  // Sends a command. The command and the data that it refers to are copied, and wait in this object
+  // while the command ring is full. Returns the request id, which related events carry. `on_report`
+  // receives any delivery reports before `on_done` is called.
   std::uint64_t send(commands::Any command, OnDone on_done, OnReport on_report = {});
   // Sends a command without a completion callback. The command is dropped if the ring is full or
   // other commands are queued.

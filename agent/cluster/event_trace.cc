@@ -66,7 +66,8 @@ struct Gathered {
                             .own = std::move(delivery)});
   }
 
-  // If an agent hosts several members, any of their names will do.
+  // Assigns the member's name to the report from its endpoint. If several members share the
+  // endpoint, the first live one is used.
   void name_member(const MemberView& member) {
     const auto at = delivery_report_of.find(member.endpoint);
     if (at == delivery_report_of.end() || !is_live_status(member.status)) return;
@@ -94,7 +95,7 @@ void name_members(EventLoop& loop, const MembersMirror& members,
 void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest& request,
                  std::function<void(const EventTrace& trace, const std::string& error)> done) {
   const std::string unknown = "no recent event has the name " + go_quote(request.name);
-  // No event has a longer name, so it need not go through the command ring.
+  // No event name is longer than this, so reject it before it takes space in the command ring.
   if (request.name.size() > user_event_bytes_sane) return done({}, unknown);
   const auto gathered = std::make_shared<Gathered>();
   const auto sample = static_cast<std::uint32_t>(

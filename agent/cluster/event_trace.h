@@ -1,7 +1,8 @@
 // Implements the RPC command `trace-event`, which reports how an event reached the members.
 //
-// The engine collects the delivery reports (core/exchange/event_trace.h). This code resolves
-// addresses to names and converts instants to ages as of the request. Control thread only.
+// The engine collects the delivery reports (core/exchange/event_trace.h). This code resolves their
+// addresses to member names, and converts each receive time to an age at the time of the request.
+// Control thread only.
 #pragma once
 
 #include <functional>

@@ -6,7 +6,8 @@ namespace starling::agent {
 
 namespace {
 
-// One peer in twenty may have joined just as late, or may not receive the request.
+// Several peers are queried, because about one in twenty may not receive the request, or may itself
+// have joined after the failure.
 constexpr int failed_query_fanout = 5;
 
 }  // namespace
@@ -16,7 +17,7 @@ void FailedSequencerQuery::send_request(Instant now) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   order::put_failed_request({.topics = topics_}, out);
-  order::pad_to(direct_message_bytes_max, out);  // allows a full-size response
+  order::pad_to(direct_message_bytes_max, out);  // a response may not be larger than its request
   for (int i = 0; i < failed_query_fanout; ++i) sender_.send_to_random_peer(out.written());
 }
 

@@ -1,9 +1,9 @@
 // Asks peers which sequencers have failed.
 //
-// A failed sequencer keeps its topics, because it may only be partitioned. A member that joined
-// later does not know of it, because gossip does not introduce failed members. A sequencer with a
-// local journal therefore queries some peers before it starts. Owned by TotalOrder; control thread
-// only.
+// A failed sequencer keeps its topics, because it may only be partitioned. A member that joins
+// after the failure never learns of that sequencer, because gossip does not introduce failed
+// members. To avoid taking over such topics, a sequencer with a local journal queries some peers
+// before it starts. Owned by TotalOrder; control thread only.
 #pragma once
 
 #include <string>
@@ -23,7 +23,8 @@ class FailedSequencerQuery {
 
   // How long to wait for responses.
   static constexpr Duration response_timeout = std::chrono::milliseconds(500);
-  // Queries some random peers. Pass responses to take(), which ignores unsolicited ones.
+  // Queries some random peers. Pass their responses to take(), which accepts them only for ten
+  // times `response_timeout` after the request.
   void send_request(Instant now);
   void take(const order::Failed& failed, Instant now);
 

@@ -11,7 +11,8 @@
 namespace starling::agent {
 namespace {
 
-// The engine would also reject longer names, so they need not go through the command ring.
+// The engine would reject a longer name, so it is rejected before it takes space in the command
+// ring.
 constexpr std::size_t name_bytes_max = CapacityOptions{}.name_bytes_max;
 
 constexpr std::string_view hosted_max_hint = "; raise -hosted-max";
@@ -119,8 +120,8 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
                [this, name = request.name, done = std::move(done)](const events::Done& answer) {
                  const std::string error =
                      command_error(answer, "timeout while waiting for graceful leave");
-                 // Unhost is rejected only while the whole engine leaves, which includes this
-                 // member.
+                 // The engine rejects Unhost only while all its members, including this one, are
+                 // leaving.
                  if (error.empty()) members_.erase(name);
                  done(error);
                });

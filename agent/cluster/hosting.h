@@ -29,7 +29,8 @@ class Hosting {
     Endpoint own_advertise;  // default endpoint of hosted members
     std::uint8_t protocol = 5;
   };
-  // `initial` must already be in the engine's options, except for members with a pid file.
+  // The caller must already have put the `initial` members in the engine's options, except those
+  // with a pid file.
   Hosting(EngineRunner& engine, Log& log, Options options, std::vector<HostedSpec> initial);
 
   // Completes when the member is alive in the local engine.
@@ -43,8 +44,8 @@ class Hosting {
 
   // Returns true for a hosted member, including one that is leaving.
   bool hosts(std::string_view name) const { return members_.contains(name); }
-  // Like hosts(), but includes members being added: the engine reports the join before the command
-  // completes.
+  // Like hosts(), but also true for a member that is still being added. The engine reports such a
+  // member's join before host() completes.
   bool is_hosted_member(std::string_view name) const {
     return hosts(name) || adding_.contains(name);
   }

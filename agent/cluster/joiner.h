@@ -1,7 +1,7 @@
 // Runs joins one at a time, trying the targets of each in order. See protocol/serf section 8.
 //
 // A target can resolve to several addresses; each is tried and counted separately. A join succeeds
-// if at least one address is reached, and is then announced with a join intent. Joins are
+// if at least one address is reached; the agent then broadcasts a join intent. Joins are
 // serialized, as in Serf. Owned by the agent; control thread only.
 #pragma once
 
@@ -18,8 +18,8 @@ namespace starling::agent {
 
 class Joiner {
  public:
-  // `count` is the number of addresses reached. `error` is empty if any was reached or none was
-  // given.
+  // `count` is the number of addresses reached. `error` is empty if at least one address was
+  // reached, or if there were no targets.
   using Done = std::function<void(std::size_t count, const std::string& error)>;
 
   Joiner(EngineRunner& engine, Resolver& resolver, Log& log, std::uint16_t default_port)

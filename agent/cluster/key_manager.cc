@@ -17,7 +17,8 @@ std::string query_name(std::string_view what) {
   return std::string(internal_query_prefix) + std::string(what);
 }
 
-// As in Serf, the type byte is skipped unchecked. Returns nullopt if the request cannot be decoded.
+// Returns the key in a key query's payload, or nullopt if the payload cannot be decoded. As in
+// Serf, the leading type byte is skipped unchecked.
 std::optional<std::string> key_in(std::string_view query) {
   if (query.empty()) return std::nullopt;
   Scratch scratch;
@@ -158,8 +159,8 @@ void KeyManager::respond_with_keys(const QueryManager::Responder& respond) const
   const std::vector<std::string_view> keys(texts.begin(), texts.end());
   KeyResponse response{.primary_key = keys.front(), .result = true};
   std::string answer = encoded(response, keys);
-  // Truncate as Serf does: start at the most keys that could fit and count down. All hosted members
-  // send the same list.
+  // Truncate the list as Serf does: start with the largest number of keys that could fit, and
+  // remove one at a time until the response fits. All hosted members send the same list.
   std::size_t count = std::min(keys.size(), options_.response_bytes_max / 25);
   while (!respond.fits(answer.size()) && count > 0) {
     const std::string message =

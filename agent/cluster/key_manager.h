@@ -1,12 +1,13 @@
 // Manages the cluster's encryption keys at run time. Applies key queries to the local keyring, and
 // sends key queries to all members on behalf of clients.
 //
-// See protocol/serf sections 11 and 16.3. Local changes are serialized, as are client requests: two
-// concurrent ones could leave members with different keyrings. The keyring file is written after
-// each change. The keyring held here contains only changes that the engine has confirmed.
+// See protocol/serf sections 11 and 16.3. Local changes run one at a time. So do client requests,
+// because two concurrent ones could leave members with different keyrings. The keyring file is
+// written after each change. The keyring held here contains only changes that the engine has
+// confirmed.
 //
 // Owned by the agent; control thread only. At most changes_max incoming changes are queued; further
-// ones are rejected. A client request waits as long as its connection does.
+// ones are rejected. A client request waits in its queue without a timeout.
 #pragma once
 
 #include <functional>

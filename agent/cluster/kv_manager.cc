@@ -50,7 +50,7 @@ KvManager::KvManager(Parts parts, std::optional<order::MapFile> file)
       saved_at_(EventLoop::now()),
       old_file_(std::move(file)),
       started_(EventLoop::now()) {
-  changed_ = has_file_ && !old_file_;  // so that a wrong path is reported immediately
+  changed_ = has_file_ && !old_file_;  // save early, so that a wrong path is reported at startup
   if (old_file_ && !old_file_->is_old(map_time().clock)) use_old_file();
   if (has_file_) save_timer_ = parts_.loop.after(save_interval, [this] { save(); });
   wait();

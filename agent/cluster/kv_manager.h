@@ -3,10 +3,11 @@
 // The store holds small cluster-wide settings. Reads are local, and writes spread by gossip
 // (order/kv_replica.h). This class adds the clock, timers, persistence and client requests.
 //
-// A separate thread rewrites the whole file a few seconds after a change, and once an hour, so that
-// its age shows how long the replica was offline. Peers drop tombstones after a day, so an older
-// file could resurrect deleted keys. Such a file is merged only if all responding peers have empty
-// stores, or if no peer responds. Owned by the agent; control thread only.
+// A separate thread rewrites the whole `kv_file` a few seconds after a change. It also does so once
+// an hour, so that the file's age shows how long the replica was offline. A file older than a day
+// is stale: peers have dropped their tombstones by then, so it could resurrect deleted keys. A
+// stale file is merged only if all responding peers have empty stores, or if no peer responds.
+// Owned by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -26,7 +27,8 @@ namespace starling::agent {
 
 class KvManager {
  public:
-  // The delay before a change is saved, and how long a stale file waits for responses from peers.
+  // `save_interval` is the delay before a change is saved. `isolated_start_delay` is how long the
+  // manager waits for responses from peers before it merges a stale file.
   static constexpr Duration save_interval = std::chrono::seconds(2);
   static constexpr Duration isolated_start_delay = std::chrono::seconds(10);
 
@@ -45,7 +47,7 @@ class KvManager {
   KvManager(const KvManager&) = delete;
   KvManager& operator=(const KvManager&) = delete;
 
-  void set_members(std::size_t living);  // including the local member
+  void set_members(std::size_t living);  // the number of live members, including the local one
   void take(const order::ReplyTo& from, Bytes message);
   // Executes a client request. The error is meant for the client.
   std::expected<KvResponse, std::string> handle(const KvRequest& request);

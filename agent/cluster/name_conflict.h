@@ -2,13 +2,13 @@
 //
 // When another node claims the local member's name, the agent sends a `_serf_conflict` query with
 // that name. Each member responds with its own record of the name. Unless a majority of the
-// responses contain this node's address, the agent has lost and exits; no responses also means a
-// loss. The agent responds to such queries from the members mirror. A member does not vote on its
-// own name.
+// responses contain this node's address, the agent has lost and exits. It also loses if no member
+// responds. The agent responds to such queries with the record in its MembersMirror. A member does
+// not vote on its own name.
 //
 // Hosted members vote and are voted on in the same way. A hosted member that loses is removed, and
-// the agent keeps running. At most one vote per name and votes_max in total run at a time. A
-// conflict beyond that is ignored until the claim is repeated. Owned by the agent; control thread
+// the agent keeps running. At most one vote per name and votes_max in total run at a time. Further
+// conflicts are ignored until the other node repeats its claim. Owned by the agent; control thread
 // only. The QueryManager and the mirror must outlive the resolver.
 #pragma once
 
@@ -46,8 +46,9 @@ class NameConflictResolver {
  public:
   struct Options {
     std::string own_name;
-    Endpoint own;         // the advertised endpoint
-    bool enabled = true;  // start votes; the agent always responds to votes
+    Endpoint own;  // the advertised endpoint
+    // whether to start votes; the agent always responds to other members' votes
+    bool enabled = true;
     // Returns true if `name` is a hosted member.
     std::function<bool(std::string_view name)> hosts = [](std::string_view) { return false; };
   };

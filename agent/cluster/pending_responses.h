@@ -1,12 +1,12 @@
 // Detects when every member that can respond to a query has done so.
 //
-// Serf always runs a query until its timeout. A query can end earlier once every member that was
-// alive when it was sent has responded or is gone. Members that join later are not awaited. Only
-// the members themselves can evaluate a tag filter, so a query with one always runs until its
-// timeout.
+// Serf always runs a query until its timeout. starling ends it earlier, once every member that was
+// alive when the query was sent has responded, failed or left. Members that join later are not
+// awaited. Only the members themselves can evaluate a tag filter, so a query with such a filter
+// always runs until its timeout.
 //
 // The QueryManager owns one instance per open query; control thread only. Memory: one hash per
-// response, and per member that joined or went away during the query.
+// response, and per member that joined, failed or left during the query.
 #pragma once
 
 #include <cstdint>

@@ -123,7 +123,8 @@ bool ProcessWatch::find_next(const std::string& member, Watched& watched) {
   if (!file || *file == watched.ended) return false;
   auto process = open_process(file->pid);
   if (!process) {
-    // The file is stale after a crash. A later process that reuses the pid is unrelated.
+    // The file was left behind by a crash. Ignore this version of it from now on, because an
+    // unrelated process may reuse the pid.
     if (process.error() == ESRCH) watched.ended = *file;
     return false;
   }

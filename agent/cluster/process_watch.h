@@ -1,9 +1,9 @@
-// Watches the processes that hosted members represent. Detects exits, and follows pid files to the
-// next process.
+// Watches the processes that hosted members represent. Detects when a process exits, and finds its
+// successor through the member's pid file.
 //
 // Uses pidfd_open(2), whose descriptor becomes readable when the process exits. It needs no
 // privileges and is immune to pid reuse. While a pid file's process is not running, the file is
-// polled. Until it is rewritten, the file is taken to refer to the process that exited.
+// polled. After an exit, the file is ignored until it is rewritten, because its pid may be reused.
 //
 // Owned by Hosting; control thread only. Bounded by hosted_processes_max.
 #pragma once
@@ -43,7 +43,8 @@ class ProcessWatch {
   void watch(const std::string& member, io::File process);
   // Watches each successive process that `pid_file` names.
   void follow(const std::string& member, std::string pid_file);
-  // Call if an on_start could not be acted on. on_start is then repeated after the poll interval.
+  // Call if the work started by on_start failed. on_start is then called again after the poll
+  // interval.
   void start_again(const std::string& member);
   void forget(const std::string& member);
 

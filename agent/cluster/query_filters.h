@@ -2,9 +2,9 @@
 //
 // As in protocol/serf section 4, expressions are not anchored and a missing tag counts as empty. An
 // expression that fails to compile matches no member. Any member can send a query, so the work is
-// bounded: all expressions together get instructions_max, and evaluating one member gets steps_max
-// (a few milliseconds). Exceeding either limit means no match. Usable from any thread, but not
-// concurrently.
+// bounded: all expressions together may compile to instructions_max regex instructions, and
+// evaluating one member may take steps_max steps (a few milliseconds). Exceeding either limit means
+// no match. Usable from any thread, but not concurrently.
 #pragma once
 
 #include <string>
@@ -25,8 +25,8 @@ class QueryFilters {
   explicit QueryFilters(const BytesList& filters);
 
   bool accepts(std::string_view member, const Tags& tags) const;
-  // Returns why the filters are invalid and match no member, in Serf's wording. Empty if they are
-  // valid.
+  // Returns the error, in Serf's wording, if the filters are invalid; they then match no member.
+  // Returns an empty string if they are valid.
   const std::string& error() const { return error_; }
 
  private:

@@ -128,8 +128,8 @@ PendingResponses QueryManager::awaited_by(const QueryParams& params) const {
   if (params.want_acks) awaited.acks = PendingResponses::Kind(members);
   if (params.name == ping_query) return awaited;
   awaited.responses = PendingResponses::Kind(members);
-  // Hosted members respond only to internal queries. One that has just left is still hosted, but
-  // was not counted above.
+  // Hosted members respond only to internal queries, so other queries do not wait for them. Only
+  // live ones are exempted: a hosted member that has just left was not counted in `members`.
   for (const std::string& name : internal ? std::vector<std::string>{} : hosted()) {
     const NameHash hash = hash_name(name);
     const std::optional<MemberView> member = members_.find(name);

@@ -1,9 +1,10 @@
 // Sends queries and responses for RPC clients, event handlers and the agent itself.
 //
 // See protocol/serf sections 10 and 11. The engine sends queries, collects acks and responses, and
-// reports incoming queries. This class dispatches each of those events to its callback. It also
-// evaluates tag filters, because the engine has no RE2, and then sends the acks. With many hosted
-// members that is slow, so it runs in batches and yields to the event loop between them.
+// reports incoming queries. This class dispatches each of those events to its callback. The engine
+// has no regex library, so this class also evaluates the tag filters of incoming queries, and acks
+// those that match. With many hosted members the evaluation is slow, so it runs in batches and
+// yields to the event loop between them.
 //
 // Names that start with `_serf_` are internal. Such queries go to the registered responder, never
 // to handlers or clients. Owned by the agent; all methods and callbacks run on the control thread.
@@ -157,7 +158,8 @@ class QueryManager {
     std::string raw_filters;
     std::size_t filter_count;
     std::optional<QueryFilters> filters;  // compiled on reaching the front of the queue
-    std::vector<std::string> members;  // left to evaluate, from the back; the local member is first
+    // Members left to evaluate, taken from the back. The local member is evaluated first.
+    std::vector<std::string> members;
   };
   void filter_batch();
   void filter_next_member();
@@ -178,8 +180,9 @@ class QueryManager {
   std::map<std::string, InternalResponder, std::less<>> internal_;
 };
 
-// What a client may not ask: "Queries cannot contain the '_serf_' prefix"; empty when it may. The
-// one internal query it may ask is a ping without a payload.
+// Validates a client's query. Returns "Queries cannot contain the '_serf_' prefix" for an internal
+// name, otherwise an empty string. The only internal query allowed is `_serf_ping` without a
+// payload.
 std::string validate_query_name(const QueryParams& params);
 
 }  // namespace starling::agent

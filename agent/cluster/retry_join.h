@@ -1,8 +1,8 @@
 // Retries a join until it succeeds. See protocol/serf section 16.1.
 //
-// As in Serf, a maximum of N allows N+1 attempts, and zero means unlimited. Names are resolved
-// again for each attempt. A jitter of up to 10% is added to the interval, so that members that lost
-// the same target do not retry together. Owned by the agent; control thread only.
+// As in Serf, a `tries_max` of N allows N+1 attempts, and zero means unlimited. Names are resolved
+// again for each attempt. A jitter of up to 10% is added to the interval, so that members whose
+// joins failed together do not retry together. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>

@@ -106,7 +106,7 @@ Sequencers::Change Sequencers::learn(const events::Member& member, Instant now) 
   return {.removed = true, .topics = std::move(topics)};
 }
 
-// A sequencer that owns the topic, or owned it when last seen.
+// Returns a sequencer whose prefix list owns the topic, or nullptr. The sequencer may have failed.
 const Sequencers::SequencerEntry* Sequencers::first_for(std::string_view topic, Instant now) const {
   const SequencerEntry* first = nullptr;
   std::optional<std::size_t> best_match;
@@ -162,7 +162,7 @@ std::optional<Sequencers::Competitor> Sequencers::competitor(const Candidate& ca
     if (name == candidate.name || entry.forget <= now) continue;
     if (!share_topics(candidate.topics, entry.topics)) continue;
     if (inherited && entry.failed() && entry.since != 0 && entry.since <= *inherited) continue;
-    // A restarted sequencer without its tag is not active again yet.
+    // Skip a sequencer that has restarted and not yet set its tag again: it is not active.
     if (candidate.since != 0 && !entry.alive && !entry.failed()) continue;
     const bool later = std::tuple(candidate.since, candidate.name) <
                        std::tuple(entry.since, std::string_view(name));
@@ -188,7 +188,7 @@ std::vector<Sequencers::Failed> Sequencers::failed(const Topics& topics, Instant
 }
 
 void Sequencers::add_failure_report(const Failed& other, Instant now) {
-  // First-hand knowledge takes precedence over reports.
+  // Drop expired reports. A report never replaces an entry that this member has observed itself.
   std::erase_if(all_, [now](const auto& known) {
     return known.second.reported && known.second.forget <= now;
   });

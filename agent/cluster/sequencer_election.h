@@ -1,11 +1,13 @@
 // This agent's view of the sequencers in the cluster, and the rules for choosing among them.
 //
 // A sequencer advertises a list of topic prefixes, or `all`, in its `sequencer` tag. A topic
-// belongs to the sequencers with the longest matching prefix. Only sequencers with identical lists
-// replace each other, because each list has its own order; if lists overlap, the one that sorts
-// first wins. A failed sequencer keeps its topics, because it may only be partitioned. A sequencer
-// that leaves gives them up. Holds one entry per tagged member. Owned by TotalOrder; control thread
-// only.
+// belongs to the sequencers with the longest matching prefix. If different lists contain that
+// prefix, the list that sorts first wins. A sequencer can take over only from one with an identical
+// list, because each list has its own sequence of events.
+//
+// A failed sequencer keeps its topics, because it may only be partitioned. A sequencer that leaves
+// gives them up. The view holds one entry per member with the tag. Owned by TotalOrder; control
+// thread only.
 #pragma once
 
 #include <map>
@@ -20,7 +22,8 @@
 namespace starling::agent {
 
 inline constexpr const char* sequencer_tag = "sequencer";
-// When a sequencer with a local journal became active, in microseconds since 1970.
+// The tag that holds the time at which a sequencer with a local journal became active, in
+// microseconds since 1970.
 inline constexpr const char* since_tag = "sequencer_since";
 
 // Splits a comma-separated list.
@@ -29,7 +32,7 @@ std::vector<std::string> split_comma_list(std::string_view text);
 std::vector<std::string> topics_of_sequencer(std::string_view text);
 // The name under which sequencers with this list share a journal.
 std::string journal_group(const std::vector<std::string>& topics);
-// Whether both lists contain the same prefix, so that neither is a longer match.
+// Returns whether the lists have a prefix in common, or both stand for all topics.
 bool share_topics(const std::vector<std::string>& one, const std::vector<std::string>& other);
 // The length of the longest prefix in `topics` that matches `topic`, or nullopt if none does.
 std::optional<std::size_t> matched_prefix_length(const std::vector<std::string>& topics,
@@ -52,7 +55,8 @@ class Sequencers {
   bool empty() const { return all_.empty(); }
   // Whether sequencers with this list may order the topic, that is, no other list takes precedence.
   bool may_order(const std::vector<std::string>& topics, std::string_view topic, Instant now) const;
-  // A live sequencer of the topic, rotating with `attempt`. Empty if there is none.
+  // Returns the name of a live sequencer of the topic, or an empty string if there is none.
+  // Successive values of `attempt` cycle through the sequencers.
   std::string_view find(std::string_view topic, std::uint32_t attempt, Instant now) const;
   // Whether this member is a live sequencer of the topic.
   bool has(std::string_view name, std::string_view topic, Instant now) const;
@@ -62,8 +66,8 @@ class Sequencers {
     std::vector<std::string> topics;
     std::string_view name;
     std::uint64_t since = 0;  // 0: not active yet
-    // Previous writers of the journal. A failed predecessor is not a competitor, nor is any failed
-    // sequencer that started before that predecessor.
+    // The members that wrote this journal before. If one of them has failed, it does not count as a
+    // competitor, nor does any failed sequencer that started before it.
     std::vector<std::string> predecessors = {};
   };
   struct Competitor {
@@ -72,8 +76,9 @@ class Sequencers {
     bool alive = false;
     bool reported = false;  // known only from peers' reports
   };
-  // The oldest other sequencer that shares a prefix with the candidate and started before it. Live
-  // sequencers take precedence over failed ones.
+  // Returns the sequencer to which the candidate must yield: the oldest other one that shares a
+  // prefix with the candidate and started before it. A live sequencer is returned in preference to
+  // a failed one.
   std::optional<Competitor> competitor(const Candidate& candidate, Instant now) const;
 
   // How long a peer's report of a failed sequencer stays valid. Reports also cover sequencers that

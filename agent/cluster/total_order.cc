@@ -17,12 +17,15 @@ namespace {
 constexpr std::string_view etcd_prefix = "etcd:";
 // How long a sequencer waits for a peer before it starts alone.
 constexpr Duration isolated_start_delay = std::chrono::seconds(2);
-// The delay after the first peer, by which time all members and sequencers are known.
+// How long a sequencer waits after it sees its first peer, so that it learns of all members and
+// other sequencers before it starts.
 constexpr Duration peers_settle_time = std::chrono::milliseconds(500);
-// How long a sequencer that left or failed may take to return before its topics are reconsidered.
+// How long this agent waits for a sequencer that left or failed to return, before it checks again
+// whether it may sequence those topics.
 constexpr Duration return_time = Sequencers::tag_grace_time;
-// How many failed-sequencer queries follow an isolated start, return_time apart. The first peers
-// may be new as well.
+// A sequencer that started without peers sends this many failed-sequencer queries, return_time
+// apart, once it has peers. One is not enough, because the first peers may also be new to the
+// cluster.
 constexpr int asks_alone = 6;
 constexpr Duration longest_timeout = std::chrono::hours(1);
 
@@ -98,7 +101,7 @@ TotalOrder::TotalOrder(Parts parts, const Keyring& keyring)
   }
   keys_.trust(std::vector<Bytes>(trusted.begin(), trusted.end()));
   if (parts_.config.sequencer.empty()) return;
-  // Recovery queries peers for their heads, so wait for peers before starting alone.
+  // A starting sequencer queries peers for the newest id of each topic, so wait for peers first.
   open_soon(isolated_start_delay);
 }
 
@@ -106,8 +109,9 @@ TotalOrder::~TotalOrder() {
   for (const EventLoop::TimerId timer : {timer_, opening_}) parts_.engine.loop().cancel(timer);
 }
 
-// Another sequencer that has precedence for this agent's topics and uses a different journal. Each
-// journal has its own order, and members that receive two orders lose events.
+// Returns another sequencer that has precedence for this agent's topics and uses a different
+// journal. Both must not run: each journal has its own order, and members that receive two orders
+// lose events.
 std::optional<Sequencers::Competitor> TotalOrder::competitor() const {
   if (shares_journal(parts_.config)) return std::nullopt;
   return sequencers_.competitor(candidate(since_), EventLoop::now());
@@ -296,14 +300,14 @@ void TotalOrder::warn_of_overlap(std::string_view name) {
           name, parts_.config.sequencer);
 }
 
-// Of two active sequencers, the younger one steps down.
+// Steps down if an older sequencer competes for this agent's topics.
 void TotalOrder::check_election() {
   if (since_ == 0) return;
   if (const auto other = competitor()) step_down(*other);
 }
 
-// Continues after the last id of the sequencer that steps down. Members that have delivered its
-// events would drop events with lower ids.
+// Makes this sequencer continue after the last id of a younger competitor, which is about to step
+// down. Otherwise, members that have delivered the competitor's events would drop the lower ids.
 void TotalOrder::recover_from_younger() {
   if (!sequencer_ || since_ == 0) return;
   const auto younger = sequencers_.competitor(candidate(0), EventLoop::now());
@@ -328,13 +332,14 @@ void TotalOrder::read(const order::ReplyTo& from, Bytes message) {
   const Instant now = EventLoop::now();
   const auto decoded = order::decode_order_message(message);
   if (!decoded) return;
-  // Requests may come from any address. Responses must echo this node's cookie.
+  // Requests may come from any address. A response is accepted only if it echoes this node's
+  // cookie.
   const bool is_request = std::holds_alternative<order::Submission>(*decoded) ||
                           std::holds_alternative<order::FetchRequest>(*decoded) ||
                           std::holds_alternative<order::HeadsRequest>(*decoded) ||
                           std::holds_alternative<order::FailedSequencersRequest>(*decoded);
   if (const auto* const optimistic = std::get_if<order::OptimisticMessage>(&*decoded)) {
-    // Optimistic events have no token, which verified topics require.
+    // Drop optimistic events in `order_verified` topics: they lack the sequencer's token.
     if (!parts_.ordering.only_verified(optimistic->topic))
       optimistic_.take(now, wall_clock(), *optimistic, message);
     return poll();

@@ -27,8 +27,8 @@
 
 namespace starling::agent {
 
-// Whether other sequencers can use the same journal. If not, each journal has its own order, and a
-// topic must have only one sequencer.
+// Returns whether the journal is in etcd, where several sequencers can share it. Otherwise it is
+// local: each local journal has its own order, so a topic must have only one sequencer.
 bool shares_journal(const Config& config);
 class TotalOrder : private order::Publisher::Delegate,
                    private order::Sequencer::Delegate,
@@ -51,9 +51,9 @@ class TotalOrder : private order::Publisher::Delegate,
   void on_first_peer();
   // `living` is the number of live members.
   void on_member(const events::Member& member, std::size_t living);
-  // Asks the agent to advertise in its tags that it has been a sequencer since `since`
-  // (microseconds since 1970), or with 0 that it no longer is. With a shared journal, the tags are
-  // set at startup.
+  // A callback that updates the agent's sequencer tags. `since` is when this agent became a
+  // sequencer, in microseconds since 1970; 0 removes the tags. Not used with a shared journal,
+  // where the tag is set at startup.
   using Claim = std::function<void(std::uint64_t since)>;
   void on_claim(Claim claim) { claim_ = std::move(claim); }
   void rekey(const Keyring& keyring) { keys_.rekey(keyring); }
@@ -69,7 +69,7 @@ class TotalOrder : private order::Publisher::Delegate,
   };
   struct Recheck {
     std::string topic;
-    std::string sequencer;  // may have newer events
+    std::string sequencer;  // the sequencer to query, which may have newer events
   };
 
   // order::Publisher::Delegate
@@ -118,8 +118,9 @@ class TotalOrder : private order::Publisher::Delegate,
   order::FetchScheduler fetches_;
   order::AntiEntropy anti_entropy_;
   std::multimap<Instant, Recheck> rechecks_;
-  std::map<std::string, std::string, std::less<>> asked_first_;  // sequencer, by topic
-  std::size_t living_ = 0;                                       // live members
+  // by topic, the sequencer to fetch from first
+  std::map<std::string, std::string, std::less<>> asked_first_;
+  std::size_t living_ = 0;  // live members
   Rng rng_;
   Claim claim_;
   std::uint64_t since_ = 0;                        // the advertised start time
@@ -131,7 +132,7 @@ class TotalOrder : private order::Publisher::Delegate,
   EventLoop::TimerId opening_ = 0;  // timer for open_journal()
   bool has_peers_ = false;
   bool has_asked_ = false;  // the failed-sequencer query was sent
-  int asks_left_ = 0;       // queries left after an isolated start
+  int asks_left_ = 0;       // failed-sequencer queries still to send after starting without peers
 };
 
 }  // namespace starling::agent

@@ -7,13 +7,15 @@
 namespace starling::agent {
 namespace {
 
-// How long a recheck is postponed while a fetch for its topic is in progress.
+// A recheck is a fetch that looks for missed events. It is postponed by this long while another
+// fetch for its topic is in progress.
 constexpr Duration recheck_delay = std::chrono::seconds(1);
 
 }  // namespace
 
-// The sequencer is new or was partitioned, so it may have events that this agent missed. All
-// members recheck, so the requests are spread over time.
+// Schedules a recheck of each topic of sequencer `name`. That sequencer is new or was partitioned,
+// so it may have events that this agent missed. Every member rechecks, so the requests are spread
+// over time.
 void TotalOrder::recheck_topics_of(std::string_view name) {
   std::vector<std::string> topics;
   for (auto& [topic, last] : parts_.ordering.positions()) {
@@ -31,7 +33,7 @@ void TotalOrder::fetch_missing(Instant now) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     order::put_after({.topic = lack.topic, .hlc = lack.after}, out);
-    order::pad_to(direct_message_bytes_max, out);  // allows one full-size response
+    order::pad_to(direct_message_bytes_max, out);  // a response may not be larger than its request
     const auto first = asked_first_.find(lack.topic);
     parts_.dispatcher.send(attempt == 0 && first != asked_first_.end()
                                ? std::string_view(first->second)
@@ -42,8 +44,8 @@ void TotalOrder::fetch_missing(Instant now) {
   std::erase_if(asked_first_, [&](const auto& entry) { return !fetches_.is_open(entry.first); });
 }
 
-// Rechecks with one sequencer at a time: a deposed sequencer that has not noticed reports no new
-// events.
+// Starts the rechecks that are due, one per topic at a time. Each goes to its own sequencer,
+// because a sequencer that has been replaced without noticing would report no new events.
 void TotalOrder::run_rechecks(Instant now) {
   while (!rechecks_.empty() && rechecks_.begin()->first <= now) {
     auto next = rechecks_.extract(rechecks_.begin());
@@ -76,8 +78,9 @@ void TotalOrder::take_missing(const order::Events& events) {
   fetches_.answered(EventLoop::now(), events);
 }
 
-// Fetches first from a random sequencer of the topic: a deposed sequencer that has not noticed
-// would always report no new events.
+// Runs anti-entropy, and schedules a fetch for each topic in which a peer has a newer event. The
+// fetch goes first to a random sequencer of the topic: a fixed choice could be one that has been
+// replaced without noticing, and so never reports new events.
 void TotalOrder::compare_heads(Instant now) {
   const auto heads = [this] { return parts_.ordering.heads(); };
   for (const auto& [topic, last] : anti_entropy_.poll(now, heads)) {
@@ -88,7 +91,7 @@ void TotalOrder::compare_heads(Instant now) {
   }
 }
 
-// Responds with the heads of the topics in which this member is ahead of the requester.
+// Responds with the newest id (head) of each topic in which this member is ahead of the requester.
 void TotalOrder::send_heads(const order::ReplyTo& from, const order::HeadsRequest& request,
                             std::size_t request_bytes) {
   std::array<std::byte, direct_message_bytes_max> buffer;

@@ -29,7 +29,8 @@ class Acceptor {
   Acceptor& operator=(const Acceptor&) = delete;
 
   const Endpoint& bound() const { return listen_socket_.bound(); }
-  // While full, new connections wait in the listen backlog. May be called from on_connection.
+  // Pauses accepting while the server is full; new connections then wait in the listen backlog. May
+  // be called from on_connection.
   void set_full(bool full);
 
  private:

@@ -22,8 +22,9 @@ std::string to_text(const ConfigChange& change);
 // Returns `running` with the reloadable options taken from `fresh`.
 Config reloaded(Config running, const Config& fresh);
 
-// Returns the tags after a reload: `now` with the differences between `before` and `fresh` applied.
-// Unlike Serf, it keeps the tags that clients have set at run time.
+// Returns the tags after a reload: the current tags, `now`, with the changes from the old
+// configured tags, `before`, to the new ones, `fresh`. Unlike Serf, it keeps the tags that clients
+// have set at run time.
 Tags reloaded_tags(Tags now, const Tags& before, const Tags& fresh);
 
 // Returns the changed options, sorted by key.

@@ -134,7 +134,8 @@ void normalize_and_warn(Config& config, std::vector<std::string>& warnings) {
   }
 }
 
-// The length limit leaves space for the labels that precede the domain.
+// Lowercases dns_domain, then validates it and dns_ttl. The domain's length limit leaves space for
+// the labels that precede it in a DNS name.
 std::optional<std::string> validate_dns_options(Config& config) {
   constexpr std::size_t domain_bytes_max = 150;
   config.dns_domain = to_lower(config.dns_domain);
@@ -147,9 +148,11 @@ std::optional<std::string> validate_dns_options(Config& config) {
   return std::nullopt;
 }
 
-// An out-of-range time in a peer's tag is clamped, but in the local configuration it is an error.
+// Validates a detection time. Unlike a time in a peer's tag, which is clamped, an out-of-range time
+// in the local configuration is an error.
 std::optional<std::string> validate_detect_option(std::string_view flag, std::string& text) {
-  if (text == "off") text.clear();  // an empty value would not override an earlier file
+  // "off" exists because an empty value would not override an earlier file.
+  if (text == "off") text.clear();
   if (text.empty()) return std::nullopt;
   const std::string time = text.substr(0, text.find(','));
   const auto within = parse_duration(time);
@@ -268,7 +271,8 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   auto loaded = load(target.files, &target.config, purpose);
   if (!loaded) return fail(loaded.error());
   loaded->flag_warnings = deprecations;
-  // Serf silently ignores positional arguments. They are not printed because one may be a key.
+  // Serf silently ignores positional arguments. The warning gives only the position, because the
+  // argument may be a secret key.
   if (!positional->empty()) {
     loaded->warnings.push_back(
         fmt::format("Warning: argument {} is not a flag; ignoring it and all later arguments",

@@ -19,7 +19,8 @@
 
 namespace starling::agent {
 
-// The values from one source, a file or the flags. Other options are as in unset_config().
+// The values from one source: a file or the flags. Options that the source omits stay unset; see
+// unset_config().
 struct PartialConfig {
   Config values = unset_config();
   std::vector<std::string> warnings = {};  // about deprecated keys and values in a file
@@ -38,7 +39,8 @@ struct ConfigPath {
 // The agent's command line during parsing.
 struct AgentFlags {
   PartialConfig config;
-  // Per option, the error that Serf reports only after parsing the whole command line.
+  // For each option, the error in its flag value, if any. As in Serf, it is reported only after the
+  // whole command line has been parsed.
   std::array<std::string, all_options.size()> faults;
   std::vector<ConfigPath> files;  // -config-file and -config-dir, in command-line order
 };
@@ -58,7 +60,7 @@ struct ConfigError {
 struct LoadedConfig {
   Config config;
   std::vector<std::string> warnings;  // printed in the agent's output at start and reload
-  // About deprecated names on the command line. Printed on stderr, at start only.
+  // Warnings about deprecated names on the command line. Printed on stderr, at start only.
   std::vector<std::string> flag_warnings = {};
 };
 enum class LoadFor : std::uint8_t {

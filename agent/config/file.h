@@ -13,12 +13,13 @@
 
 namespace starling::agent {
 
-// Decodes the text of one file. If `file` is given, each warning starts with it, and the error also
-// lists each problem as "FILE:LINE: ...".
+// Decodes the text of one file. If the name `file` is given, each warning starts with that name,
+// and the error also lists each problem as "FILE:LINE: ...".
 std::expected<PartialConfig, std::string> decode_config(std::string_view json,
                                                         const std::string& file = {});
 
-// Reads all files in order. A directory contributes its "*.json" files by name, without recursion.
+// Reads all files in order. A directory contributes its "*.json" files, sorted by name, without
+// recursion.
 std::expected<std::vector<PartialConfig>, std::string> read_config_files(
     const std::vector<ConfigPath>& paths);
 

@@ -123,7 +123,7 @@ std::expected<std::vector<HostedSpec>, std::string> read_hosted_members(const st
     return wrong(fmt::format("more than {} members", hosted_members_max));
   }
   std::vector<HostedSpec> members;
-  std::map<std::string, std::size_t, std::less<>> seen;  // name: element
+  std::map<std::string, std::size_t, std::less<>> seen;  // maps a name to its element number
   std::size_t processes = 0;
   for (std::size_t i = 0; i < array.size(); ++i) {
     auto spec = Element(array[i]).read();

@@ -1,7 +1,7 @@
 // Parses -host-members: the members that an agent hosts from startup.
 //
-// PREFIX:COUNT yields PREFIX-0001, PREFIX-0002 and so on, without tags. Any other value, and any
-// value with a slash, names a file with a JSON array of {"name": "...", "tags": {"k": "v"},
+// PREFIX:COUNT yields PREFIX-0001, PREFIX-0002 and so on, without tags. A value that has another
+// form or contains a slash names a file with a JSON array of {"name": "...", "tags": {"k": "v"},
 // "advertise": "ip[:port]", "pid_file": "/run/web.pid"}. Only the name is required. Errors name the
 // file, the element (counted from 1) and the field.
 #pragma once
@@ -16,7 +16,7 @@
 
 namespace starling::agent {
 
-// The engine's limit, minus the local member.
+// The engine's limit on hosted members, minus one for the local member.
 inline constexpr std::size_t hosted_members_max = (1U << 20) - 1;
 
 // The limit on members with a pid file (agent/cluster/process_watch.h). Each needs a descriptor.
@@ -26,7 +26,8 @@ struct HostedSpec {
   std::string name;
   Tags tags;
   std::string advertise;  // "ip[:port]"; empty: the agent's address
-  // If set, the member is alive while this process runs. If empty, while the agent runs.
+  // If set, the member is alive while the process named in this file runs. If empty, the member is
+  // alive while the agent runs.
   std::string pid_file = {};
 };
 

@@ -192,7 +192,7 @@ RpcListenSocket::~RpcListenSocket() {
 }
 
 void RpcListenSocket::close() {
-  // Another agent may have replaced the socket file.
+  // Remove the socket file only if it has the same inode: another agent may have replaced it.
   struct stat found {};
   if (!path_.empty() && lstat(path_.c_str(), &found) == 0 && found.st_ino == inode_) {
     unlink(path_.c_str());

@@ -1,9 +1,9 @@
 // A listening socket on a TCP address or a UNIX socket path.
 //
 // The address is `host:port`, `unix:PATH`, or a path that starts with '/'. The file mode of a UNIX
-// socket controls access. A stale socket file from a crashed agent is replaced; a socket in use and
-// any other file are not. The socket file is removed on close. Owned by a server; control thread
-// only.
+// socket controls access. A stale socket file from a crashed agent is replaced; if the path is a
+// socket in use or any other file, open() fails. The socket file is removed on close. Owned by a
+// server; control thread only.
 #pragma once
 
 #include <expected>
@@ -24,19 +24,20 @@ inline constexpr mode_t rpc_socket_mode_default = 0600;
 std::string_view unix_path_of(std::string_view address);
 // Parses an octal mode such as "0660". Returns nullopt for anything else.
 std::optional<mode_t> socket_mode_from(std::string_view text);
-// Connects to a path from unix_path_of() and returns a non-blocking socket. The error is Go's, e.g.
-// "dial unix /run/x: connect: no such file or directory".
+// Connects to a path from unix_path_of() and returns a non-blocking socket. The error uses Go's
+// wording, e.g. "dial unix /run/x: connect: no such file or directory".
 std::expected<io::File, std::string> dial_unix(std::string_view path);
 // Enables TCP keepalive with a 15 s interval, as Go does.
 void keep_alive(int socket);
 
 // Maps a local user to a pseudo-address, so that failed authentication is throttled per user. The
-// uid is encoded as IPv4 because a whole IPv6 network counts as one source.
+// uid is encoded as IPv4 because the throttle treats a whole IPv6 network as one source, which
+// would merge all users.
 IpAddress address_of_user(uid_t user);
 
 class RpcListenSocket {
  public:
-  // The error is Go's, e.g. "listen tcp 127.0.0.1:7373: bind: address already in use".
+  // The error uses Go's wording, e.g. "listen tcp 127.0.0.1:7373: bind: address already in use".
   static std::expected<RpcListenSocket, std::string> open(const std::string& address,
                                                           mode_t mode = rpc_socket_mode_default);
   ~RpcListenSocket();
@@ -48,7 +49,7 @@ class RpcListenSocket {
     IpAddress from;    // address_of_user() for a UNIX socket
     std::string name;  // for the log
   };
-  // The error is that of accept(2).
+  // The error is the errno of accept(2).
   std::expected<Connection, int> accept_connection();
 
   int descriptor() const { return socket_.descriptor(); }

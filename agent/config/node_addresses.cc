@@ -174,7 +174,8 @@ bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
 
 namespace {
 
-// Returns the routable addresses without duplicates, starting with the kernel's source addresses.
+// Returns the host's routable addresses without duplicates. The source addresses of the default
+// routes come first.
 std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> interfaces) {
   std::vector<IpAddress> candidates;
   const auto add = [&](const IpAddress& address) {
@@ -182,7 +183,8 @@ std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> int
       return;
     candidates.push_back(address);
   };
-  // Documentation addresses follow the default route.
+  // These addresses are reserved for documentation, so the kernel selects the default route for
+  // them.
   for (const std::string_view far : {"192.0.2.1", "2001:db8::1"}) {
     if (const auto source = source_towards(*parse_address(far))) add(*source);
   }
@@ -190,8 +192,9 @@ std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> int
   return candidates;
 }
 
-// memberlist picks only private addresses, to avoid exposing a node publicly. If the host has
-// exactly one routable address, that rule would only prevent startup, so use it and warn.
+// memberlist advertises only private addresses, to avoid exposing a node publicly. If the host has
+// no private address and exactly one public IPv4 address, that rule would only prevent startup, so
+// this function uses the public address and warns.
 std::expected<Advertised, std::string> advertised_ipv4(const std::vector<IpAddress>& candidates,
                                                        std::uint16_t port) {
   const auto found = std::ranges::find_if(candidates, is_private_ipv4);

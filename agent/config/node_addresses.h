@@ -33,7 +33,8 @@ struct NodeAddresses {
   std::optional<Endpoint> advertise;  // as configured
   std::string note;                   // "Using interface 'I' address 'A'", or empty
 };
-// The error is a message for the console.
+// Determines the addresses from -bind, -advertise and -iface. The error is a message for the
+// console.
 std::expected<NodeAddresses, std::string> node_addresses(
     const Config& config, std::span<const InterfaceAddress> interfaces);
 

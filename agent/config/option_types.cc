@@ -35,7 +35,7 @@ namespace {
 
 using Fault = std::optional<std::string>;
 
-// "a string", "true or false", ...
+// Converts a Go type name to plain words, such as "a string" or "true or false".
 std::string_view plain_type(std::string_view type) {
   if (type == "string") return "a string";
   if (type == "bool") return "true or false";
@@ -172,7 +172,8 @@ std::string text_of(Duration value) {
   return format_duration(value);
 }
 Fault fault_of(const Option& option, Duration value) {
-  // Serf accepts negative values for its own options, or raises them.
+  // Serf's own options (zero_is_unset) may be negative: Serf accepts such a value or raises it to a
+  // minimum.
   if (option.traits.zero_is_unset || value >= Duration::zero()) return std::nullopt;
   return fmt::format("{} must not be negative", option.key);
 }

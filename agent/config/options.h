@@ -117,7 +117,7 @@ struct OptionTraits {
   // The bounds of an integer, or the maximum length of a string. A maximum of 0 disables the check.
   // With a minimum of 0, the value 0 lets the agent choose.
   int min = 0, max = 0;
-  bool choice = false;         // the value must be one of the words in the hint
+  bool choice = false;         // the value must be one of the words in the flag's hint ("a|b|c")
   bool zero_is_unset = false;  // for Serf's integers and durations: zero does not override
   bool any_case = false;       // the value is case-insensitive
   bool secret = false;         // the value is hidden in the log
@@ -130,13 +130,16 @@ struct Option {
   using Member =
       std::variant<bool Config::*, int Config::*, Duration Config::*, std::string Config::*,
                    std::vector<std::string> Config::*, Tags Config::*>;
-  std::string_view key;  // in files; "mdns.interface" is in the object "mdns"; empty: flag only
+  // The key in configuration files; empty for an option that only a flag can set. "mdns.interface"
+  // means the key "interface" in the object "mdns".
+  std::string_view key;
   Member member;
   FlagText flag;  // {flag, hint, help}; the flag is empty for an option that only files can set
   OptionTraits traits = {};
 };
 
-// In help order. If several values are invalid, Serf reports the first in this order.
+// All options, in the order of the help text. If several values are invalid, the first in this
+// order is reported, as in Serf.
 inline constexpr auto all_options = std::to_array<Option>({
     // The local member.
     {"node_name",
@@ -211,7 +214,8 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Maximum number of RPC connections, 1 to 900. Further\n"
       "connections are closed. Default: 128."},
      {.min = 1, .max = 900}},
-    // Must fit the largest allowed event or query. A request is buffered whole.
+    // The minimum must fit the largest allowed event or query. There is a maximum because each
+    // request is buffered whole.
     {"rpc_request_bytes_max",
      &Config::rpc_request_bytes_max,
      {"", "",
@@ -544,7 +548,8 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Number of keys in the KV store, 1 to 65536, beyond which\n"
       "this agent refuses to add keys. Default: 4096."},
      {.min = 1, .max = 65'536}},
-    // A listing of twice this size must fit into one RPC response.
+    // Remote writes can grow the store to twice this size, and a full listing must still fit into
+    // one RPC response.
     {"kv_bytes_max",
      &Config::kv_bytes_max,
      {"", "",

@@ -1,8 +1,9 @@
-// Decodes a capture file (pcap or pcapng) to JSON lines: one per datagram and per TCP direction.
+// Decodes a capture file (pcap or pcapng) to JSON lines: one per datagram, and one per direction of
+// each TCP connection.
 //
-// Each line is the Decoder's output, preceded by "time", "source" and "destination". Packets on
-// other ports are skipped. IP fragments are not reassembled: the first fragment of a datagram is
-// reported as bad. Single-threaded.
+// Each line is the Decoder's output, preceded by "time", "source" and "destination". Packets that
+// do not match CaptureOptions::ports are skipped. IP fragments are not reassembled: the first
+// fragment of a datagram is reported as an error. Single-threaded.
 #pragma once
 
 #include <expected>

@@ -29,7 +29,8 @@ class Decoder {
   explicit Decoder(Options options);
 
   Json datagram(Bytes packet);
-  // `bytes` must start at the first byte of the direction. Bytes after the message are counted.
+  // Decodes one direction of a TCP connection. `bytes` must start at its first byte. Any bytes
+  // after the message are reported as "surplus_bytes".
   Json stream(Bytes bytes);
 
  private:

@@ -30,7 +30,8 @@ void read_transport(Reader& in, std::uint8_t protocol, std::size_t announced, Pa
   if (udp) {
     const std::size_t length = in.u16();
     in.skip(2);
-    if (length != 0) announced = std::min(announced, length);  // 0: a jumbogram, or offloaded
+    // a length of 0 means an IPv6 jumbogram or segmentation offload
+    if (length != 0) announced = std::min(announced, length);
   } else {
     packet.tcp.sequence = in.u32();
     in.skip(4);

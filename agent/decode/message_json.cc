@@ -14,7 +14,8 @@
 namespace starling::agent::decode {
 namespace {
 
-// Limit on the input bytes of listed node states: tiny tags grow fiftyfold as JSON.
+// Node states beyond this many input bytes are counted but not listed. This bounds memory, because
+// tiny tags grow fiftyfold as JSON.
 constexpr std::size_t listed_bytes_max = 8u << 20;
 
 DescribedMessage failed(const WireError& fault, Json so_far = Json::object()) {
@@ -218,7 +219,8 @@ DescribedMessage unsupported() {
 
 // ---- starling's own messages: digest sync, extensions and liveness ------------------------------
 
-// Sums and roots are keyed hashes, so a reader can only compare them for equality.
+// Formats a checksum of the digest sync in hex. It is a keyed hash, so it is useful only for
+// comparison with another.
 std::string root_text(std::uint64_t root) {
   std::array<std::byte, 8> buffer;
   Writer out(buffer);

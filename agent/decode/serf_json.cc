@@ -6,8 +6,9 @@
 namespace starling::agent::decode {
 namespace {
 
-constexpr std::size_t relays_max = 8;                  // nesting depth
-constexpr std::size_t event_slot_bytes_max = 1 << 20;  // one slot of the state
+constexpr std::size_t relays_max = 8;  // nesting depth
+// maximum size of one slot of the event ring buffer in Serf's push/pull state
+constexpr std::size_t event_slot_bytes_max = 1 << 20;
 constexpr std::byte tags_marker{0xff};
 
 std::unexpected<WireError> fault(const char* layer, WireFault what, const char* field = "") {

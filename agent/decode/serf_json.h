@@ -10,6 +10,8 @@
 
 namespace starling::agent::decode {
 
+// Each function returns the JSON shown above it, or payload_value() if the input is not from Serf.
+//
 // {"bytes", "serf": {"type", fields as on the wire}}; a relay includes its inner message.
 Decoded<Json> user_payload_json(Bytes payload);
 // {"bytes", "tags": {...}} or bytes; the bare role of old Serf versions appears as "text".

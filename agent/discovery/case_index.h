@@ -1,7 +1,7 @@
-// Indexes members with upper-case letters by their lower-case name, because DNS ignores case.
+// CaseIndex: finds a member by the lower-case form of its name, because DNS ignores case.
 //
-// Updated from member changes; all-lower-case names are not stored. Owned by DnsAnswers; control
-// thread only.
+// It follows member changes and stores only names that contain upper-case letters. Owned by
+// DnsAnswers; control thread only.
 #pragma once
 
 #include <optional>

@@ -30,7 +30,7 @@ class Discovery {
   Discovery(const Discovery&) = delete;
   Discovery& operator=(const Discovery&) = delete;
 
-  // nullptr: not configured.
+  // Returns the DNS server, or nullptr if DNS is not configured.
   const DnsServer* dns() const { return dns_.get(); }
   void add_to(HttpRoutes& routes);
   // Returns Prometheus metrics that show which local services are up.

@@ -160,7 +160,7 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
     space -= bytes_of(endpoint.address);
     chosen.push_back(endpoint);
   }
-  // a TCP client has no larger transport to retry with
+  // Truncation tells a UDP client to retry over TCP, so it is pointless for a TCP client.
   if (!all && !requester.stream) answer.truncate();
   std::ranges::sort(chosen);
   chosen.erase(std::ranges::unique(chosen).begin(), chosen.end());

@@ -28,7 +28,8 @@ class DnsAnswers {
   struct Options {
     std::string domain = "starling";  // in lower case
     std::uint32_t ttl_seconds = 1;
-    // Distinguishes clients across machines, where each one is 127.0.0.1.
+    // The local member's name. It is part of the hash that selects a client's instances, so that
+    // clients on different machines get different ones although all connect from 127.0.0.1.
     std::string own_name;
     std::uint64_t seed = 0;
   };

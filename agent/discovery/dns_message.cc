@@ -8,7 +8,9 @@ namespace {
 constexpr std::size_t header_bytes = 12;
 constexpr std::uint16_t is_answer = 0x8000, operation_bits = 0x7800, authoritative = 0x0400,
                         truncated = 0x0200, recursion_desired = 0x0100;
-constexpr std::size_t records_max = 16;  // a question has one, or two with a signature
+// Limit on the records after the question section. A normal query has one (EDNS), or two with a
+// signature.
+constexpr std::size_t records_max = 16;
 // The UDP payload size that this server advertises in EDNS.
 constexpr std::uint16_t own_bytes_max = 1232;
 constexpr std::size_t edns_bytes = 11;
@@ -51,7 +53,8 @@ std::optional<DnsQuestion> read_dns_question(Bytes packet) {
   question.outcome = DnsOutcome::malformed;
   if (questions != 1 || records > records_max) return question;
   question.name = in.name_as_written();
-  // Answers point into the name, so it must have no pointers and no dots within a label.
+  // The answer refers to this name by compression pointers, so the name itself must contain no
+  // pointer and no dot within a label. Re-encoding it checks both.
   DnsWriter plain;
   plain.name(question.name);
   const bool whole = equal(plain.bytes, packet.subspan(header_bytes, in.at() - header_bytes));

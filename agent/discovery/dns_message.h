@@ -49,15 +49,17 @@ class DnsAnswer {
   // Sets the truncation (TC) bit.
   void truncate() { truncated_ = true; }
 
-  // The remaining space, and the size of an address record or of an SRV record whose target name
-  // has `host_bytes` bytes. `v4` is the address family.
+  // space() returns the bytes left in the answer. address_bytes() returns the size of an A (`v4`)
+  // or AAAA record. srv_record_bytes() returns the size of an SRV record whose target name has
+  // `host_bytes` bytes, including the target's address record.
   std::size_t space() const {
     return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + reserved_);
   }
   static std::size_t address_bytes(bool v4);
   std::size_t srv_record_bytes(bool v4, std::size_t host_bytes) const;
   bool empty() const { return answers_ == 0; }
-  // The add functions require enough space. Adds an A or AAAA record for the question's name.
+  // Adds an A or AAAA record for the question's name. For this and add_srv(), the caller must first
+  // check space().
   void add_address(const IpAddress& address);
   // Adds an SRV record, and the target's address to the additional section.
   void add_srv(std::uint16_t port, const std::string& host, const IpAddress& address);

@@ -18,9 +18,10 @@ namespace {
 constexpr std::size_t question_bytes_max = 1024;
 constexpr std::size_t length_bytes = 2;  // before each message of a stream
 constexpr std::size_t packets_per_poll = 64;
-// Time budget per poll; a long answer takes two milliseconds.
+// Time limit for handling UDP questions in one loop iteration. One long answer can use it up.
 constexpr Duration packets_time_max = std::chrono::milliseconds(2);
-// A size that avoids fragmentation on any network, and the maximum UDP payload.
+// UDP answer limits. For remote clients: a size that avoids fragmentation on any network. For
+// loopback: the maximum UDP payload.
 constexpr std::size_t remote_bytes_max = 1232, loopback_bytes_max = 65'507;
 constexpr Duration check_interval = std::chrono::seconds(1);
 

@@ -1,9 +1,12 @@
 // The DNS server's sockets: receives questions over UDP and TCP and sends answers from DnsAnswers.
 //
-// Owned by Servers; control thread only. A question has at most 1024 bytes, and each TCP connection
-// is served one question at a time. UDP sources can be spoofed, so remote clients get at most 1232
-// bytes. Beyond a rate limit they get only a truncated answer, no longer than the question, that
-// refers them to TCP. At the connection limit, the connection that has been idle longest is closed.
+// Owned by Discovery; control thread only. A question has at most 1024 bytes, and each TCP
+// connection is served one question at a time. At the connection limit, the connection that has
+// been idle longest is closed.
+//
+// UDP source addresses can be spoofed, so a UDP answer to a remote client has at most 1232 bytes. A
+// client that exceeds the rate limit gets only a truncated answer, no longer than its question,
+// which makes it retry over TCP.
 #pragma once
 
 #include <array>

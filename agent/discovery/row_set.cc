@@ -73,7 +73,7 @@ RowSet::Row RowSet::rows_end() const {
   return bits_.empty() ? list_.back() + 1 : static_cast<Row>(bits_.size() * word_bits);
 }
 
-// The range rarely changes, which keeps each key's samples stable.
+// A power of two rarely changes as the set grows, so each key keeps sampling the same rows.
 std::uint64_t RowSet::sample_range() const {
   return std::bit_ceil(std::uint64_t{rows_end()});
 }
@@ -118,8 +118,8 @@ std::vector<RowSet::Row> RowSet::ranked(std::size_t limit, std::uint64_t key) co
   return rows;
 }
 
-// Rejection sampling: the key generates row numbers, and those in the set are kept. Advancing to
-// the next row instead would give that row the weight of the whole gap before it.
+// Rejection sampling: generates row numbers from the key and keeps those that are in the set.
+// Rounding a miss up to the next row in the set would be biased toward rows that follow large gaps.
 std::vector<RowSet::Row> RowSet::sampled(std::size_t limit, std::uint64_t key) const {
   constexpr std::uint64_t spare = 16;  // multiple of the expected number of samples
   const std::uint64_t span = sample_range(), samples = spare * limit * span / size_;

@@ -1,7 +1,8 @@
-// A set of member mirror rows, stored as a sorted list or as a bitmap, whichever is smaller.
+// RowSet: a set of row numbers of the MembersMirror, stored as a sorted list or as a bitmap,
+// whichever is smaller.
 //
-// A million members with one role take 125 KB; ten among a million take 40 bytes. Value type;
-// control thread only. An insertion costs one lookup and moves at most 125 KB.
+// A set of a million rows takes 125 KB; a set of ten takes 40 bytes. An insertion costs one lookup
+// and moves at most 125 KB. Value type; control thread only.
 #pragma once
 
 #include <cstdint>

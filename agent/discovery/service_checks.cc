@@ -75,7 +75,8 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
     }
     verdict.service = service;
   }
-  // A reload removes only tags that still have their configured value, so delete these here.
+  // Delete the tags of removed services here. A configuration reload removes only tags that still
+  // have their configured value, and a check may have changed that value.
   TagsRequest gone;
   for (const auto& [name, verdict] : services_) {
     const auto same_name = [&name](const ServiceSpec& each) { return each.name == name; };
@@ -156,7 +157,8 @@ void ServiceChecks::on_tags_changed(const Tags& tags) {
     const std::string_view value = value_in(tags_, verdict.service);
     if (value == value_in(before, verdict.service)) continue;
     if (!is_up_in(tags_, verdict.service)) {
-      // A manual drain after the check passed takes precedence.
+      // If an operator drains the service while its change to up is still unpublished, keep the
+      // drain.
       const bool drained = !value.empty() && value != service_value(verdict.service, false);
       if (drained && verdict.up) verdict.pending = false;
     } else if (!verdict.up) {

@@ -1,10 +1,12 @@
 // Runs the health checks of local services and publishes the results in the agent's tags.
 //
-// Checks run on a worker thread. As in HAProxy, `rise` or `fall` consecutive results change a
-// service's state. While results contradict the state, the check repeats after one second. To keep
-// a flapping check from flooding the cluster, tags change at most once per `tags_interval`, batched
-// across services. Operators also edit these tags, so each state change is applied to the current
-// tags only once. Between changes, only a tag that shows a failing service as up is corrected.
+// Checks run on a worker thread. As in HAProxy, a service goes up after `rise` consecutive
+// successes and down after `fall` consecutive failures. While results contradict the state, the
+// check repeats after one second. To keep a flapping check from flooding the cluster, state changes
+// are published at most once per `tags_interval`, batched across services.
+//
+// Operators may also edit these tags. A state change is therefore written only once, and a later
+// manual edit stays, with one exception: a tag that shows a failing service as up is corrected.
 // Owned by Discovery; control thread only.
 #pragma once
 
@@ -52,8 +54,9 @@ class ServiceChecks {
   ServiceChecks(const ServiceChecks&) = delete;
   ServiceChecks& operator=(const ServiceChecks&) = delete;
 
-  // Replaces the checked services. A new service starts as down, and its tag is corrected if it
-  // shows up. A service with an unchanged port keeps its state until its check contradicts it.
+  // Replaces the checked services. A new service starts as down; if its tag marks it as up, the tag
+  // is corrected. A known service with an unchanged port keeps its state until its check
+  // contradicts it.
   void set(const std::vector<ServiceSpec>& services);
   // Call with the agent's current tags. A service that was manually set to up while its check fails
   // is set to down again immediately.

@@ -35,7 +35,7 @@ std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& serv
   return std::nullopt;
 }
 
-// A reaped member's row is free, which clears its offer.
+// Reindexes one row. The row of a reaped member is empty, so its services are removed.
 void ServiceIndex::update(RowSet::Row row) {
   const std::size_t before =
       row < of_row_.size() && of_row_[row] != nullptr ? of_row_[row]->first.size() : 0;
@@ -54,7 +54,8 @@ ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, std::size_t
   for (const ServiceTag& tag : tags) {
     auto service = services_.find(tag.name);
     if (service == services_.end()) {
-      // Reserve half of the capacity for explicit services, in case every member has its own role.
+      // Services without a port, such as roles, may fill only half of the table. Otherwise a
+      // cluster in which every member has its own role would leave no space for declared services.
       if (services_.size() >= (tag.port == 0 ? services_max / 2 : services_max)) {
         ++left_out_;
         continue;

@@ -1,9 +1,10 @@
-// Maps each service to the member mirror rows that offer it.
+// Maps each service to the members that offer it, as rows of the MembersMirror.
 //
-// Updated from member changes, so a lookup never scans the members. Owned by Servers; control
-// thread only. Holds at most services_max services (half of that for services without a port) and
-// four entries per member of capacity; the excess is dropped and counted. Members with identical
-// services cost eight bytes each.
+// Updated from member changes, so a lookup never scans the members. Owned by Discovery; control
+// thread only. Members with identical services share one record and cost eight bytes each.
+//
+// Limits: services_max services, of which those without a port may fill only the first half, and 4
+// * members_max (member, service) pairs. The excess is dropped and counted.
 #pragma once
 
 #include <cstdint>

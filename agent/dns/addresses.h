@@ -15,9 +15,10 @@
 
 namespace starling::agent {
 
-// Go's net.IP.String: dotted for IPv4, also when mapped into 16 bytes; "<nil>" when empty.
+// Formats an address like Go's net.IP.String. IPv4 and IPv4-mapped addresses are dotted, and an
+// empty address is "<nil>".
 std::string format_address(const IpAddress& address);
-// "1.2.3.4:7946", "[::1]:7946", ":7946" without an address.
+// Formats an endpoint as "1.2.3.4:7946" or "[::1]:7946", or as ":7946" if its address is empty.
 std::string format_endpoint(const Endpoint& endpoint);
 
 // A literal IPv4 (4 bytes) or IPv6 (16 bytes) address.
@@ -35,7 +36,7 @@ std::expected<HostPort, std::string> split_host_port(std::string_view text);
 std::expected<HostPort, std::string> split_with_default(std::string_view text,
                                                         std::uint16_t default_port);
 
-// 0..65535; the error is Go's "address 99999: invalid port".
+// Parses a port from 0 to 65535. The error is Go's, e.g. "address 99999: invalid port".
 std::expected<std::uint16_t, std::string> parse_port(std::string_view text);
 
 // Returns the addresses of a literal or host name, in the resolver's order, without duplicates.

@@ -37,7 +37,7 @@ std::string DnsReader::fail() {
   return {};
 }
 
-// Pointers must point backward, which guarantees termination.
+// Compression pointers must point backward, so the loop always terminates.
 std::string DnsReader::name_as_written() {
   std::string text;
   std::size_t end = 0;  // offset after the first pointer; 0: no pointer yet

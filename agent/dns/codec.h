@@ -60,10 +60,12 @@ class DnsWriter {
   void u32(std::uint32_t value);
   void text(std::string_view value);
   void raw(Bytes value) { bytes.insert(bytes.end(), value.begin(), value.end()); }
-  // Writes the labels, followed by the pointer or the terminator.
+  // Writes the labels of `value`. Ends the name with a compression pointer to the offset `pointer`
+  // if given, and otherwise with a zero byte.
   void name(std::string_view value, std::optional<std::size_t> pointer = std::nullopt);
   void header(std::uint16_t id, unsigned flags, unsigned questions, unsigned answers);
-  // Writes the record fields after the name; end_data() fills in the length.
+  // Writes the fields between a record's name and its data. After the data, call end_data() to fill
+  // in the data length.
   void begin_data(DnsType type, std::uint32_t ttl_seconds);
   void end_data() { set_u16(data_ - 2, static_cast<unsigned>(bytes.size() - data_)); }
   void set_u16(std::size_t at, unsigned value);

@@ -18,7 +18,7 @@ namespace {
 constexpr std::uint16_t mdns_port = 5353;
 constexpr std::size_t packet_bytes_max = 9'000;
 constexpr std::size_t packets_per_poll = 64;
-// Maximum instances per query; the entries are cleared at the next query.
+// Maximum service instances tracked per query. entries_ is cleared when the next query is sent.
 constexpr std::size_t entries_max = 4'096;
 
 IpAddress group_of(int family) {
@@ -204,7 +204,8 @@ void Mdns::take(const MdnsMessage& message) {
   for (const MdnsRecord& record : message.records) {
     const bool address = record.type == DnsType::a || record.type == DnsType::aaaa;
     if (address) {
-      // Agents on one machine share a host name, so apply the address only to this message's SRVs.
+      // Agents on one machine share a host name, so an address record applies only to the instances
+      // whose SRV records are in the same message.
       for (const MdnsRecord& other : message.records) {
         if (other.type != DnsType::srv || other.target != record.name) continue;
         const auto entry = entries_.find(other.name);

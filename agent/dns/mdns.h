@@ -1,9 +1,11 @@
-// Discovers members with the same cluster name on the local network, and advertises this one.
+// Mdns: uses multicast DNS to discover members with the same cluster name on the local network, and
+// to advertise the local member.
 //
-// protocol/serf section 16.5; compatible with hashicorp/mdns. Answers questions for the service,
-// and queries for it at startup and every minute. New endpoints are joined in one batch after 100
-// ms without another one. Each endpoint is remembered permanently, whether or not its join
-// succeeded, up to endpoints_max. Owned by the agent; control thread only.
+// protocol/serf section 16.5; compatible with hashicorp/mdns. Answers queries for the cluster's
+// service name, and sends its own query at startup and every minute. Discovered endpoints are
+// joined in one batch once no new one has appeared for 100 ms. Each endpoint is tried only once,
+// even if its join fails. After endpoints_max endpoints, new ones are ignored. Owned by the agent;
+// control thread only.
 #pragma once
 
 #include <expected>
@@ -28,7 +30,8 @@ class Mdns {
   struct Options {
     MdnsInstance instance;
     std::string interface;  // empty: the system's choice
-    bool ipv4 = true;       // query over IPv4; answers are sent over both families
+    // send queries over IPv4; the agent answers queries over both families regardless
+    bool ipv4 = true;
     bool ipv6 = true;
     std::uint64_t seed = 0;
     Duration poll_interval = std::chrono::seconds(60);
@@ -45,7 +48,7 @@ class Mdns {
   Mdns& operator=(const Mdns&) = delete;
 
  private:
-  // The records received so far for one instance.
+  // The records received so far for one service instance, which is one agent.
   struct Entry {
     IpAddress address;
     std::uint16_t port = 0;

@@ -29,7 +29,7 @@ struct MdnsRecord {
   std::string text;        // TXT: the strings joined with |
 };
 struct MdnsMessage {
-  static constexpr std::size_t records_max = 256;  // questions and records each
+  static constexpr std::size_t records_max = 256;  // applies separately to questions and to records
   std::uint16_t id = 0;
   bool response = false;
   std::vector<MdnsQuestion> questions;
@@ -52,7 +52,8 @@ struct MdnsInstance {
   std::uint16_t port = 0;
   std::string text;  // 255 bytes at most
 };
-// Encodes the answer to that query. Returns an empty vector if a name is too long for DNS.
+// Encodes the answer to a query from encode_mdns_query(). Returns an empty vector if a name is too
+// long for DNS.
 std::vector<std::byte> encode_mdns_answer(const MdnsInstance& instance);
 
 }  // namespace starling::agent

@@ -1,10 +1,13 @@
-// Resolves join targets on background threads, so that a slow name server blocks nothing else.
+// Resolver: resolves join targets on background threads, so that a slow name server blocks nothing
+// else.
 //
-// Owned by the agent. Call resolve() on the control thread, which also receives the results: in
-// request order with one thread, in completion order with several. Threads start on demand, up to
-// `at_once`. A lookup and its thread are abandoned when the Resolver is destroyed or after
-// `time_max`, because the C library waits forever for a name server that accepts a connection and
-// never responds. At most 64 threads are abandoned; beyond that, slow lookups are awaited.
+// Owned by the agent. Call resolve() on the control thread, which also receives the results.
+// Threads start on demand, up to `at_once`. Results arrive in request order with one thread, and in
+// completion order with several.
+//
+// The C library waits forever for a name server that accepts a connection and never responds. A
+// lookup and its thread are therefore abandoned after `time_max`, or when the Resolver is
+// destroyed. While 64 abandoned threads are still running, further lookups do not time out.
 #pragma once
 
 #include <functional>
@@ -36,9 +39,10 @@ class Resolver {
  private:
   struct Shared;
   static void work(const std::shared_ptr<Shared>& shared);
-  // This and the next function require the lock. Starts another thread if one is needed.
+  // Starts another thread if one is needed. The caller must hold the mutex in `shared_`.
   void start_thread();
-  // Fails the newest job because no thread could be started. The next job tries again.
+  // Fails the newest job because no thread could be started. The next resolve() tries to start one
+  // again. The caller must hold the mutex in `shared_`.
   void fail_newest_job(const std::string& why);
   void abandon_timed_out();
 

@@ -23,7 +23,7 @@ struct ServiceEndpoint {
 };
 inline constexpr std::size_t srv_endpoints_max = 64;
 
-// "_service._proto.domain".
+// Returns true if `host` has the form "_service._proto.domain".
 bool is_service_name(std::string_view host);
 
 // Queries `server`, or the system's name servers. The error has the form of other lookup errors:

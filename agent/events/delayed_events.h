@@ -1,13 +1,16 @@
 // Delayed handlers: `member-failed+30s` runs for the members that are still failed 30 s later.
 //
-// The delay starts when the event is delivered to the immediate handlers, so the members of one
-// event become due together. A later event about a member cancels its wait, except that an update
-// does not cancel a join: the member is still present, with new tags. If a member has changed but
-// the event is still being coalesced (core/serf/coalesce.h), the member is rechecked later, because
-// coalescing may suppress that event.
+// The delay starts when the event is delivered to the handlers without a delay, so the members of
+// one event become due together. Each pair of member and delay is one wait. A later event about the
+// member cancels the wait, except that an update does not cancel a join: the member is still
+// present, with new tags.
 //
-// Owned by the event router; control thread only. Holds at most `waits_max` waits, one per member
-// and delay; further waits are dropped.
+// When a wait is due, the member's state may have changed while the event for that change is still
+// being coalesced (core/serf/coalesce.h). The wait is then checked again later instead of
+// cancelled, because coalescing may suppress that event.
+//
+// Owned by the event router; control thread only. Holds at most `waits_max` waits; further waits
+// are dropped.
 #pragma once
 
 #include <compare>
@@ -37,7 +40,8 @@ class DelayedEvents {
   DelayedEvents(const DelayedEvents&) = delete;
   DelayedEvents& operator=(const DelayedEvents&) = delete;
 
-  // Scripts with a delay apply from the next event on. Cancels waits that no script needs.
+  // Replaces the scripts; their delays apply from the next event on. Cancels waits that no script
+  // needs.
   void set_scripts(std::span<const EventScript> scripts);
 
   // Call after `event` was delivered to the immediate handlers. Returns the number of waits dropped

@@ -30,14 +30,14 @@ struct EventPosition {
   std::uint64_t after = 0;         // gap only: the last id before the gap, or 0
   std::uint64_t tentative_id = 0;  // the event's tentative id, or 0 if it never was tentative
   bool late = false;               // time order only: a later event was delivered first
-  // Already delivered as an unordered event; only topic subscribers receive it again.
+  // The event was already delivered as a plain user event, so only `ordered` filters match it now.
   bool already_delivered = false;
   bool verified = false;  // the sequencer's token was verified
 };
 
 struct HandlerEvent {
-  // A gap represents ordered events that cannot be recovered; only topic subscribers receive it.
-  // With optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
+  // A gap represents ordered events that cannot be recovered; only `ordered` filters match it. With
+  // optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
   // become void (order/optimistic.h); only `optimistic` filters match those two kinds.
   enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided };
   Kind kind = Kind::member;
@@ -45,7 +45,8 @@ struct HandlerEvent {
   // member
   MemberEventKind change = MemberEventKind::join;
   std::vector<MemberInfo> members;
-  // Time since the immediate delivery. Only handlers with exactly this delay match.
+  // Nonzero when the event is repeated for delayed handlers, such as `member-failed+30s`. Only
+  // handlers with exactly this delay match.
   Duration delay{};
 
   // user, query

@@ -1,12 +1,13 @@
 // Runs event handler scripts: one event at a time, and the scripts of an event in sequence.
 //
-// protocol/serf section 16.4. The control thread submits events and a worker thread runs the
+// See protocol/serf section 16.4. The control thread submits events and a worker thread runs the
 // scripts, so a slow script delays only other scripts. Scripts are selected at submission, so a
 // reload applies from the next event on.
 //
-// Serf uses one queue, so a slow script makes queries miss their deadline. Events and queries share
-// one queue here too, but a query waits at most `query_wait_max` and then runs concurrently with
-// the work ahead of it. An event waits at most that long for a query.
+// In Serf, events and queries share one queue, so a slow script makes queries miss their deadline.
+// They share one queue here too, but a query waits at most `query_wait_max` and then runs
+// concurrently with the work ahead of it. Likewise, a query delays the events behind it by at most
+// `query_wait_max`.
 //
 // Owned by the agent; call from the control thread. `on_report` and `on_slow` run on the worker
 // thread. At most `events_max` events are queued or running; further events are dropped and

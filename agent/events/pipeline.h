@@ -1,8 +1,9 @@
 // Coalesces the engine's events and passes them to one sink, which feeds handlers and streams.
 //
-// protocol/serf section 13. Member events and coalescable user events wait for the coalescing
-// period. Other user events pass immediately and may overtake them. Failures of members with a
-// detection time, and their recoveries, wait less. Owned by the agent; control thread only.
+// See protocol/serf section 13. Member events and coalescable user events wait for the coalescing
+// period. Other user events pass immediately, so they may overtake waiting events. The failure or
+// recovery of a member that has a detection time waits for a shorter period. Owned by the agent;
+// control thread only.
 #pragma once
 
 #include <functional>

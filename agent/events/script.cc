@@ -27,8 +27,8 @@ constexpr int orphans_per_tick = 1024;
 // Interval for polling a child's exit when pidfd is unavailable.
 constexpr Duration exit_poll_interval = std::chrono::milliseconds(20);
 
-// The children that any runner on any thread waits for. Children belong to the process, so the
-// runner that reaps orphans must not consume another runner's exit status.
+// The child processes that any runner on any thread waits for. Any thread can reap any child, so
+// the runner that reaps orphans skips these, to avoid consuming another runner's exit status.
 struct AwaitedChildren {
   std::mutex lock;  // held from before the spawn until the pid is recorded
   std::multiset<pid_t> pids;
@@ -114,7 +114,7 @@ class ScriptRunner::Run {
     siginfo_t info{};
     const int got = ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT);
     if (got == 0 && info.si_pid == 0) return;
-    // The process group id cannot be reused until the shell is reaped.
+    // Signal the process group before reaping the shell: until then, its id cannot be reused.
     if (signals_sent_ > 0) ::kill(-pid_, SIGKILL);  // kills the shell's remaining children
     int status = 0;
     const bool reaped = ::waitpid(pid_, &status, WNOHANG) == pid_;
@@ -283,7 +283,8 @@ void ScriptRunner::reap_orphans() {
       continue;
     }
     const std::lock_guard held(awaited_children().lock);
-    if (awaited_children().pids.contains(info.si_pid)) return;  // retry the rest on the next tick
+    // another runner's child; retry next tick
+    if (awaited_children().pids.contains(info.si_pid)) return;
     ::waitpid(info.si_pid, nullptr, WNOHANG);
   }
 }

@@ -1,11 +1,11 @@
 // Runs scripts concurrently on one loop: writes their input, reads their output, reports their
 // exit.
 //
-// protocol/serf section 16.4; shell.h starts the processes. A script is terminated only at a
+// See protocol/serf section 16.4; shell.h starts the processes. A script is terminated only at a
 // configured time limit. It counts as finished when its shell exits. The runner does not wait for
 // background processes, but reads and discards their output, because a closed pipe would kill them.
-// Scripts that are running when the runner is destroyed continue in the same way, unless
-// `kill_with_runner` is set.
+// Scripts that are running when the runner is destroyed keep running, with their output discarded,
+// unless `kill_with_runner` is set.
 //
 // Owned by EventHandlers; loop thread only. Keeps the last `output_bytes_max` bytes of output.
 // Drains up to `detached_max` background pipes itself and hands older ones to a separate process.
@@ -57,8 +57,8 @@ struct ScriptResult {
 
   bool succeeded() const { return end == End::exited && status == 0; }
 };
-// Returns Go's wording, such as "exit status 3" or "signal: killed". Go has none for the other
-// ends.
+// Returns Go's wording, such as "exit status 3" or "signal: killed". For timed_out and not_started,
+// the wording is starling's own.
 std::string to_text(const ScriptResult& result);
 
 class ScriptRunner {

@@ -120,8 +120,8 @@ void drain_in_background(io::File output) {
   const io::File dev_null(::open("/dev/null", O_WRONLY | O_CLOEXEC));
   if (!dev_null.open()) return;
   pid_t pid = -1;
-  // The shell exits immediately, so the reader is not a child that this process must reap. `&`
-  // redirects standard input, so the pipe is passed as descriptor 3.
+  // The shell starts `cat` in the background and exits, so this process need not reap `cat`. `&`
+  // redirects standard input to /dev/null, so the pipe is passed as descriptor 3.
   const std::string command = "exec 3<&0; trap '' HUP INT TERM; cat <&3 3<&- &";
   if (spawn_shell(command, environ, output.descriptor(), dev_null.descriptor(), pid) != 0) return;
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {

@@ -20,7 +20,7 @@ struct TraceLine {
 TraceLine trace_line(const events::Trace& trace, std::string_view own_name);
 
 // Returns the log line for a member event, or nullopt if only the status changed. `was_failed`
-// means that the member was failed before, so its leave was forced.
+// means that the member had failed before this event; a leave is then logged as forced.
 std::optional<TraceLine> member_line(const events::Member& event, bool was_failed);
 
 // Returns the log rate limit for this kind (see LogLimiter): low for rejected input, higher for

@@ -93,7 +93,7 @@ class Fields {
 };
 
 HttpResponse command_failure(const std::string& error) {
-  // Errors contain host and member names, so searching for "timeout" alone is not enough.
+  // Match specific phrases, because a host or member name in the error could contain "timeout".
   const bool timed_out = is_broadcast_timeout(error) || error.contains(": i/o timeout");
   return http_error(timed_out ? 504 : 409, error);
 }
@@ -111,9 +111,9 @@ Backend::Done respond_when_done(const HttpDone& done) {
   };
 }
 
-// Streams a query's acks and responses, one per line, until the query times out. The query is
-// canceled when the client disconnects. Up to 1 MiB is buffered for a slow client; further lines
-// are dropped. A periodic space, which JSON allows, detects a disconnected client. Otherwise
+// Streams a query's acks and responses, one per line, until the query times out. Up to 1 MiB is
+// buffered for a slow client; further lines are dropped. The query is canceled when the client
+// disconnects. To detect that, the body periodically writes a space, which JSON ignores. Otherwise
 // abandoned queries with long timeouts would use up all connections.
 class QueryBody : public HttpBody {
  public:

@@ -32,7 +32,8 @@ class StreamOutput {
   void send(std::string_view event, std::string_view data);
   // Returns false once the client lags too far. It then receives only a final `reload` event.
   bool open() const { return !overflowed_; }
-  // Drops the buffered events and ends the stream with `reload`. For slow or expensive clients.
+  // Drops the buffered events and ends the stream with a `reload` event. Use it when a client is
+  // too slow or too expensive to serve.
   void end_with_reload();
 
  private:

@@ -1,9 +1,9 @@
 // Iterates in batches over the members that match a request's filters.
 //
-// `?status=alive&name=web-.*&tag=role=web` gives anchored regular expressions, as in Serf; `tag`
-// may be repeated. `&from=ROW` starts at that row of the mirror. The cursor takes no snapshot: a
-// member that exists throughout is visited exactly once, and other members may be missed. Control
-// thread only.
+// In `?status=alive&name=web-.*&tag=role=web`, the values are anchored regular expressions, as in
+// Serf; `tag` may be repeated. `&from=ROW` starts at that row of the MembersMirror. The cursor
+// takes no snapshot: a member that exists throughout is visited exactly once, and other members may
+// be missed. Control thread only.
 #pragma once
 
 #include <expected>

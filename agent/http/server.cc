@@ -298,7 +298,7 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   if (*context == nullptr) return self.begin(connection, path, method, context);
   Exchange& exchange = *static_cast<Exchange*>(*context);
   if (*body_bytes > 0) {
-    // closes the connection
+    // An oversized body closes the connection.
     if (exchange.request.body.size() + *body_bytes > body_bytes_max) return MHD_NO;
     exchange.request.body.append(body, *body_bytes);
     *body_bytes = 0;
@@ -460,8 +460,7 @@ void HttpServer::Inside::resume(Exchange& exchange) {
   run_soon();
 }
 
-// Resumes through the queue: the caller of wake() may be mid-operation, and other requests go
-// first.
+// Resumes via the queue, so that other requests go first and wake() does not reenter its caller.
 void HttpServer::Inside::resume_soon(Exchange& exchange) {
   if (!exchange.suspended || std::exchange(exchange.queued, true)) return;
   queue_.push_back(exchange.weak_from_this());

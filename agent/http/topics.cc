@@ -180,7 +180,7 @@ EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,
   return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<LiveTopic>(events.add([&out, kind, name](const HandlerEvent& event) {
       if (event.position && event.position->already_delivered)
-        return;  // already sent, before its position was known
+        return;  // this event was sent earlier, when its order was not yet known
       if (event.kind == kind && out.open()) out.send(name, event_line(event));
     }));
   };

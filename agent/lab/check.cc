@@ -24,8 +24,11 @@ constexpr double false_positive_rate = 0.01;  // false positive rate of a whole 
 constexpr double relative_tolerance = 0.03;
 constexpr double round_tolerance = 0.3;
 constexpr std::size_t curve_sample_points = 50;
-constexpr double missed_to_count = 10;  // missed members per run; theory does not apply to fewer
-constexpr double died_out = 0.1;  // gossip that reached at most this share died out at the start
+// A result is compared with theory only if at least this many members miss the event per run.
+constexpr double missed_to_count = 10;
+// A run that reached at most this share of the members died out early. It is not compared with
+// theory.
+constexpr double died_out = 0.1;
 
 constexpr std::array<std::string_view, 7> names{"copies",   "ids",    "p50_s",     "p999_s",
                                                 "arrivals", "missed", "last_round"};

@@ -41,7 +41,8 @@ struct Comparison {
 std::vector<Comparison> compare_with_engines(std::span<const Series> model,
                                              std::span<const Series> engines, std::uint64_t seed);
 
-// The experiments in synchronous rounds for which theory has a prediction, and their comparison.
+// theory_experiments() returns the experiments for which theory has a prediction. They run in
+// synchronous rounds. compare_with_theory() compares their results with the predictions.
 std::vector<Experiment> theory_experiments();
 std::vector<Comparison> compare_with_theory(std::span<const Series> model);
 

@@ -73,7 +73,8 @@ Json series_json(const Series& series) {
     for (const RunStats& run : series.runs) sum += static_cast<double>(run.repaired) / run.eligible;
     return sum / static_cast<double>(series.runs.size());
   }();
-  // Members repaired by a probe forward the event too, so repair needs a different formula.
+  // A member that obtains the event by repair also forwards it, so the theoretical share of missed
+  // members has a different formula with repair.
   const double pushed = series.mean(&RunStats::pushed);
   const double missed = experiment.repair ? sim::lab::residue(pushed, experiment.loss)
                                           : sim::lab::missed_share(pushed, experiment.loss);

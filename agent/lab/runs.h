@@ -18,8 +18,9 @@ namespace starling::agent::lab {
 
 using sim::lab::Experiment;
 
-// missing_at() returns the share of members that lack the event at a point of the curve. The points
-// are spaced logarithmically, from all members but one down to one member.
+// A curve records the time at which the event had spread to each of `curve_points` shares of the
+// members. missing_at() returns the share that still lacks the event at `point`. The points are
+// spaced logarithmically, from all members but one down to one member.
 inline constexpr std::size_t curve_points = 200;
 double missing_at(std::size_t point, std::uint32_t members);
 
@@ -32,7 +33,7 @@ enum class Keep : std::uint8_t {
 
 struct RunStats {
   std::uint32_t eligible = 0;  // members that were up during the whole run
-  std::uint32_t reached = 0;   // such members that received the event
+  std::uint32_t reached = 0;   // eligible members that received the event
   std::uint32_t repaired = 0;  // members that received the event through a probe
   // Time until a share of the members had the event; nullopt if that share was never reached.
   std::optional<Duration> p50, p999, last;  // 50 %, 99.9 %, 100 %

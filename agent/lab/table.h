@@ -11,7 +11,8 @@
 
 namespace starling::agent::lab {
 
-// Formats the share reached: "100 %", "94.1 %", "99.996 %". Never rounds up to 100 %.
+// Formats the share reached, which is 1 - `missed`: "100 %", "94.1 %", "99.996 %". Never rounds up
+// to 100 %.
 std::string reached_text(double missed);
 
 // Returns one block per cluster and one line per rule. With LabOptions::within, the rules that meet

@@ -14,8 +14,8 @@
 namespace starling::agent {
 namespace {
 
-// The size limit of one write. A write to a pipe or terminal blocks until it is complete, so with
-// large writes a slow reader would look stalled.
+// The size limit of one write(2). A write to a pipe or terminal blocks until it is complete. With
+// larger writes, the destructor would see no progress and mistake a slow reader for a stalled one.
 constexpr std::size_t write_bytes_max = 4096;
 
 }  // namespace
@@ -136,8 +136,8 @@ int AsyncOutput::sync() {
   const std::lock_guard lock(shared_->mutex);
   const std::size_t waiting = shared_->waiting.size() + shared_->being_written;
   const bool full = waiting > 0 && waiting + text.size() > shared_->options.waiting_bytes_max;
-  // After a drop, keep dropping until the thread has taken the count, so that the gap is
-  // contiguous.
+  // After a drop, keep dropping until the background thread has taken `lost_lines`. The dropped
+  // lines then form one gap, which one line reports.
   if (shared_->lost_lines > 0 || full) {
     shared_->lost_lines += static_cast<std::uint64_t>(std::ranges::count(text, '\n'));
   } else {

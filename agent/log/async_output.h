@@ -1,11 +1,12 @@
-// The agent's output: a stream buffer that never blocks and never fails.
+// AsyncOutput: a stream buffer for the agent's output that never blocks and never fails.
 //
 // A background thread writes to the descriptor. A full disk, a stopped terminal or a stalled reader
-// blocks only that thread, which resumes when it can. Output beyond `waiting_bytes_max` is dropped,
-// and a line reports the number of dropped lines. Each flush is queued or dropped as a whole; an
-// empty queue accepts a flush of any size. Write from one thread only. The destructor waits for
-// queued output while it makes progress, but with a time limit, because the wait cannot be
-// interrupted.
+// blocks only that thread, which resumes when it can. Output that would grow the queue beyond
+// `waiting_bytes_max` is dropped, and a line reports the number of dropped lines. The text of each
+// flush is queued or dropped as a whole; an empty queue accepts text of any size.
+//
+// Write from one thread only. The destructor waits for the queued output to be written. Nothing can
+// interrupt that wait, so `drain_timeout` limits it.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,8 @@ class AsyncOutput : public std::streambuf {
   struct Options {
     std::size_t waiting_bytes_max = 1U << 20;
     Duration retry_interval = std::chrono::milliseconds(500);  // after a write error
-    // How long the destructor waits without progress. It waits ten times as long in total.
+    // The destructor stops waiting after this long without progress, or after ten times this long
+    // in total.
     Duration drain_timeout = std::chrono::seconds(1);
     // Returns the text that replaces `lines` dropped lines. Called on the background thread.
     std::function<std::string(std::uint64_t lines)> loss_text;

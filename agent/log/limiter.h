@@ -1,5 +1,6 @@
-// Rate-limits the log lines that peers and clients can trigger. Allows a fixed number of lines per
-// kind and second, and counts the rest.
+// LogLimiter: rate-limits the log lines that peers and clients can trigger. The caller labels each
+// line with a `kind`. The limiter allows a fixed number of lines per second for each kind, and
+// counts the lines that it suppresses.
 //
 // Owned by the agent; control thread only. Keeps one entry per kind, so kinds must be constants in
 // the program, never external text.
@@ -18,8 +19,8 @@ class LogLimiter {
  public:
   // Lines per second for rejected input: enough to identify the sender, and still readable.
   static constexpr unsigned refused_lines_max = 10;
-  // Lines per second for valid input, which peers and clients can send at any rate but which is
-  // also frequent while a large cluster starts.
+  // Lines per second for valid input. A limit is needed because peers and clients can send at any
+  // rate. It is high because such lines are frequent while a large cluster starts.
   static constexpr unsigned routine_lines_max = 1'000;
 
   // `on_suppressed` is called for the first suppressed line since the last report. It must schedule

@@ -41,7 +41,7 @@ class Log {
   static constexpr std::size_t lines_max = 512;
   using Sink = std::function<void(std::string_view line)>;
 
-  // `sink` prints the lines at or above `threshold`, once the gate is open.
+  // `sink` prints the lines at or above `threshold`. It is not called before open_gate().
   Log(LogLevel threshold, Sink sink) : threshold_(threshold), sink_(std::move(sink)) {}
 
   void write(LogLevel level, std::string_view text);
@@ -91,12 +91,14 @@ class Log {
    private:
     Log* log_;  // null if the line is suppressed
   };
-  // Use these for every line that a peer or client can trigger: the first for rejected input and
-  // errors, the second for valid input. `kind` must be a constant, never external text.
+  // Use these for every line that a peer or client can trigger: refused() for rejected input and
+  // errors, routine() for valid input. `kind` names the rate limit that the line counts against. It
+  // must be a constant, never external text.
   Limited refused(std::string_view kind) { return limited(kind, LogLimiter::refused_lines_max); }
   Limited routine(std::string_view kind) { return limited(kind, LogLimiter::routine_lines_max); }
   Limited limited(std::string_view kind, unsigned lines_per_second);
-  // `limiter` must outlive its use. Without a limiter, no line is suppressed.
+  // Sets the rate limiter, which must stay valid while it is set. Without one, no line is
+  // suppressed.
   void limit_by(LogLimiter* limiter) { limiter_ = limiter; }
 
   void open_gate();

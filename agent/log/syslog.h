@@ -17,20 +17,21 @@
 
 namespace starling::agent {
 
-// Returns the unshifted number of a facility such as "LOCAL0" or "DAEMON". Case-insensitive.
+// Returns the code of a facility such as "LOCAL0" (16) or "DAEMON" (3), not yet multiplied by 8 as
+// in a message's priority. Case-insensitive.
 std::optional<int> syslog_facility_from(std::string_view text);
 // Maps a log level to a syslog severity: TRACE 7, DEBUG 6, INFO 5, WARN 4, ERR 3.
 int syslog_severity(LogLevel level);
 
 class Syslog {
  public:
-  // Tries `sockets` in order. The error is Serf's.
+  // Connects to the first of `sockets` that accepts a connection. The error text matches Serf's.
   static std::expected<Syslog, std::string> open(std::string_view facility,
                                                  std::vector<std::string> sockets = {
                                                      "/dev/log", "/var/run/syslog",
                                                      "/var/run/log"});
 
-  // Sends the text that follows the line's level.
+  // Sends `line` without its time and level prefix.
   void write(const LogLine& line);
   std::uint64_t lost() const { return lost_; }
 

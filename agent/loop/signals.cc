@@ -7,7 +7,8 @@
 namespace starling::agent {
 
 Signals::Signals() {
-  // If the parent process ignored SIGCHLD, the exit status of handlers would be lost.
+  // An ignored SIGCHLD is inherited from the parent process, and would make the kernel discard the
+  // exit status of event handlers.
   std::signal(SIGCHLD, SIG_DFL);
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // exceeding the file size limit becomes a write error

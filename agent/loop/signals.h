@@ -1,8 +1,10 @@
-// Delivers signals through a file descriptor (signalfd), so that the event loop can poll them.
+// Signals: delivers signals through a file descriptor (signalfd), so that the event loop can poll
+// them.
 //
 // Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 in the calling thread and in the threads that it
-// starts later, so create this object before any other thread. Ignores SIGPIPE. Resets the
-// inherited signal mask and an inherited ignored SIGCHLD. Owned by the agent.
+// starts later, so create this object before any other thread. Unblocks all other signals. Ignores
+// SIGPIPE and SIGXFSZ. Restores the default action for SIGCHLD, in case the parent process ignored
+// it. Owned by the agent.
 #pragma once
 
 #include <optional>

@@ -1,8 +1,9 @@
-// Tracks the suspicions that this agent observes, and counts accusations per accuser.
+// Tracks the suspicions that this agent observes, and counts how often each member has accused
+// others, that is, started or confirmed a suspicion.
 //
-// A member that accuses many others is usually unhealthy itself. Fed by engine traces, which may be
-// dropped. Owned by Servers; control thread only. Tracks at most names_max accusers and names_max
-// suspicions.
+// A member that accuses many others is usually unhealthy itself. The input is the engine's traces,
+// which may be dropped. Owned by Servers; control thread only. Tracks at most names_max accusers
+// and names_max suspicions.
 #pragma once
 
 #include <cstdint>

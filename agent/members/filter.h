@@ -20,7 +20,8 @@ class MemberFilter {
   // Returns nullopt if an expression is invalid.
   static std::optional<MemberFilter> from(const MembersFilteredRequest& request);
 
-  // Caches the result for each tag set by the address of its bytes.
+  // Returns whether the member matches. The result of the tag expressions is cached, keyed by the
+  // memory address of the member's encoded tags.
   bool matches(const MemberView& member);
   // Clears the tag cache. Call it whenever members may have changed since the last match.
   void clear_cache() { cache_.fill({}); }

@@ -4,11 +4,11 @@
 // hash lookup. A row takes about 100 bytes (32 more if the name exceeds 15 bytes), and equal tags
 // are stored once. Owned by the agent; control thread only. Bounded by the engine's member table.
 //
-// A Listing reads a long list while membership changes. It references the rows that matched when it
-// was opened, at 4 bytes each, and returns each exactly once, with its name and status at that time
-// and its latest address, tags and versions. Reaped rows are retained while listings are open. If
-// retained rows exceed both the member count and 1024, all are freed and the open listings are
-// lost.
+// A Listing lets a caller read a long member list while membership changes. It references the rows
+// that matched when it was opened, at 4 bytes each. It returns each member exactly once, with its
+// name and status at opening and its latest address, tags and versions. Reaped rows are retained
+// while listings are open. If their number exceeds both the member count and 1024, all are freed
+// and the open listings become invalid; see Listing::lost().
 #pragma once
 
 #include <optional>
@@ -68,8 +68,8 @@ class MembersMirror {
 
   // Valid until the next apply().
   std::optional<MemberView> find(std::string_view name) const;
-  // Returns the name with this hash, or an empty string. Scans the rows: untrusted senders can
-  // craft many names with one NameHash, so the index does not use it.
+  // Returns the name with this hash, or an empty string. This scans all rows. The index is not
+  // keyed by NameHash, because untrusted senders can craft many names with the same one.
   std::string_view name_of(NameHash hash) const;
   std::size_t size() const { return size_; }
   // Returns the number of members that are alive or leaving.
@@ -83,10 +83,10 @@ class MembersMirror {
   Listing list(Predicate&& predicate);
   Listing list();
 
-  // Visits all members in batches, in no particular order, so that a large cluster does not block
-  // the thread. Rows may change between calls: a member that is present throughout is visited once,
-  // and others may be. Examines at most `rows_max` rows, including free ones. Returns false at the
-  // end.
+  // Visits the next batch of members, in no particular order, so that a large cluster does not
+  // block the thread. Examines at most `rows_max` rows, including free ones, and returns false
+  // after the last row. Rows may change between calls: a member that is present throughout is
+  // visited exactly once, and one that is added or removed may be missed.
   template <class Visit>
   bool visit_more(Walk& walk, std::size_t rows_max, Visit&& visit) const;
 
@@ -139,16 +139,17 @@ class MembersMirror {
   std::size_t open_listings_ = 0;  // in the current generation
 };
 
-// Move-only. Rows may be applied to the mirror between calls.
+// A member list that is read incrementally. Move-only. The mirror may change between calls.
 class MembersMirror::Listing {
  public:
   Listing(Listing&& other) noexcept;
   Listing& operator=(Listing&& other) noexcept;
   ~Listing();
 
-  // Removes the members for which predicate(const MemberView&) is false, resuming from the previous
-  // call, until `should_yield()` or the end. Returns true if members remain to be examined; until
-  // it returns false, only lost() may be called.
+  // Removes the members for which predicate(const MemberView&) is false. Stops early if
+  // `should_yield()` is true; the next call resumes from there. Returns true if members remain to
+  // be examined. Until select() has returned false, the only other method that may be called is
+  // lost().
   template <class Predicate, class ShouldYield>
   bool select(Predicate&& predicate, ShouldYield&& should_yield);
 

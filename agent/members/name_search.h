@@ -1,5 +1,5 @@
-// Finds names that require a scan of all members: a member's observers, and the names of given
-// hashes.
+// Finds names that require a scan of all members: a member's observers (the nodes that send it
+// heartbeats), and the names that have given hashes.
 //
 // Used by `explain`. The scan runs in batches, so that a large cluster does not block the thread;
 // membership may change in between. Owned by the caller; control thread only.

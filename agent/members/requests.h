@@ -113,7 +113,8 @@ struct MemberDelivery {
   bool received = false;  // whether the event was received; if not, the other fields are unset
   std::int64_t age_us = 0;
   std::uint64_t within_us = 0;  // uncertainty of the age
-  std::string source;           // how it arrived: sent locally, pushed, requested, or by push/pull
+  // how it arrived: "sent" (originated here), "push", "asked", "push/pull" or "repair"
+  std::string source;
   std::uint8_t hops = 0, copies = 0, ids = 0;
   std::uint8_t served = 0;  // times the member sent the event on request
   std::uint8_t sent = 0;    // unsolicited messages sent about the event
@@ -158,10 +159,11 @@ struct KvChange {
   bool deleted = false;
 };
 
-// The members' responses to a key change or list-keys. Also sent together with an error.
+// The members' responses to a key change or list-keys. Valid even if the request reports an error.
 struct KeyOutcome {
-  std::optional<std::map<std::string, std::uint64_t>> keys;  // base64 -> members; list-keys only
-  Tags messages;                                             // by member
+  // for list-keys only: each base64 key, and the number of members that have it
+  std::optional<std::map<std::string, std::uint64_t>> keys;
+  Tags messages;  // by member
   std::uint64_t num_err = 0, num_nodes = 0, num_resp = 0;
 };
 

@@ -1,8 +1,9 @@
 // Parses the services that a member advertises in its tags: `svc.web=8080`.
 //
-// A word after the port marks the instance as unavailable: "8080 down" or "8080 draining". The
-// values of certain other tags, usually `role`, name a service without a port. Only tags are
-// gossiped, so Serf members can take part. Names are lower-case DNS labels. Pure functions.
+// A word after the port marks the instance as unavailable: "8080 down" or "8080 draining". Certain
+// other tags, usually `role`, name a service without a port in their value: `role=web`. Services
+// need nothing but tags, so Serf members can advertise them too. Names are lower-case DNS labels.
+// Pure functions.
 #pragma once
 
 #include <cstdint>

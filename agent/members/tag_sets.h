@@ -1,4 +1,4 @@
-// Interned, encoded tag sets for the member mirror.
+// Stores each distinct set of tags once, encoded and reference-counted, for the MembersMirror.
 //
 // Large clusters have few kinds of members, so most rows share their tags. The encoding is that of
 // RPC responses, so a response only copies the bytes. Owned by the mirror; control thread only.

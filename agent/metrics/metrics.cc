@@ -96,8 +96,8 @@ void Metrics::count(std::string_view name, Sum by) {
   const std::string full = std::string(prefix) + std::string(name);
   Interval& now = current();
   if (Aggregate* at = find_or_insert(now.counters, full)) at->add(by, clock_());
-  // Totals never expire and are readable without a token. Exclude names that remote members choose,
-  // which could fill the table.
+  // Totals never expire, and HTTP clients can read them without a token. They therefore exclude
+  // event and query names, which remote members choose and which could fill the table.
   const bool remote_name = name.starts_with("serf.events.") || name.starts_with("serf.queries.");
   if (totals_ && !remote_name) {
     if (Aggregate* at = find_or_insert(totals_->counters, full)) at->add(by, {});

@@ -2,8 +2,9 @@
 //
 // See protocol/serf section 16.6. Metrics use Serf's names and its prefix "serf-agent.". If there
 // is a sink, gauge names have the host name after the prefix. As in Serf, one minute of ten-second
-// intervals is kept. Owned by the agent; control thread only. Bound: names_max names per interval,
-// because each event name creates a metric; further names are dropped and counted.
+// intervals is kept. Owned by the agent; control thread only. Every user event name creates a
+// metric, so an interval holds at most names_max names of each kind (counter, gauge, sample);
+// further names are dropped and counted.
 #pragma once
 
 #include <chrono>
@@ -25,12 +26,13 @@ class Metrics {
   static constexpr std::size_t names_max = 4'096;
   // Receives one line of the statsd protocol, including its newline.
   using Sink = std::function<void(std::string_view line)>;
-  // Pre-aggregated values. Each value is treated as equal to their mean.
+  // A batch of `times` values that add up to `sum`. Each value is treated as equal to their mean.
   struct Sum {
     double sum = 0;
     std::uint64_t times = 0;
   };
-  // A Sum of samples is sent as at most this many lines. Larger counts use a statsd sample rate.
+  // The maximum number of statsd lines for one Sum of samples. If the Sum has more values, the
+  // lines carry a statsd sample rate.
   static constexpr std::uint64_t sample_lines_max = 16;
 
   explicit Metrics(std::function<Wall()> clock = std::chrono::system_clock::now)

@@ -113,8 +113,8 @@ void StatsSink::send_packets() {
       if (bytes == rest.size()) break;
     }
     const std::string_view packet = rest.substr(0, bytes);
-    // Keep sending while the server is down, because UDP does not signal its return. ECONNREFUSED
-    // refers to an earlier packet and means that this one was not sent, so retry once.
+    // Keep sending while the server is down, because UDP gives no signal when it is back up.
+    // ECONNREFUSED refers to an earlier packet and means that this one was not sent, so retry once.
     const auto send_once = [&] {
       return send(socket_.descriptor(), packet.data(), packet.size(), MSG_NOSIGNAL) >= 0;
     };

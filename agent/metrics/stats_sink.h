@@ -2,8 +2,8 @@
 //
 // See protocol/serf section 16.6. Lines are batched for 100 ms. UDP packets hold at most 1400
 // bytes. The host name is resolved off the control thread, at startup and before each reconnect.
-// The sink never blocks: lines that exceed lines_bytes_max are dropped and counted. Owned by the
-// agent; control thread only.
+// The sink never blocks: it buffers up to lines_bytes_max bytes, and drops and counts lines that do
+// not fit. Owned by the agent; control thread only.
 #pragma once
 
 #include <cstdint>

@@ -25,13 +25,17 @@ struct TopStats {
   // Age of the oldest message in each queue.
   std::uint64_t membership_age_ms = 0, intent_age_ms = 0, event_age_ms = 0, query_age_ms = 0;
   std::uint64_t suspicions = 0;
-  Tags suspected;          // name: "2.100 s, by a, b"; truncated if there are many
-  Tags missed_heartbeats;  // name: "480 ms, 12.000 s ago"; the longest gaps of the last day
+  // Suspected members by name, with the age of the suspicion and the accusers: "2.100 s, by a, b".
+  // Truncated if there are many.
+  Tags suspected;
+  // The longest heartbeat gap of the last day by member name: "480 ms, 12.000 s ago".
+  Tags missed_heartbeats;
   std::uint64_t streams = 0, rpc_clients = 0;
   std::uint64_t refutations = 0, probes_failed = 0, packets_dropped = 0;
   std::uint64_t syncs_equal = 0, syncs_converged = 0, syncs_differing = 0, syncs_failed = 0;
-  // In order: user events delivered, events repaired after gossip missed them, copies received, ids
-  // announced to peers, and event lists sent after a mismatch.
+  // In order: user events delivered, events repaired after gossip missed them, copies received
+  // including duplicates, ids announced to peers, and lists of recent events sent to peers whose
+  // events differed.
   std::uint64_t user_events = 0, user_events_repaired = 0, event_copies = 0, event_ids = 0,
                 event_lists = 0;
   // Per-second rates since the previous sample; zero in the first sample.

@@ -1,5 +1,5 @@
-// Debounces changes: fires after `quiet` without a change, or at the latest after the maximum wait
-// since the first change. Value type.
+// Debounces changes: fires once `quiet` has passed without a change, but at most `wait_max` after
+// the first change. Value type.
 #pragma once
 
 #include <algorithm>

@@ -41,8 +41,9 @@ std::string failed(const char* call, const std::string& path) {
   return file_failure(call, path, errno).error();
 }
 
-// Returns a hidden sibling path. "include sites-enabled/*" would match any other name, and users
-// keep their own backup copies there.
+// Returns the path of a hidden file in the same directory: ".NAME" plus `ending`. A visible file
+// would be loaded by a directive such as nginx's "include sites-enabled/*", and could overwrite a
+// user's own backup, such as NAME.old.
 std::string beside(const std::string& path, std::string_view ending) {
   const std::size_t name = path.rfind('/') + 1;
   return path.substr(0, name) + "." + path.substr(name) + std::string(ending);
@@ -55,7 +56,7 @@ std::optional<std::string> write_new(const std::string& path, const std::string&
   io::File file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!file.open()) return failed("open", path);
   const int descriptor = file.descriptor();
-  // Without permission to change the owner, keep the current one.
+  // Ignore failure: without permission to change the owner, this process's user owns the file.
   if (like != nullptr) static_cast<void>(!fchown(descriptor, like->st_uid, like->st_gid));
   if (write_whole(descriptor, content) &&
       fchmod(descriptor, like != nullptr ? like->st_mode & 07777 : new_file_mode) == 0 &&
@@ -84,7 +85,8 @@ std::optional<std::string> keep(const std::string& path, const std::string& old,
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content) {
   const std::string path = resolve_symlinks(file.path);
   const std::string fresh = beside(path, ".new"), old = beside(path, ".old");
-  // Recover from an interrupted call. rename() keeps both names of one inode, so also unlink.
+  // Restore the backup left by an interrupted call. If it is still a hard link to `path`, rename()
+  // does nothing, so also unlink it.
   if (file_exists(old)) {
     if (std::rename(old.c_str(), path.c_str()) != 0) return std::unexpected(failed("rename", old));
     unlink(old.c_str());

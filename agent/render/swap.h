@@ -24,8 +24,9 @@ enum class Swapped : std::uint8_t {
   unchanged,  // the file already has this content; no command was run
   yes,
 };
-// The error includes the end of the failed command's output. After a failed check, the file is
-// unchanged. After a failed reload, the file is new and the next call reloads again.
+// Writes `content` to the file, then runs the check and reload commands. The error includes the end
+// of the failed command's output. After a failed check, the old content is restored. After a failed
+// reload, the new content stays and the next call reloads again.
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content);
 
 }  // namespace starling::agent

@@ -11,7 +11,8 @@ bool is_letter_or_digit(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
 
-// Replaces dots too, because mustache reads a dot as nested access.
+// Converts a tag name to a template key by replacing everything but letters and digits with '_'.
+// That includes dots, which mustache reads as nested access.
 std::string key_of(std::string_view tag) {
   std::string key(tag);
   for (char& c : key) c = is_letter_or_digit(c) ? c : '_';

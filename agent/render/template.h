@@ -24,8 +24,9 @@ struct ServedInstance {
   friend auto operator<=>(const ServedInstance&, const ServedInstance&) = default;
 };
 
-// The template can use `service`, `count` and `instances`. Each instance has name, address, port,
-// tags (tags.svc_web, tags.zone) and last. Returns an error if the template is invalid.
+// The template can use `service`, `count` and `instances`. Each instance has `name`, `address`,
+// `port`, `tags` (such as tags.svc_web or tags.zone) and `last`, which is true for the final
+// instance. Returns an error if the template is invalid.
 std::expected<std::string, std::string> render_template(
     const std::string& text, const std::string& service,
     const std::vector<ServedInstance>& instances);

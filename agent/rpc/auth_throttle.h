@@ -26,7 +26,7 @@ class AuthThrottle {
  public:
   static constexpr Duration first_wait = std::chrono::milliseconds(100);
   static constexpr Duration longest_wait = std::chrono::seconds(4);
-  // One failure expires per this interval.
+  // A source's failure count drops by one each time this interval passes.
   static constexpr Duration forgotten_after = std::chrono::seconds(10);
   static constexpr std::size_t sources_max = 1024;
 
@@ -35,7 +35,7 @@ class AuthThrottle {
       : wait_max_(std::min(wait_max, longest_wait)) {}
 
   // Records an attempt and returns the delay before its token may be compared. The attempt counts
-  // as a failure until record_success().
+  // as a failure until right() is called.
   Duration record_attempt(const IpAddress& from, Instant now);
   // Records that the token was correct.
   void right(const IpAddress& from);
@@ -43,8 +43,8 @@ class AuthThrottle {
   std::size_t sources() const { return sources_.size(); }
 
  private:
-  // 100 ms doubled six times exceeds longest_wait. One more is counted, so that a persistent source
-  // gains nothing when a failure expires.
+  // The cap on a source's failure count. Seven failures reach longest_wait (100 ms doubled six
+  // times). The eighth keeps the delay at its maximum when one failure expires.
   static constexpr unsigned failures_max = 8;
 
   struct Source {

@@ -1,6 +1,6 @@
 // Declarative msgpack codec for RPC messages: one field list drives both decoding and encoding.
 //
-// See protocol/serf section 17. A message is a struct, and its form describes the encoding:
+// See protocol/serf section 17. A message is a struct, and its form is the list of its fields:
 //
 //   template <>
 //   inline constexpr auto form_of<ForceLeaveRequest> =
@@ -12,8 +12,8 @@
 // type (read_value, write_value) or from the third argument of field(). The layout is computed at
 // compile time, so encoding needs no lookups.
 //
-// Errors name the form and the key. Lists and maps grow with the actual input, never by their
-// declared length.
+// Errors name the form and the key. Lists and maps are allocated as their elements arrive, never
+// from the length that the input declares.
 #pragma once
 
 #include <algorithm>

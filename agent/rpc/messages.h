@@ -1,7 +1,7 @@
 // The messages of Serf's msgpack RPC, in both directions. See protocol/serf section 17.
 //
 // A request is a header and, for most commands, a body. A response is a header and, for some
-// commands, a body. A record is a header with the subscription's sequence number, and a body.
+// commands, a body. A stream sends records: each is a header with the stream's Seq, and a body.
 // Server and client both use the forms declared here, through decode_into, decode_as and append
 // (fields.h). Decoders take exactly one complete value, which the caller delimits with
 // ValueScanner, and are as lenient as Go's. Member lists can be long, so they are encoded one
@@ -16,6 +16,7 @@
 //   explain        {"Node"}                          responds like stats (agent/members/explain.h)
 //   trace-event    {"Name", "Sample"}                responds with an EventTrace
 //   kv             {"Op", "Key", "Value"}            responds with a KvResponse
+//   publish, follow, topics                          ordered events (docs/guides/ordered-events.md)
 // A stream of type "kv:PREFIX" receives a KvChange for each write under the prefix.
 #pragma once
 
@@ -324,7 +325,7 @@ inline constexpr auto form_of<UserEventRecord> = form(
     field("Name", &UserEventRecord::name), field("Payload", &UserEventRecord::payload, AsBytes{}),
     field("Coalesce", &UserEventRecord::coalesce));
 
-// A record of `ordered` streams and of `follow`.
+// A record of an `ordered` stream or of the `follow` command.
 struct OrderedEventRecord {
   std::string topic, order, sender;
   std::uint64_t id = 0, tentative_id = 0, time = 0;
@@ -340,7 +341,7 @@ inline constexpr auto form_of<OrderedEventRecord> = form(
     field("LTime", &OrderedEventRecord::time), field("Name", &OrderedEventRecord::name),
     field("Payload", &OrderedEventRecord::payload, AsBytes{}),
     field("Verified", &OrderedEventRecord::verified), field("Late", &OrderedEventRecord::late));
-// A record of `optimistic` streams, and of `follow` with Optimistic set.
+// A record of an `optimistic` stream, or of the `follow` command with Optimistic set.
 struct OptimisticEventRecord {
   std::string event;  // "tentative", or "void"
   std::string topic, sender;
@@ -365,7 +366,7 @@ inline constexpr auto form_of<GapRecord> = form("gap", field("Event", AlwaysText
                                                 field("After", &GapRecord::after),
                                                 field("Before", &GapRecord::before));
 
-// A query in a stream. The client responds with `id`.
+// A query delivered on a stream. The client passes `id` to the `respond` command.
 struct QueryEventRecord {
   std::uint64_t id = 0;
   std::uint64_t time = 0;

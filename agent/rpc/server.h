@@ -21,12 +21,12 @@
 
 namespace starling::agent {
 
-// A timeout of zero is disabled. Timeouts are accurate to a second; see check_interval.
+// A timeout of zero disables that timeout. Timeouts are accurate to a second; see check_interval.
 struct RpcOptions {
   RpcAccess access;
   std::size_t clients_max = 128;  // further connections are closed immediately
-  // Time allowed for the handshake and, if a token is required, authentication. Throttling delays
-  // take at most half of it.
+  // Time allowed for the handshake and, if a token is required, authentication. A delay imposed by
+  // AuthThrottle is capped at half of this time.
   Duration handshake_timeout = std::chrono::seconds(10);
   // Time allowed from the first byte of a request to its last.
   Duration request_timeout = std::chrono::seconds(10);

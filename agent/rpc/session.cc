@@ -23,7 +23,8 @@ Request request_of(void (Session::*)(const Request&));
 
 }  // namespace
 
-// Completes a pending request with respond(session, results...), unless the client is gone.
+// Marks a request as pending and returns its completion callback. The callback calls
+// respond(session, results...), unless the client has disconnected.
 template <class Respond>
 auto RpcSession::later(Respond respond) {
   pending_ = true;
@@ -54,7 +55,8 @@ struct RpcSession::Command {
   static constexpr Command bare(std::string_view name) {
     return {name, false, [](RpcSession& session, std::string_view) { (session.*method)(); }};
   }
-  // `method` belongs to the session, or to the backend if the response has no body.
+  // For a command with a request body. `method` is a session method, or a backend method whose
+  // response has no body.
   template <auto method>
   static constexpr Command with_body(std::string_view name) {
     return {name, true, [](RpcSession& session, std::string_view body) {
@@ -484,7 +486,8 @@ void RpcSession::publish(const KvChange& change) {
   close_if_records_dropped();
 }
 
-// Topic and KV subscribers rely on a complete stream. Disconnect them so that they can resume.
+// Subscribers to ordered events or KV changes rely on a complete stream. If a record was dropped,
+// disconnect the client, so that it notices and can resume.
 void RpcSession::close_if_records_dropped() {
   if (streams_.has_gaps()) close("too slow: ordered events or KV changes were dropped");
 }

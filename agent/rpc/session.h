@@ -1,15 +1,16 @@
-// The protocol state of one RPC connection: requests in, responses and records out. No I/O.
+// The protocol state of one RPC connection: requests in; responses and records (stream messages)
+// out. No I/O.
 //
 // See protocol/serf section 17. A Backend executes requests strictly in order; while one is
 // pending, later ones stay in the input buffer. After an asynchronous request, the next one starts
 // only once part of the response has been sent, never inside the completion callback, so the
-// backend need not be reentrant. Owned by RpcServer through a shared_ptr, which pending commands
-// refer to; control thread only.
+// backend need not be reentrant. Owned by RpcServer through a shared_ptr; pending commands hold a
+// weak_ptr. Control thread only.
 //
-// Member lists are encoded while they are sent. The members mirror pins the selected rows (4 bytes
-// each), and the session encodes more of them as output drains. Selection also runs in batches:
-// unfinished() is true until continue_work() has run the last one. Stream and monitor records are
-// held back until the list is complete.
+// Member lists are encoded while they are sent. The MembersMirror retains the selected rows (4
+// bytes each), and the session encodes more of them as output drains. Filtering the members also
+// runs in batches: unfinished() is true until continue_work() has run the last batch. Stream and
+// monitor records are held back until the list is complete.
 //
 // Bounds: a request has at most RpcAccess::request_bytes_max bytes and msgpack_nesting_max levels.
 // While output_bytes_max bytes are pending, records are dropped and no further requests are read. A
@@ -86,8 +87,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   std::string_view output() const { return std::string_view(output_).substr(output_sent_); }
   void sent(std::size_t bytes);
 
-  // Whether member selection or buffered requests are unfinished. continue_work() continues for a
-  // few milliseconds; the server calls it whenever the socket is writable.
+  // unfinished() is true while members remain to be filtered or buffered requests remain to be run.
+  // continue_work() does a few milliseconds of that work; the server calls it whenever the socket
+  // is writable.
   bool unfinished() const { return selector_ != nullptr || requests_wait_; }
   void continue_work();
 
@@ -172,7 +174,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   bool input_ended_ = false;
   bool closing_ = false;
 
-  RequestHeader header_;  // kept between requests, as Serf does
+  RequestHeader header_;  // reused, so an omitted field keeps its last value, as in Serf
   bool handshaken_ = false;
   bool authenticated_ = false;
 

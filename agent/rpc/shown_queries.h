@@ -1,4 +1,4 @@
-// The queries that were streamed to a client, which may respond until their deadlines.
+// The queries that were streamed to a client. The client may respond to each until its deadline.
 //
 // As in Serf, each stream assigns its own id to a query, and the client responds with that id.
 // Owned by an RpcSession. Retains the newest answerable_max queries.

@@ -14,7 +14,8 @@
 namespace starling::agent {
 namespace {
 
-// Returns the length after the last newline, capped at one more than the line limit.
+// Returns the number of bytes after the last newline in a file of size `bytes`, at most
+// snapshot_line_bytes_max + 1.
 std::size_t unterminated_bytes(int descriptor, std::uint64_t bytes) {
   std::array<char, snapshot_line_bytes_max + 1> tail;
   const std::size_t length = bytes < tail.size() ? static_cast<std::size_t>(bytes) : tail.size();
@@ -60,7 +61,8 @@ std::expected<SnapshotFile, std::string> SnapshotFile::open(const std::string& g
 SnapshotFile::Result SnapshotFile::append(std::string_view lines) {
   if (!write_whole(file_.descriptor(), lines)) {
     const int error = errno;
-    // If this fails too, the next start finds an unterminated line.
+    // Roll back the partial write. If that fails too, the next open() removes the unterminated
+    // line.
     static_cast<void>(ftruncate(file_.descriptor(), static_cast<off_t>(bytes_)) == 0);
     return file_failure("write", path_, error);
   }
@@ -80,7 +82,7 @@ SnapshotFile::Result SnapshotFile::begin_compaction() {
   abandon_compaction();
   fresh_ = io::File(
       ::open(fresh_path().c_str(), O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-  // The directory is not writable, so build the new file in memory.
+  // If the directory is not writable, build the new file in memory.
   in_memory_ = !fresh_.open() && requires_in_place_write(errno);
   if (in_memory_) {
     fresh_ = io::File(memfd_create("snapshot", MFD_CLOEXEC));
@@ -118,7 +120,8 @@ SnapshotFile::Result SnapshotFile::not_replaced(int error) {
   return file_failure("replace", path_, error);
 }
 
-// A bind-mounted file cannot be replaced, only overwritten.
+// Copies the compacted content over the old file, for a file that cannot be replaced: one that is
+// bind-mounted or in a read-only directory.
 SnapshotFile::Result SnapshotFile::overwrite() {
   const int error = overwrite_file(path_, fresh_.descriptor());
   struct stat status {};

@@ -25,7 +25,8 @@ class SnapshotFile {
   static std::expected<SnapshotFile, std::string> open(const std::string& path);
 
   // Appends complete lines; on error, none are kept. During a compaction they are also appended to
-  // the new file; if that fails, compacting() becomes false.
+  // the new file. If only that second write fails, append() succeeds but the compaction is
+  // abandoned.
   Result append(std::string_view lines);
   // Flushes the file to disk (fsync).
   Result sync();

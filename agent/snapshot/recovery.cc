@@ -73,7 +73,8 @@ class Recovery {
 
   const RecoveryOptions& options_;
   Recovered result_;
-  // The offset of each live member's newest line, by a randomly keyed hash of its name.
+  // alive_ maps a hash of each live member's name to the file offset of its newest line. key_ is
+  // the random key of that hash.
   const HashKey key_ = random_hash_key();
   std::unordered_map<std::uint64_t, std::uint64_t> alive_;
   bool names_full_ = false;

@@ -2,9 +2,9 @@
 //
 // protocol/serf section 15; also reads files written by Serf. Each line is one record, and later
 // lines override earlier ones. Invalid lines are skipped with a warning, and an unterminated last
-// line is ignored. The file may list a million members or contain garbage, so it is read in chunks
-// at about 40 bytes per member, and only a random sample of members is returned. Runs on the
-// caller's thread and may block on the disk.
+// line is ignored. The file may list a million members or contain garbage, so it is read in chunks,
+// using about 40 bytes of memory per member, and only a random sample of members is returned. Runs
+// on the caller's thread and may block on the disk.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,9 @@
 
 namespace starling::agent {
 
-// Prefixes of lines that Serf treats as comments: the local incarnation, and the position in a
-// totally ordered topic (an id and the topic name).
+// Prefixes of the lines that starling adds to the format; Serf skips them as comments. They record
+// an upper bound of the local incarnation, and the position in a totally ordered topic (the last
+// delivered id and the topic name).
 inline constexpr std::string_view incarnation_prefix = "# starling incarnation: ";
 inline constexpr std::string_view topic_prefix = "# starling topic: ";
 inline constexpr std::size_t snapshot_topics_max = 4'096;
@@ -55,7 +56,7 @@ struct RecoveryOptions {
   std::uint64_t seed = 0;            // for the random sample
 };
 
-// Longer lines are not records.
+// Maximum length of a record. Recovery skips longer lines with a warning.
 inline constexpr std::size_t snapshot_line_bytes_max = 4096;
 
 // Reads from `offset` into the buffer. Returns 0 at the end of the file, or an error for the user.

@@ -15,7 +15,8 @@ constexpr std::size_t part_rows = 1024;
 // Pending lines beyond this size go to the writer without waiting for the tick.
 constexpr std::size_t pending_bytes_max = 256 * 1024;
 constexpr std::uint64_t line_bytes_usual = 128;
-// Incarnation headroom; half of it is more than one tick can use.
+// How far the stored incarnation bound is set above the current incarnation. The bound is raised
+// when half of this is used up; one tick cannot use the other half.
 constexpr std::uint32_t incarnation_reserve = 64;
 
 bool in_snapshot(MemberStatus status) {
@@ -229,12 +230,14 @@ void Snapshot::compact_if_needed() {
   if (last_failure_ && EventLoop::now() - *last_failure_ < options_.repair_interval) return;
   walk_.emplace();
   last_part_sent_ = false;
-  incomplete_ = false;  // lines lost from now on are also missing from the new file
+  // Cleared at the start, because lines lost during this compaction need another one.
+  incomplete_ = false;
   writer_->begin_compaction();
 }
 
-// Sends the next batch of current rows. Concurrent changes are also appended to the new file, in
-// their true order relative to the rows.
+// Sends the next batch of members to the compaction. Changes during the compaction are appended to
+// the new file too; pending ones are written first, so that an older change cannot override a
+// member in this batch.
 void Snapshot::send_part() {
   write_pending();
   std::string part;

@@ -2,13 +2,13 @@
 //
 // protocol/serf section 15. Records member and user events as they happen and samples the clocks
 // twice per second. Lines are passed to the writer thread twice per second, whereas Serf flushes
-// only at the next line. An oversized file is compacted from the member mirror in batches, so that
-// a million rows do not block the thread. A comment line stores an upper bound of the incarnation,
-// raised before it is reached, so that a restarted agent can start above every incarnation it has
-// used. Owned by the agent; control thread only.
+// only when it writes another line. An oversized file is compacted by rewriting it from the
+// MembersMirror in batches, so that a million members do not block the control thread. A comment
+// line stores an upper bound of the incarnation, raised before it is reached, so that a restarted
+// agent can start above every incarnation it has used. Owned by the agent; control thread only.
 //
-// At most SnapshotWriter::waiting_bytes_max bytes are queued. Lines beyond that are missing until
-// the next compaction, at least 30 seconds after the last failure.
+// At most SnapshotWriter::waiting_bytes_max bytes are queued. Further lines are dropped, and a
+// compaction repairs the file at least 30 seconds after the failure.
 #pragma once
 
 #include <functional>
@@ -61,17 +61,19 @@ class Snapshot {
   // Call after the mirror has applied the event.
   void on_member(const events::Member& event);
   void on_user_event(std::uint64_t time);
-  // Records the query time immediately. If it waited for the next tick, an agent stopped in between
-  // would answer the query again after a restart.
+  // Records a query's Lamport time without waiting for the next clock sample. Otherwise an agent
+  // stopped before that sample would answer the query again after a restart.
   void on_query(std::uint64_t time);
   // Call after delivering a totally ordered event. The topic's position is written on the next
   // tick.
   void on_ordered(const std::string& topic, std::uint64_t id);
   void on_numbers(const Numbers& numbers);
   SnapshotWriter::Timings timings() const { return writer_->timings(); }
-  // Call once a member from the snapshot was reached. Drops the recovered members still unknown.
+  // Call once a member from the snapshot has been reached. From then on, compactions omit the
+  // recovered members that the agent has not seen in this run.
   void on_rejoined() { previous_.clear(); }
-  // Records the agent's leave. Afterward only clocks are written.
+  // Records the agent's leave. Afterward no members, events, queries or topics are recorded; only
+  // the member clock and the incarnation bound are still written.
   void leave();
   // Writes pending lines and stops. Idempotent.
   void stop();
@@ -113,9 +115,10 @@ class Snapshot {
 
   std::optional<MembersMirror::Walk> walk_;  // set during a compaction
   bool last_part_sent_ = false;
-  // Shared with posted reports, which may outlive this object.
+  // Points to this object, or to null after its destruction. Shared with the reports posted to the
+  // event loop, which may run later.
   std::shared_ptr<Snapshot*> self_;
-  std::unique_ptr<SnapshotWriter> writer_;  // declared last: its thread uses the other members
+  std::unique_ptr<SnapshotWriter> writer_;  // declared last: its thread uses the other fields
 };
 
 }  // namespace starling::agent

@@ -20,10 +20,10 @@ namespace starling::agent {
 
 struct SnapshotReport {
   enum class Kind : std::uint8_t {
-    failed,       // lines were lost: `error`
+    failed,       // lines were lost; `error` has the reason
     part_taken,   // a compaction step is done; send the next part
     compacted,    // the new file is in place
-    not_written,  // the compaction failed and the old file remains: `error`
+    not_written,  // the compaction failed and the old file remains; see `error`
   };
   Kind kind{};
   std::string error;
@@ -81,7 +81,8 @@ class SnapshotWriter {
   SnapshotFile file_;  // writer thread only
   OnReport on_report_;
   Instant compaction_begun_{};  // writer thread only
-  // Read only by bytes(); it publishes no other data.
+  // The file size, read only by bytes(). Relaxed ordering suffices because it publishes no other
+  // data.
   std::atomic<std::uint64_t> bytes_;
 
   mutable std::mutex mutex_;
@@ -90,7 +91,7 @@ class SnapshotWriter {
   std::size_t waiting_bytes_ = 0;
   bool stopping_ = false;
   Timings timings_;
-  io::Thread thread_;  // declared last: it uses the other members
+  io::Thread thread_;  // declared last: it uses the other fields
 };
 
 }  // namespace starling::agent

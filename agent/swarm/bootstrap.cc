@@ -34,7 +34,7 @@ bool complete(const SwarmController& controller) {
   });
 }
 
-// Adding a hosted member takes far less than 10 us.
+// Time limit for adding all hosted members. Adding one takes far less than the 10 us allowed.
 Duration populate_bound(const SwarmPlan& plan) {
   return std::chrono::seconds(10) + std::chrono::microseconds(10) * plan.options.members;
 }
@@ -88,8 +88,9 @@ Pairs pairs_of_round(std::uint32_t engines, std::uint32_t bit) {
   return pairs;
 }
 
-// Pairs each incomplete engine of the emptier half with a different engine of the fuller half,
-// because an engine can handle only a few large push/pull states at a time.
+// Sorts the engines by table size. Pairs each incomplete engine in the smaller half with one in the
+// larger half. Each gets a different partner, because an engine can handle only a few large
+// push/pull states at a time.
 Pairs pairs_by_table_size(const SwarmController& controller) {
   const auto known = [&](std::uint32_t engine) {
     return controller.engines()[engine].stats.members_alive;

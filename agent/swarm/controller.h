@@ -62,7 +62,7 @@ class SwarmController {
     submit_all({.kind = SwarmCommand::Kind::track, .to = {}, .meta = {}, .tracker = {}});
   }
 
-  // The members that are expected to be alive.
+  // Returns true if the member is expected to be alive.
   bool living(std::uint32_t member) const { return living_[member]; }
   std::uint32_t living_count() const { return living_count_; }
   void remove_living(std::uint32_t member);

@@ -23,8 +23,9 @@ constexpr std::uint64_t bytes_per_engine = 12u << 20;
 constexpr std::uint64_t ring_bytes_per_engine = 13u << 20;
 constexpr std::uint64_t bytes_per_hosted_member = 320;
 
-// Bootstrap queues an update for every member. Push/pull has already delivered those updates, so
-// they only waste packet space. The queue is therefore small, but fits the largest step.
+// Returns the size of the gossip queue: small, but enough for the largest step. Bootstrap queues an
+// update for every member, although push/pull has already delivered them. A small queue drops most
+// of these redundant updates.
 std::size_t queue_bytes(const SwarmOptions& options) {
   constexpr std::size_t bytes_per_update = 128;
   constexpr std::size_t updates_min = 1'024;

@@ -13,7 +13,8 @@ namespace starling::agent::swarm {
 // Metadata without tags: Serf's magic byte and an empty MessagePack map.
 inline constexpr std::string_view no_tags = "\xff\x80";
 
-// `swim` and `serf` come from timing.h. Engine `index` starts with only its first member.
+// Returns the options of engine `index`, which starts with only its first member. `swim` and `serf`
+// come from timing.h.
 EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swim,
                              const SerfOptions& serf, std::uint32_t index);
 io::TransportOptions transport_options(const SwarmOptions& options, const EngineOptions& engine);

@@ -72,7 +72,8 @@ Duration Histogram::percentile(double share) const {
 std::vector<Histogram::Point> Histogram::distribution(std::size_t points_max) const {
   std::vector<Point> points;
   if (count_ == 0 || points_max == 0) return points;
-  // Emit a point only after more than 1/points_max of the values since the previous point.
+  // Emit a point only once more than 1/points_max of all values lie between it and the previous
+  // one.
   const std::uint64_t step = count_ / points_max + 1;
   std::uint64_t seen = 0;
   std::uint64_t shown = 0;

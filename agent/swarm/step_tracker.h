@@ -1,4 +1,5 @@
-// StepTracker: records when each engine reports each member that a step affects (the subjects).
+// StepTracker: records when each engine reports each subject, that is, each member that a scenario
+// step affects.
 //
 // The controller creates one tracker per step and shares it with all engines. Each report slot is
 // written by one engine's thread only, so relaxed stores suffice. The controller reads the counts
@@ -34,7 +35,8 @@ class StepTracker {
   // Records an engine's event for the member. Only the first event of the expected kind counts.
   void reported(std::uint32_t engine, std::uint32_t member, MemberEventKind kind, Instant now);
 
-  // The number of subjects applied, and the number that an engine has reported. Any thread.
+  // The number of subjects to which the step has been applied, and the number that `engine` has
+  // reported. Any thread.
   std::uint32_t applied_count() const { return applied_count_.load(std::memory_order_relaxed); }
   std::uint32_t reported_count(std::uint32_t engine) const {
     return reported_count_[engine].load(std::memory_order_relaxed);

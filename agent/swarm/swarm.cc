@@ -20,7 +20,8 @@
 namespace starling::agent::swarm {
 namespace {
 
-// Up to this many members, all probes fit into one second on any machine.
+// The probe cost is measured only above this member count. Up to it, any machine can send one probe
+// per member per second.
 constexpr std::uint32_t measure_cost_above = 20'000;
 
 // The default run timeout: the sum of the steps' bounds, plus an allowance for the bootstrap.

@@ -1,5 +1,5 @@
-// `starling swarm` without its flag parsing: plans the run, creates the engines, bootstraps them,
-// runs the scenario and writes the report.
+// The body of `starling swarm`: plans the run, creates the engines, bootstraps them, runs the
+// scenario and writes the report. Flags are parsed in swarm_options.h.
 //
 // Runs on the caller's thread, which starts the engines' threads.
 #pragma once

@@ -54,9 +54,9 @@ struct Snapshot {
 
 class SwarmEngine {
  public:
-  // The maximum age of a snapshot, plus the duration of one poll. A snapshot visits every hosted
-  // member at up to 0.2 us each. The interval grows with the swarm, so that snapshots cannot
-  // saturate a thread that runs all engines.
+  // Returns the interval between snapshots. A snapshot can be that old, plus the duration of one
+  // poll. Taking one costs up to 0.2 us per hosted member, so the interval grows with the swarm.
+  // Otherwise snapshots could saturate a thread that runs all engines.
   static constexpr Duration snapshot_interval(std::uint32_t members) {
     return std::max<Duration>(std::chrono::milliseconds(200), std::chrono::microseconds(members));
   }

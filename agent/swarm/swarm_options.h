@@ -32,7 +32,8 @@ struct SwarmOptions {
   Profile profile = Profile::lan;
   Duration probe_interval{};  // the probe interval; zero: chosen by choose_probe_interval()
   bool encrypt = false;
-  bool compress = false;  // takes half of the CPU time, and bandwidth is not scarce here
+  // off by default: it takes half of the CPU time, and bandwidth is plentiful
+  bool compress = false;
   std::uint64_t seed = 1;
   std::vector<ScenarioStep> steps;
   std::string json_path;  // empty: write no file

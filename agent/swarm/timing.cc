@@ -21,8 +21,9 @@ Duration scaled(Duration time, double by) {
   return Duration(static_cast<Duration::rep>(static_cast<double>(time.count()) * by));
 }
 
-// If each engine sends an update to this many random engines, it misses a share of e^-14, about one
-// in a million. memberlist's own count assumes one machine per member.
+// If each engine sends an update to this many random engines, a given engine misses it with
+// probability e^-14, about one in a million. memberlist's retransmit count is higher, because it
+// assumes one machine per member.
 constexpr std::uint32_t repetitions_enough = 14;
 
 unsigned retransmit_mult(unsigned own, std::uint32_t members) {
@@ -42,7 +43,8 @@ Duration probe_cost(std::uint32_t members, bool encrypted, Duration measured_cos
   // With tens of thousands of members, the rows no longer fit into the CPU caches.
   const Duration plain = std::chrono::microseconds(members > 50'000 ? 12 : 10);
   const Duration fast = encrypted ? plain + std::chrono::microseconds(4) : plain;
-  // Double the measured cost: the small swarm fits into the caches and has no tables to fill.
+  // Double the measured cost. It comes from a small swarm, which fits into the CPU caches and has
+  // no large tables to fill.
   return std::max<Duration>(fast, std::chrono::ceil<std::chrono::microseconds>(2 * measured_cost));
 }
 
@@ -64,7 +66,8 @@ SwimOptions swim_options(Profile profile, Duration probe_interval, const Size& s
   swim.probe_interval = probe_interval;
   swim.probe_timeout = scaled(swim.probe_timeout, by);
   swim.gossip_to_the_dead_time = scaled(swim.gossip_to_the_dead_time, by);
-  // Gossip is per engine and cheap, so its interval is only ever shortened.
+  // Gossip runs once per engine, not per member, so it is cheap and its interval is never
+  // lengthened.
   swim.gossip_interval = scaled(swim.gossip_interval, std::min(by, 1.0));
   swim.retransmit_mult = retransmit_mult(swim.retransmit_mult, size.members);
   // Anti-entropy compares digests, which costs only a ping while the tables are equal.
@@ -82,7 +85,8 @@ SerfOptions serf_options(Profile profile, Duration probe_interval) {
   serf.reconnect_interval = scaled(serf.reconnect_interval, by);
   serf.flap_timeout = scaled(serf.flap_timeout, by);
   serf.broadcast_timeout = scaled(serf.broadcast_timeout, std::max(by, 1.0));
-  // Bounds how far leave intents can lag in a swarm that is busy with other updates.
+  // The reap interval limits how long a stale leave intent lasts in a swarm that is busy with other
+  // updates.
   serf.reap_interval = scaled(serf.reap_interval, by);
   return serf;
 }

@@ -56,8 +56,9 @@ struct Bounds {
   Duration detection(std::uint32_t victims) const;
   // From a change until every engine has reported it.
   Duration spread(std::uint32_t changes) const;
-  // From the end of a partition until all tables are equal. Each engine tries one failed member per
-  // reconnect interval, and the exchange starts suspicions that must end.
+  // From the end of a partition until all tables are equal. Each engine tries to reconnect to one
+  // failed member per reconnect interval. The resulting push/pull starts suspicions, which must
+  // also end.
   Duration repair(std::uint32_t members) const;
 
  private:

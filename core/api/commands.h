@@ -1,8 +1,8 @@
 // Commands: requests from the application to the engine, serialized through a byte ring.
 //
 // One application thread sends commands with the CommandWriter, and shard 0 reads them in poll(). A
-// command is a request id and one struct from namespace `commands`. Sending copies the data behind
-// all views; a struct's `views` member lists those fields for serialization.
+// command is a request id and one struct from namespace `commands`. A struct's `views` member lists
+// its string_view and Bytes fields. Sending a command copies the data that they point to.
 //
 // Every command with a nonzero request id produces exactly one completion event with that id,
 // either immediately or when the work ends: events::Stats for commands::Stats, and events::Done
@@ -34,8 +34,8 @@ struct Join {
 };
 // Broadcasts a join intent, as Serf does after a successful join. Error: not_alive.
 struct Announce {};
-// Makes all hosted members leave gracefully. Completes after the last member's
-// SerfOptions::leave_propagate_delay. Error: leave_in_progress.
+// Makes all hosted members leave gracefully. Completes when the last of them has left and
+// SerfOptions::leave_propagate_delay has passed. Error: leave_in_progress.
 struct Leave {};
 // Marks the failed member `name` as left by broadcasting a leave intent on its behalf. Completes
 // when the broadcast has been sent. Errors: too_large, no_capacity, broadcast_timeout.
@@ -131,8 +131,8 @@ struct Query {
   static constexpr auto views = std::tuple(&Query::name, &Query::payload, &Query::filters);
 };
 // Responds to an events::Query as the hosted member `name`, or as the first hosted member if `name`
-// is empty. Other members than the first may respond only to queries without filters. Errors:
-// too_late, not_hosted, refused, too_large, already_responded.
+// is empty. Only the first hosted member may respond to a query that has filters. Errors: too_late,
+// not_hosted, refused, too_large, already_responded.
 struct Respond {
   std::uint64_t query = 0;  // events::Query::number
   std::string_view name;
@@ -152,11 +152,13 @@ struct EndQuery {
   std::uint64_t query_request_id = 0;  // request id of the commands::Query
 };
 
-// Traces how the newest user event named `name` spread. Produces one events::DeliveryReport for
-// this node and one for each of `sample` random starling peers that responds. Done::number is then
-// the number of peers asked. If `name` is empty, produces this node's reports for the `sample`
-// newest events instead. If no event matches, only Done follows. Error: no_capacity, while another
-// trace is in progress.
+// Traces how the newest user event named `name` spread through the cluster. Asks `sample` random
+// starling peers, and produces one events::DeliveryReport for this node and one for each peer that
+// responds. Done::number is the number of peers asked.
+//
+// If `name` is empty, no peer is asked: the command produces this node's own reports for the
+// `sample` newest events. If no event matches, the only result is Done. Error: no_capacity, while
+// another trace is in progress.
 struct TraceEvent {
   std::string_view name;
   std::uint32_t sample = 0;  // capped at delivery_reports_max
@@ -166,8 +168,8 @@ struct TraceEvent {
 inline constexpr std::uint32_t delivery_reports_max = 250;
 
 // Sends a best-effort datagram to the application of a starling peer. The recipient is the member
-// named `to`; if `to` is empty, the node at `at`; if `at` has no port either, a random starling
-// peer. Requires SwimOptions::digests. Errors: no_recipient, too_large.
+// named `to`. If `to` is empty, it is the node at `at`. If `to` is empty and `at` has no port, it
+// is a random starling peer. Requires SwimOptions::digests. Errors: no_recipient, too_large.
 struct DirectMessage {
   std::string_view to;
   Endpoint at;
@@ -195,7 +197,7 @@ class CommandWriter {
   explicit CommandWriter(RingWriter ring) : ring_(std::move(ring)) {}
   // Copies `command` into the ring without blocking. The caller must then poll or wake shard 0.
   // Returns false and sends nothing if the ring is full; retry after shard 0 has been polled. A
-  // command of half of CapacityOptions::command_ring_bytes or more never fits.
+  // command never fits if its size is at least half of CapacityOptions::command_ring_bytes.
   bool send(const Command& command);
   // Like send(), but takes a command that record_of() has serialized.
   bool send_record(Bytes record) { return ring_.write(record); }

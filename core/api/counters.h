@@ -75,7 +75,8 @@ struct Stats {
   std::uint32_t suspicions = 0;          // members that are currently suspect
   std::uint32_t streams = 0;             // stream sessions in use
   bool encrypted = false;                // a keyring is installed
-  // Root sum and row count of the member table's digest (core/digest). Zero if digests are off.
+  // The digest of the member table (core/digest): the sum of its row hashes, and its row count.
+  // Both are zero if digests are off.
   std::uint64_t digest_root = 0;
   std::uint32_t digest_count = 0;
 

@@ -73,10 +73,10 @@ enum class TraceKind : std::uint8_t {
   conflict,            // `endpoint` also claims `name`; `number`: 1 if hosted here
   alive_ignored,       // alive message for `name` was not fully applied; `text`: reason
   packet_dropped,      // `error` in a packet from `endpoint`; `name`: the packet's label
-  message_dropped,     // `error` from `endpoint`, or a ping for `name`, not hosted here
+  message_dropped,     // `error` from `endpoint`, or a ping to `name`, which is not hosted here
   stream_failed,       // `error` or errno `number` with `endpoint`; `name`: wrong label
   push_pull_sent,      // push/pull to `endpoint` finished; `number`: nodes received
-  push_pull_served,    // push/pull from `endpoint` finished; `number`: nodes received
+  push_pull_served,    // `endpoint` requested a push/pull; `number`: nodes received
   push_pull_refused,   // the remote state was not merged; `text`: reason
   sync_ended,          // digest exchange with `endpoint` ended; `number`: differing rows
   health_changed,      // `number`: the new health score
@@ -89,14 +89,15 @@ enum class TraceKind : std::uint8_t {
   reply_relayed,       // a query ack or response was relayed to `endpoint`
   flap,                // `name` rejoined shortly after failing
   reconnect,           // reconnecting to the failed member `name` at `endpoint`
-  query_for_others,    // the query last seen, `name`, matches no hosted member
+  query_for_others,    // the query `name` was seen, but matches no hosted member
   quorum_result,       // quorum probe of `name`; `text`: result; `number`: voters responding
   heartbeat_failed,    // `name` failed by heartbeat timeout; `number`: voters responding
   host_failed,         // `name` failed because its host is unreachable
   heartbeat_resumed,   // `name` acks heartbeats again; `number`: the gap in ns
-  dry_run_failure,     // like heartbeat_resumed, but only dry-run mode prevented a failure
-  rtt_too_long,        // RTT to `name`, `number` ns, is too long for its detection time
-  process_ended,       // `name` failed because its machine refuses connections to it
+  // like heartbeat_resumed, but without dry-run mode `name` would have been marked failed
+  dry_run_failure,
+  rtt_too_long,   // RTT to `name`, `number` ns, is too long for its detection time
+  process_ended,  // `name` failed because its machine refuses connections to it
 };
 // Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);
@@ -109,8 +110,8 @@ namespace events {
 
 // A change to a member, with the member's full row. Also reported for hosted members.
 struct Member {
-  // nullopt if only the status or its time changed, such as from alive to leaving. Serf shows such
-  // a change in its member list but raises no event.
+  // The Serf event type. nullopt if only `status` or `time` changed, such as from alive to leaving:
+  // Serf shows such a change in its member list but raises no event.
   std::optional<MemberEventKind> change;
   MemberStatus status = MemberStatus::none;
   // The member's index, below Engine::member_index_limit(). It does not change until the member is
@@ -128,7 +129,7 @@ struct Member {
 struct User {
   LamportTime time{};
   bool coalesce = false;  // the sender allows coalescing with events of the same name
-  bool repeated = false;  // the event was already delivered once, without its stamp
+  bool repeated = false;  // an earlier copy without the stamp was already delivered
   std::string_view name;
   Bytes payload;
   Bytes stamp;  // ordering metadata (wire/stamp.h); empty for an unordered event
@@ -137,8 +138,9 @@ struct User {
 
 // A query that matches, or may match, a member hosted here. The engine does not evaluate tag
 // filters. If the query has any, `filter_count` is nonzero and `filters` holds the filters as
-// received. The application must then evaluate them for each hosted member, send
-// commands::Acknowledge for each match if flag_ack is set, and respond only if they match.
+// received. The application must then evaluate them for each hosted member, and may respond only
+// for members that match. If flag_ack is set, it must also send commands::Acknowledge for each of
+// them.
 struct Query {
   std::uint64_t number = 0;  // identifies the query in commands::Respond and Acknowledge
   LamportTime time{};
@@ -183,7 +185,8 @@ struct Conflict {
 struct DirectMessage {
   Endpoint at;          // the source address, to which replies go
   SyncCookie cookie{};  // echo this value in a reply (commands::DirectMessage)
-  // the sender echoed this node's cookie, so `at` is genuine and replies may be large
+  // True if the sender echoed this node's cookie. `at` is then not spoofed, so a large reply cannot
+  // be abused for amplification.
   bool proven = false;
   Bytes content;
   static constexpr auto views = std::tuple(&DirectMessage::content);
@@ -221,7 +224,7 @@ struct Trace {
 // How one node received a user event. Produced by commands::TraceEvent.
 struct DeliveryReport {
   std::uint64_t request_id = 0;
-  Endpoint at;             // the reporting node; no address for this node
+  Endpoint at;             // the reporting node; empty in this node's own report
   bool received = false;   // the node has the event; if false, the fields below are unset
   Instant received_at{};   // arrival time, on this node's clock
   Duration uncertainty{};  // maximum error of the arrival time
@@ -255,8 +258,8 @@ struct Event {
 // The serialization format of the event ring.
 using EventRecords = Records<Instant, events::Any>;
 
-// The shard's end of an event ring; used only by the shard's thread. A full ring is reported to the
-// caller, so that member events can be retried.
+// The shard's end of an event ring; used only by the shard's thread. send() fails if the ring is
+// full, so that the shard can retry member events later.
 class EventWriter {
  public:
   explicit EventWriter(RingWriter ring) : ring_(std::move(ring)) {}
@@ -277,8 +280,8 @@ class EventWriter {
   }
   // Returns whether any event was sent since the last call.
   bool take_sent() { return std::exchange(sent_, false); }
-  // Returns true while about a quarter of the ring is free. Traces stop below that level, which
-  // reserves the rest for member events.
+  // Returns true while at least about a quarter of the ring is free. The shard drops traces below
+  // that level, which keeps the remaining space for member events.
   bool has_headroom() const;
   // Returns true while at least half of the ring is free.
   bool half_free() const { return ring_.space() == ring_.record_bytes_max(); }

@@ -2,8 +2,8 @@
 //
 // It covers the member's SWIM state and incarnation, its Serf status, any running suspicion, and
 // any intent received for a name that has no row (protocol/memberlist sections 9 to 13,
-// protocol/serf section 6). Accusers are given as name hashes, because their rows may belong to
-// another shard or may have been reaped.
+// protocol/serf section 6). Accusers, the members that suspect this one, are given as name hashes,
+// because their rows may belong to another shard or may have been reaped.
 #pragma once
 
 #include <array>
@@ -23,7 +23,7 @@ namespace starling {
 // clock given to Shard::poll().
 struct Explanation {
   Instant now{};        // when the shard built this explanation
-  bool known = false;   // the member has a row; if false, only the intent can be set
+  bool known = false;   // the member has a row; if false, only the intent fields apply
   bool listed = false;  // in memberlist's node list; Serf may keep a member longer
   bool hosted = false;  // hosted by this engine
   MemberState state{};
@@ -33,7 +33,7 @@ struct Explanation {
   LamportTime status_time{};
   Instant gone_since{};  // when the status became leaving, left or failed
   Endpoint endpoint;
-  bool supports_extensions = false;  // the member is a starling peer and accepts events by id
+  bool supports_extensions = false;  // the member is a starling peer, so it accepts IHAVE and IWANT
 
   // An intent that arrived before the member was known; see RecentIntents.
   bool has_intent = false;
@@ -43,7 +43,8 @@ struct Explanation {
   bool suspicion = false;  // a suspicion is running; the fields below describe it
   Instant suspicion_started{}, suspicion_ends{};
   std::uint32_t confirmations = 0, confirmations_needed = 0;
-  // the first 1 + confirmations entries are valid
+  // The member that started the suspicion, then those that confirmed it. The first 1 +
+  // confirmations entries are valid.
   std::array<NameHash, 1 + Suspicions::confirmers_max> accusers{};
 
   // The member's detection time, and its heartbeat state if this node is one of its observers
@@ -52,8 +53,9 @@ struct Explanation {
   bool observed = false;  // this node sends it heartbeats; the fields below are valid
   Instant last_ack{};     // time of the last heartbeat ack
   Duration round_trip{}, longest_heartbeat_gap{};  // smoothed RTT, and the longest heartbeat gap
-  Instant decided_at{};  // when the heartbeat failure was decided; zero if there is none
-  std::uint32_t voters = 0, voters_responded = 0;  // of the quorum probe behind that decision
+  Instant decided_at{};  // when this node concluded that the member had failed; zero if it has not
+  // voters asked, and responding, in the quorum probe for that conclusion
+  std::uint32_t voters = 0, voters_responded = 0;
 
   // Hosted members only: the Lifeguard health score and the progress of a graceful leave.
   std::int32_t health = 0;

@@ -44,10 +44,11 @@ struct SwimOptions {
 
   Duration gossip_interval = std::chrono::milliseconds(200);  // between gossip rounds
   unsigned gossip_nodes = 3;                                  // peers per round, at most 14
-  // Bandwidth limit for extra gossip while more updates are queued than one tick's packets can hold
-  // (rounds/gossip.h); at most 10^9. It has no effect without such a backlog. In a cluster of a
-  // million, 1,000 updates per second of 100 bytes need 3 MB/s (28 transmissions each). Zero, or
-  // any rate below the regular packets of a tick, gives memberlist's fixed number of packets.
+  // Bandwidth limit for extra gossip; at most 10^9. Extra gossip is sent only while more updates
+  // are queued than the regular packets of one tick can hold (rounds/gossip.h). For example, in a
+  // cluster of a million members, 1,000 updates per second of 100 bytes need 3 MB/s (28
+  // transmissions each). If the limit is zero, or below the rate of the regular packets, each tick
+  // sends a fixed number of packets, as in memberlist.
   std::uint64_t gossip_bytes_per_second_max = 4'000'000;
   // Each update is transmitted retransmit_mult * ceil(log10(members + 1)) times.
   unsigned retransmit_mult = 4;
@@ -57,8 +58,8 @@ struct SwimOptions {
 
   // Time between anti-entropy exchanges. The engine scales it up in large clusters.
   Duration push_pull_interval = std::chrono::seconds(30);
-  // Compare member tables with starling peers by digest; see core/exchange/digest_sync.h. Serf
-  // peers ignore the extra key in pings and acks.
+  // Compare member tables with starling peers by digest; see core/exchange/digest_sync.h. This adds
+  // a msgpack key to pings and acks, which Serf peers ignore.
   bool digests = true;
   Duration stream_timeout = std::chrono::seconds(10);  // per TCP exchange; must be positive
   // Use TCP streams. Disable this where the packet path has no TCP stack. The node then joins over
@@ -93,7 +94,8 @@ struct SerfOptions {
   Duration reconnect_interval = std::chrono::seconds(30);
   Duration reconnect_timeout = std::chrono::hours(24);  // until a failed member is reaped
   Duration tombstone_timeout = std::chrono::hours(24);  // until a left member is reaped
-  Duration flap_timeout = std::chrono::seconds(60);     // a faster rejoin after failing is a flap
+  // a member that rejoins within this time of failing has flapped
+  Duration flap_timeout = std::chrono::seconds(60);
   // Time between checks of the broadcast queues against the next two limits.
   Duration queue_check_interval = std::chrono::seconds(30);
   std::size_t queue_depth_warning = 128;  // messages at which a queue_warning trace is reported
@@ -122,15 +124,15 @@ struct CapacityOptions {
   std::uint32_t members_max = 16'384;  // rows, including failed and left members; 1 to 2^24
   std::uint32_t hosted_max = 64;       // hosted members, including the first; 1 to 2^20
   std::uint32_t streams_max = 64;      // concurrent sessions in both directions; 4 to 4096
-  // Streams from one source (core/base/source.h) that may be waiting for the rest of their request.
-  // A burst may exceed this briefly. 0 selects three quarters of streams_max.
+  // Maximum incoming streams from one source address (core/base/source.h) whose request has not
+  // fully arrived. A burst may exceed this briefly. 0 selects three quarters of streams_max.
   std::uint32_t streams_per_source_max = 0;
   std::uint32_t relays_max = 1'024;  // concurrent indirect probes served for peers
   // Network coordinates cached for the most recently probed peers. Each takes 160 bytes, more than
   // a member's row. 0 selects members_max, up to 16384.
   std::uint32_t coordinates_max = 0;
-  // Members to which one shard sends heartbeats; see rounds/successors.h. In a cluster of starling
-  // peers a node needs three.
+  // Maximum members to which one shard sends heartbeats; see rounds/successors.h. If all members
+  // are starling peers, a node sends heartbeats to only three.
   std::uint32_t heartbeat_targets_max = 4'096;
   std::uint32_t open_queries_max = 256;          // queries started here that have not expired
   std::uint32_t answerable_queries_max = 1'024;  // received queries; the oldest is evicted first
@@ -143,8 +145,9 @@ struct CapacityOptions {
   std::size_t shard_queue_bytes = 1u << 20;   // per ordered pair of shards; at least 64 KiB
   std::size_t stream_compress_bytes_max = 1u << 20;  // larger states are sent uncompressed
   std::size_t stream_frame_bytes_max = 20u << 20;    // one encrypted frame; memberlist's own limit
-  // Total size of incomplete encrypted frames over all streams. A sender needs no key to fill these
-  // buffers. Must be at least stream_frame_bytes_max.
+  // Total size of incomplete encrypted frames over all streams. A frame is authenticated only when
+  // complete, so even a sender without a key can fill these buffers. Must be at least
+  // stream_frame_bytes_max.
   std::size_t stream_frames_bytes_max = 64u << 20;
 
   // Returns the effective value of streams_per_source_max.
@@ -152,8 +155,8 @@ struct CapacityOptions {
     return streams_per_source_max != 0 ? streams_per_source_max : streams_max - streams_max / 4;
   }
 
-  // Returns how many query acks and responses are tracked for deduplication: twice one ack and one
-  // response per member, up to 131072.
+  // Returns how many query acks and responses are tracked for deduplication: enough for two queries
+  // that every member acks and responds to, up to 131072.
   std::uint32_t answers_max() const { return std::min<std::uint32_t>(members_max, 1u << 15) * 4; }
 
   // Returns the effective value of member_slab_bytes. The default assumes names and metadata of
@@ -208,8 +211,8 @@ struct EngineOptions {
   Versions versions;                 // protocol_current is 1 to 5; delegate_* are Serf's
   std::uint64_t seed = 0;            // seeds all non-secret random choices
   // 32 bytes from a secure random source (getrandom), fresh for every start. Required with a
-  // keyring: nonces derive from it, so reusing it exposes encrypted traffic. Without a keyring it
-  // prevents untrusted senders from forging cookies (wire/sync.h).
+  // keyring: nonces derive from these bytes, so reusing them exposes encrypted traffic. Optional
+  // without a keyring, where they keep untrusted senders from forging cookies (wire/sync.h).
   Entropy entropy{};
   std::uint32_t shards = 1;  // number of shards, 1 to shards_max; each may have its own thread
   // The last incarnation of an earlier run, or any higher value. Hosted members start above it, so
@@ -243,8 +246,8 @@ struct EngineOptions {
     return std::min(capacity.members_max, 16'384u);
   }
 
-  // Returns the minimum size of TxPacket::buffer: the target datagram size plus overhead that the
-  // gossip budget does not count.
+  // Returns the minimum size of TxPacket::buffer: udp_buffer_bytes, plus a margin for packet
+  // overhead that is not counted against udp_buffer_bytes.
   std::size_t tx_buffer_bytes() const { return swim.udp_buffer_bytes + 512; }
 };
 

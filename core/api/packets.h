@@ -11,8 +11,9 @@
 
 namespace starling {
 
-// The preferred number of datagrams per poll. If many consecutive polls pass at least this many,
-// the shard assumes a backlog and gossips less, so that the cluster can catch up.
+// The preferred number of received datagrams per poll. If many consecutive polls are given at least
+// this many, the shard assumes that it has a backlog and gossips less, so that the cluster can
+// catch up.
 inline constexpr std::size_t rx_burst_size = 64;
 
 // A received datagram.

@@ -2,14 +2,14 @@
 //
 // The transport owns the sockets. A StreamId identifies each stream. The shard assigns ids to
 // outgoing streams, and the transport assigns ids with the top bit set to accepted streams. An id
-// may be reused only after its `closed` or `failed` event was delivered or its `close` operation
-// was taken.
+// may be reused only after the transport has delivered the stream's `closed` or `failed` event, or
+// has received its `close` operation.
 //
 // An outgoing stream starts with `connect`, which results in `connected` or `failed`. Each `write`
 // results in `written`, and `readable` may occur any number of times. The shard may issue `close`
-// at any time, and `keep` once the stream is connected or accepted. No event for an id follows
-// `closed`, `failed` or `close`. The shard enforces all timeouts, including the connect timeout, by
-// issuing `close`.
+// at any time, and `keep` once the stream is connected or accepted. The transport reports no
+// further event for a stream after `closed`, `failed` or `close`. The shard enforces all timeouts,
+// including the connect timeout, by issuing `close`.
 #pragma once
 
 #include <cstdint>

@@ -1,9 +1,9 @@
 // Arena is a bump allocator over one block of memory. Footprint computes the block size in advance.
 //
-// A shard owns its block (fresh from mmap, so zeroed) and passes it to an Arena at startup.
-// Allocations are never freed individually. Each starts on a cache line, so footprints can be
-// summed in any order to give the block size. Exhaustion means that the sum was wrong, so it fails
-// a CHECK. Used only by the thread that constructs the shard.
+// The application supplies the zeroed block, typically fresh from mmap, and the engine wraps it in
+// an Arena at startup. Allocations are never freed individually. Each starts on a cache line, so
+// their sizes can be summed in any order to give the block size. Running out of memory means that
+// this sum was wrong, so it fails a CHECK. Used only by the thread that constructs the shards.
 #pragma once
 
 #include <cstddef>

@@ -37,7 +37,7 @@ class HashKey {
  public:
   explicit constexpr HashKey(std::uint64_t secret) : secret_(secret) {}
 
-  // Names with equal hashes get the same result.
+  // Rehashes a NameHash with the secret. Names with equal NameHash values get the same result.
   std::uint64_t of(NameHash hash) const {
     const std::uint64_t number = to_number(hash);
     return XXH3_64bits_withSeed(&number, sizeof number, secret_);

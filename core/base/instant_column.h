@@ -30,7 +30,7 @@ class InstantColumn {
   void set(std::size_t row, Instant at) {
     if (at <= Instant{}) return clear(row);
     auto count = static_cast<std::uint64_t>((at - Instant{} + tick - Duration(1)) / tick);
-    // The one tick in 2^32 that equals `never` is stored as the next tick.
+    // A tick whose low 32 bits equal `never` would read as cleared, so store the next tick.
     if (static_cast<std::uint32_t>(count) == never) ++count;
     newest_ = std::max(newest_, count);
     ticks_[row] = static_cast<std::uint32_t>(count);

@@ -8,7 +8,8 @@ namespace starling {
 
 namespace {
 
-// A SIMD vector of the same word from several blocks, which together cost little more than one.
+// A SIMD vector that holds the same state word of several blocks. Computing the blocks together
+// costs little more than computing one.
 using Words __attribute__((vector_size(4 * Keystream::blocks_at_once))) = std::uint32_t;
 
 std::uint32_t little_endian_word(const std::byte* at) {

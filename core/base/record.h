@@ -76,8 +76,8 @@ class Records<Header, std::variant<Kinds...>> {
   // append them.
   template <class Kind>
   static std::size_t write_struct(MutableBytes buffer, const Header& header, const Kind& message) {
-    // Copies each field separately. Reading back a freshly assembled Label would stall on store
-    // forwarding.
+    // Copies the header and the kind separately. Building a Label first and then copying it would
+    // cause a store-forwarding stall.
     constexpr std::uint32_t kind = number_of<Kind>();
     if constexpr (!std::is_empty_v<Header>) std::memcpy(buffer.data(), &header, sizeof header);
     std::memcpy(buffer.data() + offsetof(Label, kind), &kind, sizeof kind);

@@ -46,8 +46,8 @@ void RingWriter::commit(std::size_t bytes) {
   write_length(*memory_, claimed_at_, static_cast<std::uint32_t>(bytes));
   tail_ = claimed_at_ + round_up(RingRecord::header_bytes + bytes, 8);
   claimed_bytes_ = 0;
-  // Prefetches ahead: a ring is larger than the caches, and the reader was the last to use these
-  // lines.
+  // Prefetches the cache lines that later records will use. They are probably not in this CPU's
+  // cache, because the ring is larger than the cache and the reader used them last.
   for (const std::size_t lines : {6, 7, 8}) {
     prefetch_to_write(memory_->bytes +
                       ((tail_ + lines * cache_line_bytes) & (memory_->capacity - 1)));

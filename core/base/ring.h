@@ -1,10 +1,10 @@
 // A wait-free single-producer, single-consumer ring of variable-length records.
 //
-// Both ends are move-only, and each belongs to exactly one shard (possibly the same one). The
+// Both ends are move-only, and each is used by one thread at a time (possibly the same thread). The
 // writer claims space for a record, fills it in place and commits the bytes it used. The reader
-// drains committed records in order. Records are 8-byte aligned and never wrap: a padding record
-// skips the rest of the buffer. If the ring is full, the claim fails and the caller counts the
-// drop.
+// drains committed records in order. Records are 8-byte aligned and never wrap around: if one does
+// not fit before the end of the buffer, a padding record fills that space. If the ring is full, the
+// claim fails, and the caller retries later or counts a drop.
 #pragma once
 
 #include <atomic>
@@ -30,7 +30,7 @@ struct RingMemory {
 
 struct RingRecord {
   static constexpr std::size_t header_bytes = 8;
-  // a length value that means: skip to the start
+  // The length value of a padding record. The reader continues at the start of the buffer.
   static constexpr std::uint32_t padding = 0xffff'ffff;
 };
 

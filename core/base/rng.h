@@ -1,7 +1,8 @@
-// Rng is a shard's only random number generator. It is seeded, so that runs are reproducible.
+// Rng is a shard's generator for all non-secret random choices. It is seeded, so that runs are
+// reproducible.
 //
 // The algorithm is xoshiro256++, with its state initialized from the seed by splitmix64. Owned by
-// one shard. Not suitable for secrets.
+// one shard. For secrets, use Keystream.
 #pragma once
 
 #include <array>

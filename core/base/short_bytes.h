@@ -1,6 +1,6 @@
 // Inlined compare and copy for names and tags, which are usually so short that a libc call would
-// dominate the cost. Two possibly overlapping accesses of a fixed size cover any length up to twice
-// that size.
+// dominate the cost. A string of n to 2n bytes is handled with two n-byte accesses, one at its
+// start and one at its end, which may overlap.
 //
 // Both functions are correct for any length.
 #pragma once

@@ -2,9 +2,10 @@
 // region.
 //
 // There are 25 size classes: the powers of two from 16 to 65536 bytes, and the midpoints between
-// them. Blocks are carved from the region on demand and return to a free list per class. A string
-// uses the smallest class that holds it and its 4-byte header. Once the region is fully carved, it
-// may use a larger free block. Owned by one shard and used only on its thread.
+// them. Blocks are carved from the region on demand, and a released block goes to the free list of
+// its class. A string uses the smallest class that holds it and its 4-byte header. If that class
+// has no free block and the region is used up, the string takes a free block of a larger class.
+// Owned by one shard and used only on its thread.
 #pragma once
 
 #include <array>

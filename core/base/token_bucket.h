@@ -16,7 +16,7 @@ class TokenBucket {
  public:
   struct Rate {
     std::uint64_t bytes_per_second = 0;  // at most bytes_per_second_max; zero allows nothing
-    Duration burst{};                    // capacity, as time at the full rate; at most 1 s
+    Duration burst{};                    // capacity: the bytes earned in this time; at most 1 s
   };
   static constexpr std::uint64_t bytes_per_second_max = 1'000'000'000;
 
@@ -37,7 +37,7 @@ class TokenBucket {
     }
     const std::uint64_t gained = bytes_in(passed);
     if (gained == 0) return allowance_;
-    // Consumes only the time that corresponds to whole bytes, so that fractions carry over.
+    // Advances refilled_ only by the time that earned whole bytes, so that no fraction is lost.
     refilled_ +=
         Duration(static_cast<std::int64_t>(gained * ns_per_second / rate_.bytes_per_second));
     allowance_ = std::min(allowance_ + gained, bytes_in(rate_.burst));

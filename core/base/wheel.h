@@ -28,19 +28,20 @@ class TimerWheel {
   TimerWheel(Arena& arena, std::uint32_t timers_max, Instant start);
   static std::size_t footprint(std::uint32_t timers_max);
 
-  // Re-arming moves the timer behind those already armed for that tick. A due time in the past
-  // counts as the current tick; if such a timer is armed from on_fire, it fires in the next
-  // advance().
+  // Arms or re-arms a timer. It fires after the timers already armed for the same tick. A due time
+  // in the past counts as the current tick; if such a timer is armed from on_fire, it fires in the
+  // next advance().
   void arm(TimerId id, Instant due);
   void cancel(TimerId id);  // no-op when not armed
   bool armed(TimerId id) const { return nodes_[node_of(id)].next != nil; }
   // Returns when an armed timer fires: its due time rounded up to a tick.
   Instant due(TimerId id) const;
 
-  // Returns when to call advance() next. The result is exact if the next timer is due in the
-  // current 256 ms window. Otherwise it is a lower bound, at which advance() cascades timers to a
-  // finer level. After a stopped advance() it is not later than `now`. Returns Instant::max() if no
-  // timer is armed.
+  // Returns when to call advance() next, or Instant::max() if no timer is armed. The result is
+  // exact if the next timer is due in the current 256 ms window. Otherwise it may be earlier: it is
+  // the time at which advance() must move timers down to a finer level (cascading). If on_fire
+  // stopped the last advance() with timers still due, the result is not later than that call's
+  // `now`.
   Instant next_due() const;
   std::uint32_t armed_count() const { return armed_count_; }
 
@@ -100,8 +101,8 @@ class TimerWheel {
   void update_occupied(std::uint32_t head);
   // Finds the next slot that must fire or cascade, and its tick. Returns false if there is none.
   bool next_event(std::uint64_t& tick, std::uint32_t& head) const;
-  // Advances to the next such tick up to `target`. If there is none, moves to `target` and returns
-  // false.
+  // Advances to the tick that next_event() finds and redistributes that slot's timers. If there is
+  // no such tick up to `target`, advances to `target` and returns false.
   bool step(std::uint64_t target);
 
   std::span<Node> nodes_;

@@ -9,8 +9,9 @@ namespace {
 // Header of a coded-symbols message: type, kind, exchange, cookie, root, first.
 constexpr std::size_t coded_symbols_header_bytes = 1 + 1 + 4 + 4 + 8 + 4;
 
-// Coded symbols per source symbol. The overhead in the rateless IBLT paper is 1.45 at 100 symbols
-// and falls to 1.35. The margin covers the variance of that overhead and of the estimate.
+// Coded symbols needed per source symbol. The rateless IBLT paper reports 1.45 for 100 source
+// symbols, falling to 1.35 for many. These factors are slightly higher, because both the actual
+// ratio and the estimated difference vary.
 constexpr double few_factor = 1.5;
 constexpr double many_factor = 1.4;
 constexpr double many_symbols = 1000;
@@ -27,7 +28,8 @@ std::uint32_t coded_symbols_for(double rows, std::uint32_t count, std::uint32_t 
   const double differing = std::max(rows, static_cast<double>(lacking));
   const double symbols = 2 * differing - lacking;
   const double factor = symbols < many_symbols ? few_factor : many_factor;
-  // Counts are below 2^32, so the product is below 2^34. Clamping is safe: no prefix is that long.
+  // Counts are below 2^32, so the product is below 2^34. Clamping it to 32 bits is safe, because no
+  // table stores that many coded symbols.
   return static_cast<std::uint32_t>(std::min(factor * symbols + extra_coded_symbols, 4e9));
 }
 

@@ -16,13 +16,15 @@ inline CodedSymbol coded_symbol_from_wire(const SyncCodedSymbol& coded) {
   return {coded.sum, coded.check, coded.count};
 }
 
-// Returns true if so many groups differ that their count no longer estimates the differing rows.
+// Returns true if more than 97% of the bucket groups differ. The number of differing rows can then
+// no longer be estimated from the number of differing groups.
 bool is_saturated(std::uint32_t differing, std::uint32_t groups);
 
 // Returns the number of coded symbols that very likely suffices to decode `rows` differing rows
 // between tables of `count` and `other_count` rows. That is 1.5 per source symbol (less for large
-// differences) plus a constant. A changed row is two source symbols; a row missing on one side is
-// one. The number of missing rows is at least the difference in table size.
+// differences) plus a constant. A changed row counts as two source symbols, one per version. A row
+// that one side lacks counts as one, and the difference in table size is taken as the number of
+// such rows.
 std::uint32_t coded_symbols_for(double rows, std::uint32_t count, std::uint32_t other_count);
 
 // Returns the maximum number of coded symbols in response to one request: about eight datagrams.

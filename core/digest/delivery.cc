@@ -69,7 +69,8 @@ void Delivery::send_burst(const SyncHeader& header, SyncOutbox& out) {
       for (const Difference& difference : differences_.subspan(first, at_ - first)) {
         if (difference.holder == Holder::theirs && !have) wants.add(difference.symbol);
         if (difference.holder == Holder::theirs) continue;
-        // Only deliberately chosen names overflow the batch by sharing 24 bits of their hashes.
+        // The batch can be full here only if many names share the same 24 hash bits, which happens
+        // only if they were chosen to collide.
         if (ours_count < step) ours[ours_count++] = difference.symbol;
       }
     }

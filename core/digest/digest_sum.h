@@ -25,9 +25,9 @@ class DigestSum {
   // Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
-  // Folds the buckets into 2^log2 groups, log2 from 0 to 12. Fills `out` with one byte, or the
-  // lowest 16 bits, of each group's sum, starting at `first_group`. `byte` 0 is the lowest, 7 the
-  // highest.
+  // Combines adjacent buckets into 2^log2 equal groups, with log2 from 0 to 12, and fills `out`
+  // with part of each group's sum, starting at `first_group`. The first overload takes one byte of
+  // the sum (`byte` 0 is the lowest, 7 the highest). The second takes the lowest 16 bits.
   void fold(std::uint32_t log2, std::uint32_t first_group, std::uint32_t byte,
             std::span<std::uint8_t> out) const;
   void fold(std::uint32_t log2, std::uint32_t first_group, std::span<std::uint16_t> out) const;

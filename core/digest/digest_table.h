@@ -32,8 +32,8 @@ class DigestTable {
   // 65536 coded symbols can decode a difference of about 24000 rows.
   static constexpr std::uint32_t coded_symbols_limit = 65'536;
 
-  // The last parameter is the length of the coded-symbol prefix, from 0 to coded_symbols_limit. A
-  // row change updates about 15 coded symbols, regardless of that length.
+  // `coded_symbols` is the number of coded symbols to store, from 0 to coded_symbols_limit. The
+  // cost of a row change grows with its logarithm: a change updates about 15 of 4096 coded symbols.
   DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols);
   static std::size_t footprint(std::uint32_t coded_symbols);
   DigestTable(const DigestTable&) = delete;
@@ -95,7 +95,8 @@ class DigestTable {
     std::uint32_t count = 0;
   };
 
-  // Write guard of a seqlock. While one exists, readers of several words detect a torn read.
+  // The write guard of a seqlock. A reader whose read overlaps the lifetime of a Change detects
+  // that its copy may be inconsistent.
   class Change;
 
   void put_root(const Root& root) {

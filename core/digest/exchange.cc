@@ -10,7 +10,8 @@ namespace starling {
 
 namespace {
 
-// The opening has 512 bucket groups and coded symbols for about nine source symbols: 750 bytes.
+// The opening message has 512 bucket groups and 16 coded symbols, about 750 bytes in all. Those
+// coded symbols can decode a difference of about nine source symbols.
 constexpr std::uint32_t coarse_log2 = 9;
 constexpr std::uint32_t coarse_groups = 1U << coarse_log2;
 constexpr std::uint32_t opening_coded_symbols = 16;
@@ -20,13 +21,13 @@ constexpr std::uint32_t fine_part_groups = bucket_count / fine_parts;
 constexpr std::uint32_t all_parts = (1U << fine_parts) - 1;
 // Maximum coded-symbol requests in flight. Each response is about eight datagrams.
 constexpr std::uint32_t coded_symbol_requests_max = 4;
-// Maximum gaps to request again per timeout.
+// Maximum runs of missing coded symbols to request again after one timeout.
 constexpr std::uint32_t gaps_max = 16;
 // Maximum row requests from the responder to serve per round. A correct responder sends one.
 constexpr std::uint32_t wants_max = 4;
-// A round that finds no fewer differences than the previous one counts as a failed attempt; most
-// likely one side rejects those rows. Up to this many differences are retried anyway, because
-// packet loss may be the cause.
+// A round that finds at least as many differences as the previous one counts as a failed attempt,
+// because most likely one side rejects those rows. A round with at most this many differences is
+// exempt, because packet loss may be the cause.
 constexpr std::uint32_t found_small = 64;
 // One failed attempt is tolerated: rows may have been in flight when the roots were compared.
 constexpr std::uint32_t failed_attempts_max = 2;
@@ -201,7 +202,8 @@ void Exchange::on_coarse(Instant now, const SyncDiffering& message, SyncOutbox& 
     await_response(Phase::refining, now);
     return send_refining(out);
   }
-  // The responder sends these unsolicited, but the local coded symbols may have been dropped.
+  // The responder attaches coded symbols without a request. They are useless if this node has
+  // dropped its own.
   const bool coded_symbols_follow =
       message.coded_symbols.size() > 0 && coded_symbols_usable(digest) > 0;
   if (!coded_symbols_follow) return choose(now, rows, out);
@@ -419,8 +421,8 @@ void Exchange::restart_round(Instant now, SyncOutbox& out) {
 // --- Streaming ---
 
 void Exchange::stream(Instant now, SyncOutbox& out) {
-  // Above any number of symbols and below the initial value, so that streaming again counts as a
-  // failed attempt.
+  // A placeholder until after_stream() sets the final value. It exceeds any number of decoded
+  // symbols and is below the initial value of found_.
   found_ = UINT32_MAX - 1;
   phase_ = Phase::streaming;
   const RangeStream::RetryPolicy policy{.response_timeout = options_.response_timeout,
@@ -432,7 +434,8 @@ void Exchange::stream(Instant now, SyncOutbox& out) {
 void Exchange::after_stream(Instant now, SyncOutbox& out) {
   outcome_.round_trips += stream_.waves();
   outcome_.ranges += stream_.ranges();
-  // Streaming again counts as progress if it needs about half as many ranges.
+  // found_ grows with log2 of the number of ranges. A second streaming round therefore counts as
+  // progress only if it needs about half as many ranges as the first.
   found_ = found_streaming + static_cast<std::uint32_t>(std::bit_width(stream_.ranges()));
   outcome_.retries += stream_.retries();
   delivery_.begin({});

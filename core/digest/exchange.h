@@ -4,16 +4,17 @@
 // Exchange is the initiator and holds all state; the responder is stateless (responder.h). The
 // phases, cheapest first:
 //
-// - Opening: send the digest, folded to 512 bytes, and the first 16 coded symbols. If the tables
-//   are equal, the exchange ends. If few rows differ, the responder immediately sends its rows and
-//   requests the initiator's.
-// - Fetching: if more rows differ, the responder reports the differing buckets and sends coded
+// - Opening: combine the 4096 buckets into 512 groups. Send one byte of each group's sum and the
+//   first 16 coded symbols. If the tables are equal, the exchange ends. If few rows differ, the
+//   responder immediately sends its rows and requests the initiator's.
+// - Fetching: if more rows differ, the responder reports the differing groups and sends coded
 //   symbols for the estimated difference. Request more until they decode (rateless.h).
 // - Refining: if nearly all 512 groups differ, estimate the difference from all 4096 buckets.
 // - Delivering: after decoding, send the local rows and request the peer's, in bursts.
 // - Streaming: if too many rows differ or one table is nearly empty, fetch the rows of the
-//   differing buckets, one window at a time. Then send the local rows that the peer did not list.
-// - Verifying: both sides send their roots. If they differ but the round made progress, repeat.
+//   differing buckets, a few ranges at a time. Then send the local rows that the peer did not list.
+// - Verifying: both sides send their roots (the sum and count of all rows). If they differ but this
+//   round (one pass through the phases) made progress, start another round.
 //
 // Datagrams may be lost, duplicated or reordered. Requests are retried, and verifying detects a
 // lost row. Rows may change during an exchange; a later exchange finds the changes that this one
@@ -35,8 +36,8 @@
 namespace starling {
 
 struct ExchangeOptions {
-  // Maximum coded symbols to decode, at 40 bytes of memory each. A value above the table's prefix
-  // length has no benefit.
+  // Maximum coded symbols to decode, at 40 bytes of memory each. A value above the number that the
+  // DigestTable stores has no benefit.
   std::uint32_t coded_symbols_max = 4096;
   // Maximum message size, including the type byte. At least sync_buffer_bytes_min; values above
   // sync_message_bytes_max have no effect.
@@ -48,10 +49,11 @@ struct ExchangeOptions {
   Duration deadline = std::chrono::seconds(60);
   // Maximum number of passes through the phases.
   std::uint32_t rounds_max = 10;
-  // Rows are streamed if at least this many, or this percentage of all rows, differ. Smaller
-  // differences are streamed too if either side has too few coded symbols. The row count is the
-  // limit of an estimate from 4096 buckets. At the percentage, the coded symbols plus the differing
-  // rows cost as much as all rows.
+  // Rows are streamed if at least stream_rows_min of them, or stream_percent_min percent of them,
+  // differ. Smaller differences are streamed too if either side has too few coded symbols. The
+  // default row count is the largest difference that 4096 buckets can estimate. At the default
+  // percentage, sending the coded symbols plus the differing rows costs as much as sending all
+  // rows.
   std::uint32_t stream_rows_min = 15'000;
   std::uint32_t stream_percent_min = 25;
   // Maximum messages accepted from the peer: twice the number for a million rows of 60 bytes.
@@ -141,7 +143,8 @@ class Exchange {
   void await_response(Phase phase, Instant now);
   void end(ExchangeEnd how) { outcome_.end = how; }
   void count(const SyncOutbox& out);
-  // Each round compares another byte of the sums, so a chance collision does not persist.
+  // Returns which byte of the sums this round compares. Each round uses a different byte, so that
+  // sums that match by chance in one round do not hide a difference in the next.
   std::uint8_t byte_of_round() const {
     return static_cast<std::uint8_t>((outcome_.rounds - 1) % 8);
   }
@@ -174,8 +177,8 @@ class Exchange {
   // Refining: bit mask of the answered parts, and the number of differing buckets in them.
   std::uint32_t parts_answered_ = 0;
   std::uint32_t fine_differing_ = 0;
-  // Fetching, in coded symbols: requested so far, requested when the last round trip was counted,
-  // and expected to suffice.
+  // Fetching. Three counts of coded symbols: those requested so far, those whose arrival completes
+  // the current round trip (for outcome_.round_trips), and those expected to suffice for decoding.
   std::uint32_t coded_symbols_requested_ = 0;
   std::uint32_t coded_symbols_awaited_ = 0;
   std::uint32_t coded_symbols_target_ = 0;

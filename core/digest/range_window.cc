@@ -8,8 +8,8 @@ namespace {
 
 constexpr std::uint32_t table_size = 2 * RangeSlot::fingerprints_max;
 
-// Uses the low bits of the hash, which the names of a bucket do not share. Zero means an empty
-// entry.
+// Uses the low bits of the hash, because all names in a bucket have the same high bits. The result
+// is never zero, which denotes an empty entry.
 std::uint32_t fingerprint(NameHash name) {
   return static_cast<std::uint32_t>(to_number(name)) | 1U;
 }

@@ -33,7 +33,7 @@ struct RangeSlot {
   std::uint64_t pages_received = 0;   // bit mask of received pages
   std::uint64_t pages_requested = 0;  // bit mask of requested pages
   std::uint32_t attempts = 0;
-  std::uint32_t wave = 0;  // sequential round trips up to this range's request
+  std::uint32_t wave = 0;  // number of sequential round trips needed so far for this range
   Instant due{};
   std::uint64_t sum_at_request = 0;  // sum of the local rows at the time of the request
   std::uint64_t sum_peer = 0;        // sum of the peer's rows, as last reported

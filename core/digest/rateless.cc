@@ -129,7 +129,8 @@ bool Decoder::peel_one(std::uint32_t index) {
 bool Decoder::record_difference(Symbol symbol, Holder holder) {
   if (found_count_ == received_) return false;
   const std::size_t mask = space_.found.size() - 1;
-  // The keyed bits of a symbol are well distributed; the bits from the name may not be.
+  // Mix the bits first: a symbol's keyed bits are well distributed, but those from the name may not
+  // be.
   std::size_t at = (to_number(symbol) * 0x9e3779b97f4a7c15) >> 32 & mask;
   for (; space_.found[at] != 0; at = (at + 1) & mask) {
     if (space_.differences[space_.found[at] - 1].symbol == symbol) return false;

@@ -79,8 +79,9 @@ class RecordSource {
                                      std::span<const std::uint32_t> /*fingerprints*/,
                                      const SyncHeader& /*header*/, const Endpoint& /*to*/) {}
 
-  // The shards that own rows of a range serve its pages round-robin. This is the current shard's
-  // position among `of` such shards. The position equals `of` if this shard owns none of the range.
+  // The shards that own rows of a range serve its pages round-robin. `of` is the number of those
+  // shards, and `position` is this shard's index among them. `position` equals `of` if this shard
+  // owns no part of the range.
   struct PageShare {
     std::uint32_t position = 0, of = 1;
   };

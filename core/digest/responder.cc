@@ -215,7 +215,8 @@ void Responder::operator()(const SyncRangeRequest& message) {
     return page < range_pages_max;
   };
   source_.for_each_in_buckets(first, message.buckets, RecordVisitor(visit));
-  // The peer must always request the first page of every other shard.
+  // Report at least one page per shard that owns part of the range, so that the peer requests the
+  // first page of each.
   const std::uint32_t last = std::max(page, share.of - 1);
   page = std::max(std::min(last, range_pages_max - 1), std::uint32_t{message.page});
   requested.patch_u16(sync_last_page_offset, static_cast<std::uint16_t>(page));

@@ -3,8 +3,9 @@
 //
 // Each response is computed from the current table, so a peer that sends false data, repeats itself
 // or disappears leaves no state behind. The work per message is bounded: decoding 32 coded symbols,
-// or scanning the rows of 64 buckets or of one range (about a thousand). The output per message is
-// also bounded: about ten datagrams, or one for each of 64 rows. The caller authorizes the sender.
+// or scanning the rows of 64 buckets or of one range (about a thousand rows). The output per
+// message is also bounded: about ten datagrams, or at worst one for each of 64 requested rows. The
+// caller must check that the sender is authorized.
 #pragma once
 
 #include "core/digest/record_source.h"

@@ -12,13 +12,14 @@ namespace starling {
 namespace {
 
 constexpr std::string_view purpose = "starling digest 1";
-// Large enough for an AES-256 key. A longer key would be truncated, but none is.
+// Keys longer than this would be truncated. The longest actual key, for AES-256, has 32 bytes.
 constexpr std::size_t key_bytes_max = 64;
 constexpr std::size_t name_bytes_max = 255;
 
 // The hash input of a row. It consists of whole little-endian words, so that equal rows have equal
-// bytes on every machine, and so that the hash's loads match the preceding stores (store
-// forwarding). The name and metadata are hashed in place, and only their hashes are included.
+// bytes on every machine. Whole words are also faster, because the CPU can forward each store
+// directly to the hash function's load. The name and metadata are not copied; only their hashes are
+// included.
 struct SerializedRow {
   std::uint64_t status_time;
   std::uint64_t incarnation_port_and_meta_bytes;
@@ -45,7 +46,8 @@ std::array<std::uint64_t, 2> words_of(const IpAddress& address) {
   return words;
 }
 
-// Excludes `abilities`, because not every node has received them.
+// Packs the version numbers into one word. Excludes `abilities`, because not every node has
+// received them, and the same row must hash equally on all nodes.
 std::uint64_t number_of(const Versions& versions) {
   static_assert(sizeof(Versions) == 7 && offsetof(Versions, abilities) == 6);
   // Combine two loads in a register. Loading a word that was stored in parts would stall.

@@ -43,8 +43,9 @@ inline MemberRecord from_wire(const SyncRecord& record) {
           .state = record.state};
 }
 
-// Builds a left request: the sender has the member as failed and asks whether it has left. The
-// record cannot change any state, because its incarnation is 0 and members start at 1.
+// Builds a left request: a record that asks a peer whether a member that this node shows as failed
+// has in fact left. The record cannot change any state, because its incarnation is 0 and members
+// start at 1.
 inline MemberRecord left_request_for(std::string_view name, NameHash hash) {
   return {.name = name, .hash = hash, .state = MemberState::dead};
 }

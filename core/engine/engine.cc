@@ -11,7 +11,7 @@ namespace {
 EngineOptions shard_options(const EngineOptions& options) {
   EngineOptions shard = options;
   if (options.shards == 1) return shard;
-  // derived from the node's members_max
+  // The default must derive from the node's members_max, not from the shard's share.
   shard.capacity.coordinates_max = options.coordinates_max();
   const std::uint32_t share = options.capacity.members_max / options.shards;
   const std::uint32_t slack = share / 8 + 1024;

@@ -48,8 +48,9 @@ MemoryBudget budget_of(const EngineOptions& options) {
       {"stream sessions", Sessions::footprint(options), 0},
       {"rings",
        ring_footprint(capacity.event_ring_bytes) + ring_footprint(capacity.command_ring_bytes), 0},
-      // Per member, this part holds only its queued update, the push/pull that listed it as left,
-      // and a checksum of its last alive message.
+      // All remaining memory. Per member it holds only bookkeeping: a reference to the member's
+      // queued update, the push/pull that listed it as left, and a checksum of its last alive
+      // message.
       {"queues, events, packets", 0, sizeof(std::uint32_t) + KnownAlives::member_bytes},
   }};
   budget.parts.back().reserved_bytes = Engine::footprint(options) - budget.reserved_bytes();

@@ -1,4 +1,4 @@
-// Shard: the run-time interface to one partition of a node's member table.
+// Shard: the run-time interface to one part of a node's member table.
 //
 // The caller runs this loop:
 // 1. Pass stream events to on_stream() and received datagrams to poll().
@@ -35,15 +35,15 @@ class Shard {
   // Used by Engine. `impl` must outlive the handle.
   explicit Shard(ShardImpl& impl) : impl_(&impl) {}
 
-  // Executes commands, processes shard messages and the datagrams in `rx`, runs expired timers, and
-  // writes outgoing datagrams to `tx`. Each kind of work is bounded per call. If work remains, for
-  // example because `tx` is full or `budget` is spent, PollResult::next_due is `now`. The shard
-  // keeps no reference to `rx` or `tx`.
+  // Executes commands, processes messages from other shards and the datagrams in `rx`, runs expired
+  // timers, and writes outgoing datagrams to `tx`. Each kind of work is bounded per call. If work
+  // remains, for example because `tx` is full or `budget` is spent, PollResult::next_due is `now`.
+  // The shard keeps no reference to `rx` or `tx`.
   //
   // `now` must never decrease. Any shard accepts any datagram. Pass all waiting datagrams, because
-  // an empty `rx` means that none is waiting. After a pause (a poll much later than next_due),
-  // timers are suspended until a poll has an empty `rx`, or for at most one second. Unread acks
-  // therefore cannot cause false failures.
+  // the shard takes an empty `rx` to mean that none is waiting. This matters after a pause, when a
+  // poll comes much later than next_due and acks may still be unread. To avoid false positives, the
+  // shard then suspends its timers until a poll has an empty `rx`, for at most one second.
   PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
                   const Budget& budget = {});
 
@@ -53,8 +53,8 @@ class Shard {
   // per 2 * CapacityOptions::streams_max streams.
   bool on_stream(Instant now, const StreamEvent& event);
 
-  // Returns whether on_stream() may be called now. Stream input is forwarded to other shards and
-  // would be lost while their queues are full. Always true with one shard.
+  // Returns whether on_stream() may be called now. False while the queues to other shards are full,
+  // because stream input is forwarded through them and would be lost. Always true with one shard.
   bool accepts_stream_events() const;
   // Returns whether messages from other shards are waiting for poll(). Check before sleeping.
   bool has_shard_messages() const;
@@ -66,7 +66,7 @@ class Shard {
 
   // Returns a range of the engine's memory that held a large stream frame and is now unused, or an
   // empty span if there is none. The caller may release its pages, for example with madvise(), but
-  // must keep the range mapped. Optional: otherwise touched pages stay resident.
+  // must keep the range mapped. Calling this is optional; without it, those pages stay resident.
   MutableBytes take_idle_memory();
 
  private:

@@ -1,4 +1,5 @@
-// Synchronizes the Lamport clocks of a node without streams, which cannot use push/pull for that.
+// Lamport clock synchronization over UDP, for a node that has streams (TCP) disabled and therefore
+// cannot learn the clocks from a push/pull.
 //
 // If a node's clocks are far behind, other members reject its events, queries and leave intent as
 // too old. Its join therefore waits for the peer's clocks, and it requests them again at every

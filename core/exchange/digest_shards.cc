@@ -17,8 +17,9 @@ namespace starling {
 
 namespace {
 
-// Each shard acknowledges twice. The first ack is sent in the poll that did the work, before that
-// poll's packets are sent. The second is sent in a later poll.
+// Each shard acknowledges two barriers in a row. It sends the first ack in the poll that did the
+// work, before that poll's packets go out. The second ack comes from a later poll, so it proves
+// that those packets have been sent.
 constexpr std::uint64_t barrier_acks_per_shard = 2;
 
 std::uint32_t owners_of_records(const ShardState& shard, const SyncRecords& message) {

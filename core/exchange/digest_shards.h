@@ -2,11 +2,12 @@
 //
 // Each shard holds the rows of its buckets and their digest. Every shard can read all digests, so
 // any shard can respond to a message that needs no rows. A shard that receives a message about
-// other shards' rows forwards it, and the owners respond to the peer directly. The peer does not
-// notice, because a responder is stateless. Shard 0 runs the exchanges that this node initiates. A
-// finished message is held until all shards have completed their earlier work (SyncState::held). A
-// full shard queue drops a forwarded message, like a socket; the exchange retries, or the next one
-// finds the difference.
+// other shards' rows forwards it, and the owners respond to the peer directly. This is invisible to
+// the peer, because a responder is stateless. Shard 0 runs the exchanges that this node initiates.
+//
+// A SyncFinished message triggers a comparison of the roots, so it is held until all shards have
+// completed their earlier work (SyncState::held). A full shard queue drops a forwarded message, as
+// a full socket buffer would; the exchange retries, or the next one finds the difference.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -26,8 +27,8 @@ std::uint32_t owners_of(const ShardState& shard, const BucketRange& range);
 // Returns true if this shard has nothing more to do with it now.
 bool pass_on(ShardState& shard, Instant now, const Endpoint& from, Bytes message,
              const SyncMessage& decoded);
-// Holds a finished message until all other shards have completed their earlier work and sent their
-// packets. Then sends the message if `outgoing`, and otherwise handles it.
+// Holds a SyncFinished message until all other shards have completed their earlier work and sent
+// their packets. Then sends the message if `outgoing`, and otherwise handles it.
 void hold(ShardState& shard, Instant now, const Endpoint& peer, Bytes message, bool outgoing);
 
 // Asks the other shards to send to `to` their rows for `symbols`, which must be sorted. Returns the
@@ -39,8 +40,8 @@ void request_unseen_rows(ShardState& shard, const BucketRange& range,
                          std::span<const std::uint32_t> fingerprints, const SyncHeader& header,
                          const Endpoint& to);
 
-// Handlers for requests from other shards: handle the part of a message that concerns this shard's
-// rows, and send the rows that the peer did not list.
+// Handlers for requests from other shards. handle_sync_part handles the part of a message that
+// concerns this shard's rows. send_unseen sends the peer this shard's rows that it did not list.
 void handle_sync_part(ShardState& shard, Instant now, const shard_messages::SyncPart& request);
 void send_unseen(ShardState& shard, Instant now, const shard_messages::SyncUnseen& request);
 // Records that shard `from` has completed all work that preceded barrier `number`.

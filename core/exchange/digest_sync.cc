@@ -32,9 +32,9 @@ constexpr std::uint8_t join_retries = 3;
 constexpr Duration coded_symbols_timeout = std::chrono::seconds(10);
 constexpr Duration coded_symbols_check_interval = std::chrono::milliseconds(5);
 
-// Starts a full push/pull, at most as often as memberlist would. The interval is measured from the
-// time of the request rather than the response. Otherwise a faster response in the next tick would
-// arrive before the due time, and every other tick would be skipped.
+// Starts a full push/pull, at most as often as memberlist would. The interval is measured from when
+// the digest summary was requested, not from when it arrived. Otherwise, if the next tick's summary
+// arrived faster, it would be just before the due time, and that tick would be skipped.
 void full_push_pull(ShardState& shard, Instant now, Instant requested_at, const Endpoint& peer) {
   if (now < shard.sync->full_due) return;
   shard.sync->full_due =
@@ -90,11 +90,11 @@ void after_exchange_step(ShardState& shard, Instant now) {
                      shard.counters);
 }
 
-// Reconciles the recent events. Attempts alternate between two methods. An id list repairs events
-// that fit in a datagram. An events-only push/pull repairs the rest; it is skipped if both
-// checksums are unchanged since the previous one.
+// Reconciles the recent events. Calls alternate between two methods. An id list repairs events that
+// fit in a datagram. An events-only push/pull also repairs larger events; it is skipped if neither
+// node's event checksum has changed since the previous one.
 void exchange_events(ShardState& shard, Instant now, const Endpoint& peer, std::uint32_t theirs) {
-  // Only a push/pull state determines which events are old.
+  // A join that ignores old events needs the peer's event clock first, and a push/pull carries it.
   if (is_ignoring_old_events(shard)) return dial_push_pull(shard, now, peer, {.events_only = true});
   SyncState::EventDifference& last = shard.sync->event_difference;
   const std::uint32_t ours = shard.events.digest();
@@ -164,10 +164,10 @@ SyncState::SummaryRequest* add_summary_request(ShardState& shard,
   return &*free;
 }
 
-// Registers a request and sends the ping. Returns false if it cannot be sent or too many are
-// pending. If `name` is empty, any member at the address responds. The ping has no source address,
-// so the ack and its cookie are for the address that the peer observes, which the exchange will
-// also come from.
+// Registers a digest summary request and sends its ping. Returns false if the ping cannot be sent
+// or too many requests are pending. If `name` is empty, any member at the address responds. The
+// ping names no source address, so the peer acks to, and issues its cookie for, the address that it
+// sees on the packet. The exchange's packets will come from that same address.
 bool request_summary(ShardState& shard, Instant now, std::string_view name,
                      const SyncState::SummaryRequest& request) {
   const Hosted* representative = shard.hosted.representative();
@@ -175,9 +175,10 @@ bool request_summary(ShardState& shard, Instant now, std::string_view name,
   const Instant due = now + shard.options.swim.probe_timeout;
   const SyncState::SummaryRequest* const open = add_summary_request(shard, request, due);
   if (open == nullptr) return false;
-  // A join without streams needs a starling peer, so its ping carries no gossip. Otherwise a Serf
-  // peer would add this member and mark it failed after the join gives up. The peer's ack may still
-  // lead to that; the application must then leave.
+  // A join without streams works only with a starling peer, so its ping carries no gossip. From
+  // that gossip, a Serf peer would add this member, and mark it failed after the join gives up.
+  // Handling the peer's ack can still make this member known to it; the application must then
+  // leave.
   const bool omit_gossip = !open->periodic && !shard.options.swim.streams;
   DigestSummaryBuffer buffer;
   send_message(shard, open->peer,

@@ -28,8 +28,8 @@ void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialO
 void sync_request_due(ShardState& shard, Instant now);
 // Timer handler of the running exchange.
 void sync_due(ShardState& shard, Instant now);
-// Timer handler that continues building the coded symbols and starts an exchange that waits for
-// them.
+// Timer handler. Continues building the coded symbols, and starts the exchange that is waiting for
+// them, if any.
 void coded_symbols_due(ShardState& shard, Instant now);
 
 // Handles a message of wire/sync.h, including its type byte. Any shard handles requests; only shard
@@ -40,8 +40,8 @@ void handle_sync_message(ShardState& shard, Instant now, const Endpoint& from,
                          const SyncMessage& message, std::size_t bytes);
 // Returns true if the ack matches a pending digest summary request.
 bool apply_sync_ack(ShardState& shard, Instant now, const Ack& ack);
-// Returns true if a join without streams was waiting for these clocks. The source address is not
-// checked.
+// Passes a peer's clocks to the join without streams that requested them. Returns false if there is
+// none. The response is matched by its cookie, not by its source address.
 bool apply_join_clocks(ShardState& shard, Instant now, SyncCookie cookie, const ClockSync& clocks);
 // Continues after a push/pull with a starling peer, which transfers only part of a large table.
 // Requests the peer's digest summary and fetches the rest with an exchange.

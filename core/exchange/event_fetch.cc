@@ -16,19 +16,21 @@ namespace starling {
 
 namespace {
 
-// Maximum ids per IWANT. Limits amplification by a forged request; the rest is requested next.
+// Maximum ids per IWANT, which limits amplification by a forged request. Further ids go in the next
+// IWANT.
 constexpr std::size_t event_ids_per_request = 32;
 // Target number of entries per list. Exceeded only to include all events of one Lamport time.
 constexpr std::size_t list_entries_target = 64;
-// A shorter list may be forged, so the response has either ids or a list, not both.
+// A list with fewer entries than this gets either ids or a list in response, not both. This limits
+// amplification by a small forged list.
 constexpr std::size_t list_entries_min_for_both = 16;
-// Ids announced per byte of a received list: eight times its size, but at least list_entries_target
-// ids.
+// Maximum ids announced in response to a list, per byte of that list. The response is thus at most
+// eight times the list's size, except that list_entries_target ids are always allowed.
 constexpr std::size_t ids_per_list_byte = 1;
 // The response timeout is the probe timeout divided by this.
 constexpr int event_timeout_divisor = 10;
-// Backoff starts after this many consecutive unanswered lists for checksum pairs that were tried
-// before. The second value is log2 of the maximum backoff, in pings.
+// Lists that are resent for an unchanged pair of checksums back off once failed_list_attempts of
+// them in a row got no response. The backoff skips at most 2^wait_max_log2 pings.
 constexpr std::uint32_t failed_list_attempts = 4, wait_max_log2 = 6;
 // Encoding overhead of an event message: keys, numbers and type bytes.
 constexpr std::size_t event_overhead_bytes = 64;
@@ -38,8 +40,9 @@ void arm(ShardState& shard, Instant now) {
   if (due != Instant::max()) shard.wheel.arm(timer(FixedTimer::event_wants), std::max(due, now));
 }
 
-// With push/pull disabled there is nothing to wait for. Without streams, only a join that ignores
-// old events waits, for the peer's clocks (clock_sync.h).
+// Returns whether this node may use id lists (see set_past_known). It need not wait for a push/pull
+// if push/pull is disabled. Without streams, it waits only during a join that ignores old events,
+// until the peer's clocks arrive (clock_sync.h).
 bool knows_past(const ShardState& shard) {
   const SwimOptions& swim = shard.options.swim;
   return shard.event_lists.past_known || swim.push_pull_interval <= Duration::zero() ||
@@ -264,12 +267,14 @@ void send_page(ShardState& shard, Instant now, const Endpoint& peer, LamportTime
   send_list(shard, now, peer, {from, before}, std::span(page).first(count));
 }
 
-// Both sides continue with their older events until the checksums of the remainder match.
+// Continues the comparison with the events that are older than the received list, unless their
+// checksums already match.
 void ExtensionIn::compare_older(const EventIdList& theirs) {
   const LamportTime oldest = shard.events.oldest_accepted();
   if (theirs.from <= oldest || !may_respond(shard)) return;
   if (theirs.oldest < oldest) {
-    // This node retains less history than the peer, so the peer must compare the remainder.
+    // This node retains less history than the peer, so it cannot compute the peer's checksum. Send
+    // an empty list with the local checksum, and let the peer compare.
     return send_list(shard, now, from, {.from = theirs.from, .to = theirs.from});
   }
   if (sum_between(shard, theirs.oldest, theirs.from) != theirs.older) {
@@ -298,7 +303,8 @@ std::uint32_t recent_events_sum(const ShardState& shard) {
 
 void on_peer_event_checksum(ShardState& shard, Instant now, const Endpoint& peer,
                             std::uint32_t sum) {
-  // The join failed but peers have contacted this node. No push/pull will deliver the event clock.
+  // Peers are probing this node, but its join has not delivered the event clock. Without streams no
+  // push/pull will deliver it either, so request it.
   if (shard.id == shard_zero && !shard.options.swim.streams && !knows_past(shard) &&
       may_respond(shard)) {
     return request_clocks(shard, peer);

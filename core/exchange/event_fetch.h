@@ -3,13 +3,13 @@
 // A node that receives the id of an event it lacks requests the event. Every probe also carries a
 // checksum of the recent events. If two nodes' checksums differ, one sends a list of its newest
 // events. The other requests the events it lacks and announces those that the list lacks. Both
-// continue with older events until the checksums of the remainder match. Gossip can therefore stop
-// early: missed events are found within a second or two. After a partition, every event that some
-// member still holds is recovered without a stream.
+// repeat this for older events until the checksums of all still older events match. Gossip can
+// therefore stop early: missed events are found within a second or two. After a partition, every
+// event that some member still holds is recovered without a stream.
 //
 // Anti-amplification: a response is at most a small multiple of the request's size unless the
-// requester has echoed a cookie (wire/extension.h). Unanswered lists back off, because two members
-// may differ permanently if one joined later.
+// requester has echoed a cookie (wire/extension.h). A node sends lists less often while they get no
+// response, because two members may differ permanently if one joined later.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -29,9 +29,9 @@ void on_peer_event_checksum(ShardState& shard, Instant now, const Endpoint& peer
 // Sends `peer` the ids of the newest events. The peer requests those it lacks and announces those
 // that the list lacks.
 void send_event_list(ShardState& shard, Instant now, const Endpoint& peer);
-// Records that the boundary between events before and after this node's join is known, because a
-// push/pull has happened or was due. Until then the node neither sends nor processes lists: a new
-// node lacks all past events and would treat them as new.
+// Records that this node can now distinguish events from before its join from later ones, because a
+// push/pull has happened or was due. Until then the node neither sends nor processes id lists: a
+// new node lacks all past events, so it would fetch them and deliver them as new.
 void set_past_known(ShardState& shard);
 // Records the start of a join. With `ignore_old`, the first event clock received determines which
 // events are old, even if it comes from a member other than the one being joined.

@@ -12,7 +12,7 @@ namespace {
 
 // Maximum attempts per gap. The chosen member may have missed the event too, or may be new.
 constexpr std::uint32_t tries_max = 4;
-// The first attempts are one gossip tick apart and cost one datagram each.
+// The number of initial attempts that are only one gossip tick apart. Each costs one datagram.
 constexpr std::uint32_t fast_tries = 2;
 // Later attempts run at most this many times per push/pull interval.
 constexpr int repairs_per_push_pull = 8;

@@ -17,8 +17,8 @@ void trace_event(ShardState& shard, Instant now, std::uint64_t request_id,
                  const commands::TraceEvent& command);
 // Timer handler: sends the next requests.
 void event_trace_due(ShardState& shard, Instant now);
-// The first function samples this shard's peers for the tracing shard `from`. The second runs on
-// the tracing shard and adds one sampled peer to the trace.
+// report_trace_peers samples this shard's peers for the shard `from`, which runs the trace.
+// on_trace_peer runs on that shard and adds one sampled peer to the trace.
 void report_trace_peers(ShardState& shard, ShardId from,
                         const shard_messages::TracePeersRequest& message);
 void on_trace_peer(ShardState& shard, Instant now, const shard_messages::TracePeer& message);

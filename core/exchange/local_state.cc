@@ -86,7 +86,8 @@ bool write_all(const ShardState& shard, const StateShare& share, MutableBytes bu
   return true;
 }
 
-// A circular range of a continuously shuffled list, and therefore a random sample.
+// A range of a list, wrapping around at its end. The peer list is kept shuffled, so a range of it
+// is a random sample.
 struct SampleRange {
   std::uint32_t first = 0, count = 0;
 };
@@ -157,7 +158,8 @@ LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uin
   std::uint32_t seen = 0;
   for_each_sampled(shard, sample, [&](Slot slot) {
     if (seen++ == part.node_count) return false;
-    // A left member that is missing from the left list above must not appear to have joined.
+    // Omit the status of a left member here. Unless the member is also in the left list above, the
+    // peer would apply its status as a join intent.
     const MemberStatus status = shard.serf.status(slot);
     if (status != MemberStatus::none && status != MemberStatus::left) write_status(slot);
     return true;
@@ -168,8 +170,9 @@ LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uin
   return part;
 }
 
-// The parts included in a state. Shards count the members at different instants, so during mass
-// joins their shares may slightly exceed the limit. A part that does not fit is omitted.
+// The shards' parts that go into one state. Each shard computes its share of the size limit at a
+// different instant, so during mass joins the shares may add up to slightly more than the limit. A
+// part that does not fit is omitted.
 class StateParts {
  public:
   void add(const ShardState& shard, const LocalStatePart& part) {
@@ -241,7 +244,8 @@ Bytes build_push_pull(ShardState& shard, const LocalStateOptions& contents,
   const std::size_t nodes_bytes = body.size();
   write_serf_state(shard, parts, true, body);
   if (!body.ok()) {
-    // The recent events exceed their quarter. Omit them; a peer that misses one requests it.
+    // The recent events exceed the quarter of the size limit that is reserved for them. Omit them;
+    // a peer that misses one requests it.
     body.rewind(nodes_bytes);
     write_serf_state(shard, parts, false, body);
   }

@@ -12,7 +12,8 @@ namespace starling {
 
 namespace {
 
-// Maximum members per IWANT. Limits amplification by a forged request; the rest is requested next.
+// Maximum members per IWANT, which limits amplification by a forged request. Further members go in
+// the next IWANT.
 constexpr std::size_t members_per_request = 32;
 // The response timeout is the probe timeout divided by this.
 constexpr int member_timeout_divisor = 10;
@@ -69,7 +70,8 @@ void apply_member_ihave(ShardState& shard, Instant now, const WantList::Announce
     const NameHash name{id.name};
     if (!shard.owns(name)) return;
     const std::optional<Slot> slot = shard.members.find(name);
-    // A dead member may have restarted elsewhere with a lower incarnation.
+    // Request a dead member's update regardless of the incarnation, because the member may have
+    // restarted elsewhere with a lower one.
     if (slot && shard.members.listed(*slot) && is_exposed(shard.members.state(*slot)) &&
         shard.members.incarnation(*slot) >= id.incarnation) {
       ++shard.counters.member_ids_duplicate;

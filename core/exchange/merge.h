@@ -44,7 +44,8 @@ class MergeSink final : public InboundSink {
   Session& session_;
 };
 
-// Records that the state with merge number `epoch` lists the member as left.
+// Records that a received push/pull state lists the member as left. `epoch` identifies that state
+// (Session::epoch).
 void list_as_left(ShardState& shard, std::uint32_t epoch, std::string_view name, NameHash hash);
 // A member's status time, as listed in a state.
 struct ListedStatus {

@@ -34,8 +34,8 @@ std::optional<MemberRecord> ShardRecords::find(NameHash hash, std::string_view n
   return record_of(shard_, *slot);
 }
 
-// The record has incarnation 0, so the memberlist layer ignores it; the name may be alive there
-// again.
+// The record has incarnation 0, so that only the receiver's Serf layer applies it. Its memberlist
+// layer must ignore it, because the member may have rejoined there.
 std::optional<MemberRecord> ShardRecords::find_left(NameHash hash, std::string_view name) const {
   const std::optional<Slot> slot = shard_.members.find(hash, name);
   if (!slot || shard_.serf.status(*slot) != MemberStatus::left) return std::nullopt;

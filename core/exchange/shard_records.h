@@ -21,7 +21,8 @@ class ShardRecords final : public RecordSource {
   std::optional<MemberRecord> find(NameHash hash, std::string_view name) const override;
   std::optional<MemberRecord> find_left(NameHash hash, std::string_view name) const override;
   void apply(const MemberRecord& record, const Endpoint& from) override;
-  // An initiator's finished message is held until the other shards have completed their work.
+  // With several shards, an initiator's SyncFinished message is held until the other shards have
+  // completed their work.
   void send(const Endpoint& to, Bytes message) override;
 
   bool owns(NameHash hash) const override { return shard_.owns(hash); }

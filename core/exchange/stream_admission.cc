@@ -68,7 +68,8 @@ Session* eviction_victim(ShardState& shard, Instant now, const IpAddress& source
   if (over || largest->waiting > limit) {
     Session* const idlest =
         first_by(shard, over ? &source : &largest->address, &Session::last_progress);
-    // A source beyond its share gains nothing from the eviction, and may just be a burst.
+    // Require some idle time before evicting. A source beyond its share would only replace one of
+    // its own streams, and may just be sending a burst.
     Duration idle_min = idle_timeout(shard);
     if (is_last_session(shard)) idle_min = over ? short_idle_timeout(shard) : Duration::zero();
     if (now - idlest->last_progress > idle_min) return idlest;

@@ -1,13 +1,13 @@
 // Admission policy for inbound streams. It prevents a peer that opens idle streams from exhausting
 // the sessions or blocking the transport's accept backlog.
 //
-// A legitimate request completes within milliseconds or, if it is large, keeps sending. The rules:
-// - Each source address has a share of the sessions (CapacityOptions::source_streams). When
-//   sessions are scarce, the sources divide that share.
-// - A stream beyond the share is closed soon after it goes idle. Each new stream from that source
-//   evicts the one that has been idle longest.
-// - While at most an eighth of the sessions are free, a stream within the share gets an eighth of
-//   the usual timeout.
+// A legitimate request completes within milliseconds or, if it is large, keeps sending. Sessions
+// are scarce while at most an eighth of them are free. The rules:
+// - Each source address may use a share of the sessions (CapacityOptions::source_streams). While
+//   sessions are scarce, that share is divided by the number of sources.
+// - A stream beyond its source's share is closed soon after it goes idle. Each new stream from that
+//   source evicts the one that has been idle longest.
+// - While sessions are scarce, a stream within the share gets an eighth of the usual timeout.
 // - A burst may briefly exceed the share, so a cluster that starts behind one address is not
 //   treated as a flood.
 //
@@ -26,9 +26,10 @@ Session* eviction_victim(ShardState& shard, Instant now, const IpAddress& source
 Instant next_admission_check(const ShardState& shard, Instant now, const Session& session);
 // Returns true if such a waiting stream must be closed before its deadline.
 bool overdue(const ShardState& shard, Instant now, const Session& session);
-// Incomplete frames share CapacityOptions::stream_frames_bytes_max. If `bytes` more for `session`
-// would exceed it, returns the session to evict: the longest idle, or else the slowest. That may be
-// `session` itself. Returns nullptr if the bytes fit or only outbound streams hold frames.
+// The partly received frames of all streams may total CapacityOptions::stream_frames_bytes_max. If
+// `bytes` more for `session` would exceed that, returns the session to evict: the longest idle, or
+// else the slowest. That may be `session` itself. Returns nullptr if the bytes fit or only outbound
+// streams hold frames.
 Session* frame_eviction_victim(ShardState& shard, Instant now, const Session& session,
                                std::size_t bytes);
 // Returns whether one of the few local state buffers is free for this session. The last buffer is
@@ -38,7 +39,8 @@ bool has_local_state_for(ShardState& shard, const Session& session);
 // Returns when a session should retry getting a local state buffer: after 5 ms with the default
 // timeout, and no later than its deadline.
 Instant next_local_state_attempt(const ShardState& shard, Instant now, const Session& session);
-// Records received bytes. A trickle does not count as activity.
+// Records received bytes. They count as activity only once they add up to 1 KiB, so that a very
+// slow sender still counts as idle.
 void record_stream_activity(Session& session, Instant now, Bytes bytes);
 
 }  // namespace starling

@@ -420,7 +420,7 @@ void session_due(ShardState& shard, Instant now, std::uint32_t index) {
 void dial_push_pull(ShardState& shard, Instant now, const Endpoint& peer,
                     const DialOptions& options) {
   if (!shard.options.swim.streams) {
-    // Id lists repair events. Requesting the digest summary again would loop forever.
+    // Use digests instead, except for events: id lists repair those, and digests would loop here.
     return options.events_only ? void() : continue_with_digests(shard, now, peer);
   }
   Session* session = dial(shard, Session::Kind::push_pull, peer);

@@ -51,8 +51,9 @@ std::string_view conflict_reason(const AliveFacts& facts, const SwimOptions& swi
   return "the member failed without leaving and can move after gossip_to_the_dead_time";
 }
 
-// Whether a dead member's name may move to a new address. The row can outlast
-// gossip_to_the_dead_time by up to one probe cycle, so that time is checked here too.
+// Whether a dead member's name may move to a new address. memberlist forgets a dead member after
+// gossip_to_the_dead_time, which frees its name. The row can outlast that time by up to one probe
+// cycle, so the time is checked here too.
 bool reclaim_due(const ShardState& shard, Instant now, Slot slot) {
   const Duration reclaim = shard.options.swim.dead_node_reclaim_time;
   const Duration dead_for = now - shard.members.state_changed(slot);
@@ -72,8 +73,9 @@ Slot add_to_node_list(ShardState& shard, NameHash hash, std::string_view name, S
   return row;
 }
 
-// Updates the duplicate filter. A message that matches a peer's row has no effect when it is
-// received again, until the row is removed, the member moves, or this node starts hosting it.
+// Updates the filter for duplicate alive messages (KnownAlives). A message that matches a peer's
+// row has no effect when it is received again, so the filter may drop it. That holds until the row
+// is removed, the member moves, or this node starts hosting the member.
 void update_known_alives(ShardState& shard, NameHash hash, const AliveFacts& facts,
                          const AliveOrigin& origin) {
   if (!shard.view->known) return;
@@ -120,8 +122,9 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   const Bytes forwarded =
       origin.quiet ? Bytes{} : message_to_forward(alive, versions, at, origin, buffer);
   if (!origin.quiet) {
-    // Refutations of a suspicion or death are sent in full, not by id. So is a hosted member's
-    // first claim to a name, which may conflict.
+    // Only metadata changes and new remote members are announced by id (node/member_announce.h).
+    // Refutations are sent in full. So is a hosted member's first alive message, because peers need
+    // it to detect a name conflict.
     const bool changed = before == MemberState::alive && meta_changed;
     const bool by_id = changed || (is_new && origin.bootstrap == nullptr);
     shard.broadcasts.enqueue(subject_of(slot), forwarded, origin.ticket);
@@ -162,7 +165,8 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   }
 }
 
-// The application may resolve the conflict by a vote. Each repeated claim is reported again.
+// Reports that another node claims a hosted member's name. The application may resolve the conflict
+// by a vote. Each repeated claim is reported again.
 void report_conflict(ShardState& shard, Instant now, std::string_view name, const Endpoint& at) {
   if (!shard.report.has_spare_capacity()) return;
   static_cast<void>(shard.report.send(now, events::Conflict{.endpoint = at, .name = name}));
@@ -199,8 +203,8 @@ void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused)
   ++shard.counters.refutations;
   change_health(shard, now, member, +1);
   VersionNumbers versions;
-  // Uses a separate subject, as memberlist keys it by address, so that it neither replaces nor is
-  // replaced by other updates.
+  // A refutation is queued under a subject of its own, so that it neither replaces nor is replaced
+  // by other updates about the member. memberlist does the same by keying it by address.
   broadcast(shard, refutation_subject(shard, member), own_alive(shard, member, versions));
   shard.report.trace(now, TraceKind::refuted,
                      {.name = shard.hosted.name(member), .number = to_number(member.incarnation)},

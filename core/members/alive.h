@@ -11,10 +11,10 @@
 namespace starling {
 
 struct AliveOrigin {
-  Hosted* bootstrap = nullptr;  // set if this hosted member created the message itself
+  Hosted* bootstrap = nullptr;  // set if a hosted member created the message itself
   // Set for datagrams only. The sender's address is checked against the allow list.
   const Endpoint* sender = nullptr;
-  Ticket ticket = 0;       // bootstrap only: the waiter for the broadcast
+  Ticket ticket = 0;       // with `bootstrap` only: the command that waits for the broadcast, or 0
   bool quiet = false;      // do not gossip the message
   bool canonical = false;  // the message has exactly the known fields, in Go's layout
   Bytes message;           // datagrams only: the raw message, starting with its type byte
@@ -26,7 +26,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
 
 // Builds a hosted member's alive message with its current incarnation and metadata.
 Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& versions_buffer);
-// Adds `abilities`, learned from a peer, to those in the member's row.
+// Adds the ability bits (supported starling extensions) that a peer reported to the member's row.
 void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities);
 
 // Refutes a claim about a hosted member at incarnation `accused` (section 10.5).

@@ -46,9 +46,11 @@ void carry_out(ShardState& shard, Instant now, Slot slot, const Dead& dead, Tick
   serf_gone(shard, now, slot);
 }
 
-// Flap damping; see rounds/flap_damping.h. A member with a detection time that was declared dead
-// twice within a minute may be reachable by only some peers, and would flap forever. It starts a
-// reachability check, and defers refutations while it is barely reachable. Returns true to defer.
+// Returns true if the refutation of a death must be deferred (flap damping; see
+// rounds/flap_damping.h). A member with a detection time that is declared dead twice within a
+// minute may be reachable by only some peers, and would flap forever. The second death therefore
+// starts a reachability check. Later refutations are deferred while the check runs or finds the
+// member barely reachable.
 bool defer_refutation(ShardState& shard, Instant now, const Hosted& self, Incarnation accused) {
   constexpr Duration flap_window = std::chrono::minutes(1);
   if (to_number(self.id) != 0 || !detect_time(shard, self.slot).is_enforced()) return false;
@@ -103,8 +105,8 @@ void apply_unconfirmed_death(ShardState& shard, Instant now, const Dead& dead) {
 }
 
 std::uint32_t unconfirmed_death_addresses(const ShardState& shard, Instant now) {
-  // An isolated node keeps adding unconfirmed deaths. Once they stop, the remaining members are the
-  // cluster.
+  // An isolated node keeps adding unconfirmed deaths. If none was added for a while, this node is
+  // not isolated: the surviving members are the whole cluster, and the old deaths no longer count.
   if (now - shard.unconfirmed_deaths.newest > 2 * shard.options.swim.gossip_to_the_dead_time)
     return 0;
   const auto counts = [&](const UnconfirmedDeaths::Death& death) {

@@ -51,7 +51,7 @@ void deliver_user_events(ShardState& shard, Instant now) {
     return deliver_up_to(shard, now, end_of_time);
   }
   order.from = *missing;
-  deliver_up_to(shard, now, *missing);  // no event has exactly this time
+  deliver_up_to(shard, now, *missing);  // delivers the events before the gap
   if (shard.events.undelivered() > 0 && !shard.wheel.armed(due)) {
     wait_for_gap(shard, now, shard.events.time());
   }

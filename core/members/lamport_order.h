@@ -19,8 +19,9 @@ namespace starling {
 void deliver_user_events(ShardState& shard, Instant now);
 // Delivers all held-back events if accepting an event with this time and size would evict one.
 void deliver_before_eviction(ShardState& shard, Instant now, LamportTime time, std::size_t bytes);
-// Call when a push/pull brings events up to `clock`. They may arrive in parts, so they are held
-// back until the gaps are filled.
+// Call when a push/pull brings events with times up to `clock`. They may arrive in several parts,
+// so this starts the gap timeout, which holds back the newer events until the older ones have
+// arrived.
 void expect_events(ShardState& shard, Instant now, LamportTime clock);
 // Timer handler: skips the gaps that have timed out.
 void event_order_due(ShardState& shard, Instant now);

@@ -23,7 +23,8 @@ SuspicionTiming timing_of(const ShardState& shard) {
           .confirmations_needed = suspicion_confirmations(swim.suspicion_mult, shard.nodes())};
 }
 
-// Fires the timer early, so that the quorum probe finishes when the suspicion expires.
+// Arms the suspicion timer one quorum probe duration before `ends`, so that the quorum probe
+// finishes when the suspicion expires.
 void arm_end(ShardState& shard, Slot slot, Instant ends) {
   shard.wheel.arm(shard.suspicion_timer(slot), ends - quorum_probe_duration(shard));
 }
@@ -53,9 +54,9 @@ void start(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
       shard.counters);
 }
 
-// A peer that suspects a dead member has missed the dead message and would wait out the whole
-// suspicion. Replies with that message. The reply is about as small as the request and is rate
-// limited.
+// Replies to a suspect message about a dead member with the dead message, if that member has a
+// detection time. The accuser has missed the death and would otherwise wait out the whole
+// suspicion. The reply is about as small as the request and is rate limited.
 void reply_with_death(ShardState& shard, Instant now, Slot slot, const Suspect& suspect) {
   constexpr Duration min_interval = std::chrono::milliseconds(10);
   if (shard.members.state(slot) != MemberState::dead || !detect_time(shard, slot)) return;
@@ -88,9 +89,10 @@ bool receives_no_datagrams(const ShardState& shard) {
   return asked;
 }
 
-// Whether to leave a suspicion of the local member unrefuted; see rounds/flap_damping.h. A suspect
-// message from this node's own name comes from a push/pull. TCP can still reach a member that
-// receives no datagrams, and refuting would make that member flap.
+// Whether to leave a suspicion of the node's first hosted member unrefuted; see
+// rounds/flap_damping.h. A suspect message with this node's own name as its sender was created
+// while merging a push/pull. TCP can still reach a member that receives no datagrams, and refuting
+// would make that member flap.
 bool withholds_refutation(ShardState& shard, Slot self, const Suspect& suspect) {
   if (to_number(shard.hosted.of(self)->id) != 0) return false;
   return shard.flap_damping.deferred ||
@@ -117,8 +119,8 @@ void apply_suspect(ShardState& shard, Instant now, const Suspect& suspect) {
     case Verdict::refute:
       if (withholds_refutation(shard, *slot, suspect)) return;
       refute(shard, now, *shard.hosted.of(*slot), suspect.incarnation);
-      // A higher incarnation means that an observer still considers this member dead; see
-      // rounds/heartbeat.cc.
+      // An observer that still considers this member dead accuses it with a higher incarnation than
+      // its own (see rounds/heartbeat.cc). The refutation then reverses a death, so it is urgent.
       if (suspect.incarnation > known.incarnation && detect_time(shard, *slot)) {
         make_urgent(shard, now, refutation_subject(shard, *shard.hosted.of(*slot)));
       }

@@ -8,7 +8,8 @@ namespace starling {
 namespace {
 
 constexpr Duration ordered_expected_for = std::chrono::hours(1);
-// One probe is enough to find a peer that has the event. Ten allow for packet loss.
+// Probe intervals that an event from a push/pull waits for its stamp. One probe is enough to find a
+// peer that has the stamped event. Ten allow for packet loss.
 constexpr int probes_for_stamp = 10;
 
 // Call when an event skips Lamport times. `clock` is the event clock before that event arrived.
@@ -19,8 +20,9 @@ void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
   check_event_gaps(shard, now);
 }
 
-// Whether an event must wait for its stamp. Push/pull strips stamps, so while ordered events are in
-// use, the event is requested from starling peers. A probe must first reveal a peer that has it.
+// Whether an event must wait for its stamp (its ordering metadata). Push/pull strips stamps. While
+// ordered events are in use, an event from a push/pull is therefore provisional, and is requested
+// again from starling peers. That takes time, because a probe must first find a peer that has it.
 bool is_provisional(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   if (!find_event_part(event.parts, EventPart::stamp).empty()) {
     shard.ordered.expected_until = now + ordered_expected_for;

@@ -12,8 +12,9 @@ namespace starling {
 // Returns true if the event is new and should be gossiped. Push/pull ignores the result.
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source);
 
-// Whether the cluster has starling peers. Gossip among them completes within one tick, so a missing
-// event can be requested while later events are still held back.
+// Whether this node has live starling peers, with which it gossips events by id. That gossip
+// completes within one tick, so a missing event can be requested while later events are still held
+// back.
 bool gossips_by_ids(const ShardState& shard);
 // Returns how long to wait for an event to arrive by gossip. Each member retransmits it for several
 // ticks, and nearly all members have it long before the first sender stops.

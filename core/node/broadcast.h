@@ -8,8 +8,8 @@
 
 namespace starling {
 
-// As in memberlist, a broadcast is keyed by its subject, so a newer update about a member replaces
-// older ones. Refutations use a separate subject (section 10.5).
+// Returns the key under which updates about a member are queued. As in memberlist, a newer update
+// replaces an older one with the same subject. Refutations use a separate subject (section 10.5).
 constexpr Subject subject_of(Slot slot) {
   return Subject{to_number(slot)};
 }
@@ -25,13 +25,14 @@ void broadcast(ShardState& shard, Subject subject, const Message& message, Ticke
   shard.broadcasts.enqueue(subject, out.written(), ticket);
 }
 
-// Queues a Serf message, which starts with its type byte, in the given queue.
 enum class SerfQueue : std::uint8_t { intents, queries };
+// Queues a Serf message, which starts with its type byte, in the given queue.
 void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ticket = 0);
 
 // Selects the peers that receive a user event through the broadcast queue. Starling peers get most
-// events through rounds/event_gossip.h instead. A packet to a starling peer still counts as a
-// transmit of the events it omits, so a Serf peer gets as many copies as in a pure Serf cluster.
+// events through rounds/event_gossip.h instead, so packets to them omit events marked `serf_peers`.
+// Such a packet still counts toward the event's transmit limit, so a Serf peer gets as many copies
+// as in a pure Serf cluster.
 enum class Recipients : std::uint8_t { all, serf_peers };
 void broadcast_event(ShardState& shard, Bytes message, Recipients recipients);
 

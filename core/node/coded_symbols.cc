@@ -11,7 +11,7 @@ namespace {
 
 // Minimum number of changes before unread symbols are dropped. One poll can rebuild this many rows.
 constexpr std::uint32_t unread_changes_min = 4'096;
-// Each row takes a few hundred nanoseconds.
+// Rows added to the coded symbols per poll. Each takes a few hundred nanoseconds.
 constexpr std::uint32_t encoded_rows_per_poll = 4'096;
 constexpr Duration coded_symbols_batch_interval = std::chrono::milliseconds(1);
 

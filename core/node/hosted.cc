@@ -8,8 +8,8 @@ namespace starling {
 
 namespace {
 
-// A small engine has space for names of the maximum length. A large engine has space for names of
-// typical length.
+// Returns the size of the name storage. The fixed part fits a few names of the maximum length. The
+// part per member assumes names of typical length.
 std::size_t names_bytes(std::uint32_t hosted_max) {
   return std::size_t{65'536} + std::size_t{hosted_max} * 96;
 }

@@ -63,11 +63,11 @@ struct Hosted {
   Incarnation incarnation{};
   Awareness awareness;
   Probe probe;
-  // The last queries that this member responded to, to allow one response per query. The query's
-  // originator drops duplicate responses to older queries.
+  // The last four queries that this member responded to, so that it responds to each only once. A
+  // second response to an older query is not detected here, but the query's originator drops it.
   std::array<std::uint64_t, 4> answered{};
   std::uint64_t leave_request_id = 0;
-  std::uint32_t generation = 0;  // distinguishes successive uses of this entry across shards
+  std::uint32_t generation = 0;  // distinguishes successive members at this index in shard messages
 };
 
 class HostedMembers {

@@ -30,8 +30,8 @@ struct LivenessTarget {
 struct OutboundLiveness {
   enum class Stage : std::uint8_t {
     unused,
-    waiting,     // dialed at `due`
-    connecting,  // abandoned at `due`
+    waiting,     // will be dialed at `due`
+    connecting,  // the dial times out at `due`
     connected,
   };
   Stage stage = Stage::unused;

@@ -4,12 +4,13 @@
 // receives are redundant. starling keeps the same queue, targets and transmit count. However, a
 // packet to a starling peer carries only the name hash and incarnation: 9 bytes instead of about
 // 100. A peer that lacks the update requests it (exchange/member_fetch.h). The transmit count is
-// unchanged, so the chance of missing a peer is unchanged too. An infrequent update is announced
-// immediately instead of at the next tick, which offsets the extra round trip. Serf peers always
-// receive full messages.
+// unchanged, so the chance of missing a peer is unchanged too. To offset the extra round trip, new
+// announcements start an immediate gossip round, at most once per gossip interval. Serf peers
+// always receive full messages.
 //
-// Urgent updates (refutations, suspicions, deaths, rejoins) are always sent in full. So is a
-// member's first claim to its name, because peers may need to detect a conflict.
+// Only joins and metadata changes are announced by id. Refutations, suspicions and deaths are
+// always sent in full. So is a hosted member's first alive message, because peers need it to detect
+// a name conflict.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -30,9 +31,9 @@ class MemberIdBatch {
  public:
   MemberIdBatch(ShardState& shard, CompoundBuilder& builder);
   // Adds the id of a message for which is_announced_by_id() is true. Returns the number of bytes to
-  // charge to the datagram. If the cluster has Serf peers, that is the size of the full message.
-  // Otherwise packets to starling peers would use up transmits of messages that do not fit in
-  // packets to Serf peers, and Serf peers would get fewer copies.
+  // charge to the datagram. If the cluster has Serf peers, the full message is charged, not just
+  // its id. If only ids were charged, packets to starling peers would hold more updates and use up
+  // their transmit counts faster, and Serf peers would get fewer copies.
   std::size_t add(Bytes queued);
   void finish();
 

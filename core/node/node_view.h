@@ -31,16 +31,17 @@ struct alignas(cache_line_bytes) ShardView {
   std::atomic<std::uint32_t> serf_total{0};      // members known to the Serf layer
   std::atomic<std::uint64_t> member_time{0};     // the shard's member Lamport clock
   std::atomic<std::uint32_t> events{0};          // checksum of the recent events; shard 0 only
-  // Hash ring distances to the shard's first successors that act as observers; see
-  // rounds/successors.h.
+  // Hash ring distances from this node to the nearest starling peers among the shard's successors;
+  // see rounds/successors.h.
   static constexpr std::size_t observers_shown = 4;
   std::array<std::atomic<std::uint64_t>, observers_shown> next_observers{UINT64_MAX, UINT64_MAX,
                                                                          UINT64_MAX, UINT64_MAX};
-  std::array<std::atomic<std::uint64_t>, observers_shown> observers_at{};  // hashes of addresses
+  // hashes of their addresses
+  std::array<std::atomic<std::uint64_t>, observers_shown> observers_at{};
   // Hosted members whose home is this shard: those not leaving, and those that have not yet left.
   std::atomic<std::uint32_t> hosted_staying{0}, hosted_present{0};
-  // Commands that the shard has received from shard 0, as of the last poll in which no response was
-  // waiting for space in the event ring.
+  // Number of commands that the shard has received from shard 0. Not updated while a response waits
+  // for space in the event ring, so that shard 0 stops forwarding commands (see CommandFlow).
   std::atomic<std::uint32_t> commands_done{0};
   // Time in nanoseconds of the last poll that received no datagram. All earlier datagrams have been
   // routed to their owners.
@@ -48,7 +49,8 @@ struct alignas(cache_line_bytes) ShardView {
   // The digest of the shard's rows, stored in the shard's memory; nullptr if digests are disabled.
   // Set once, before the shards run.
   std::atomic<const DigestTable*> digest{nullptr};
-  // Twice the keyring version under which the shard's digest is complete. Odd during a rebuild.
+  // Twice the keyring version if the shard's digest is complete, plus one while it is being
+  // rebuilt.
   std::atomic<std::uint32_t> digest_epoch{0};
 };
 

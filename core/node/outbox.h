@@ -29,7 +29,8 @@ class Outbox {
   std::size_t packets_left() const { return tx_buffers_.size() - filled_; }
   std::size_t filled() const { return filled_; }
   // The number of tx buffers reserved for timers: 16, or half if there are fewer than 32. A poll
-  // stops processing packets and shard messages at this level, and no datagram can use the reserve.
+  // stops processing packets and shard messages when only these remain. packet() does not return
+  // them until begin_timers() is called.
   std::size_t packets_reserved() const { return std::min<std::size_t>(16, tx_buffers_.size() / 2); }
   void begin_timers() { for_timers_ = 0; }
 
@@ -49,8 +50,9 @@ class Outbox {
     ++filled_;
   }
 
-  // A stream event causes a few operations. A poll causes at most a connect, a write and a close
-  // per session. Events are accepted while more than half the array, enough for a poll, is free.
+  // Whether there is space for the operations of another stream event, which are few. More than
+  // half of the array must be free. That half is enough for a poll, which causes at most a connect,
+  // a write and a close per session.
   bool accepts_stream_events() const { return ops_.size() - op_count_ > ops_.size() / 2; }
   void stream(const StreamOp& op) {
     CHECK(op_count_ < ops_.size());

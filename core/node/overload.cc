@@ -26,7 +26,7 @@ bool is_keeping_up(const ShardState& shard, Instant now) {
 bool gossip_queue_drains(const ShardState& shard) {
   const Dissemination& queue = shard.broadcasts;
   const SwimOptions& swim = shard.options.swim;
-  // In a full queue, each new update evicts another.
+  // A queue this full may never drain, because each new update can evict another.
   if (queue.bytes() > shard.options.capacity.queue_slab_bytes / 2) return false;
   const std::size_t tick_bytes = swim.gossip_nodes * swim.udp_buffer_bytes;
   if (queue.bytes() <= tick_bytes || swim.gossip_interval <= Duration::zero()) return true;

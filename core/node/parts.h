@@ -40,8 +40,8 @@ struct ProbeRelay {
 struct Probing {
   std::uint32_t next = 0;  // index of the hosted member that ticks next
   Instant tick_due{};
-  // Hosted members that wait for an ack (index + 1), indexed by the low bits of the sequence
-  // number.
+  // Maps the low bits of a sequence number to the hosted member that waits for the ack. Holds the
+  // member's index + 1, or 0 if the entry is free.
   std::span<std::uint32_t> prober_of;
   std::span<ProbeRelay> relays;
 };
@@ -78,8 +78,8 @@ struct Urgency {
   std::uint32_t packed = 0;    // number of updates in the packet being sent, valid if next > 0
   std::uint32_t rounds = 0;    // urgent gossip rounds remaining
   bool immediate = false;      // a round starts in this poll
-  std::uint64_t queued = 0;    // total messages queued as of the last send to lone successors
-  // last dead message sent in reply to a stale suspect; see members/suspect
+  std::uint64_t queued = 0;    // total messages queued as of the last notify_lone_successors()
+  // when a suspect message about a dead member was last answered; see members/suspect.cc
   Instant last_dead_reply{};
   // Rate limit: how often a subject was urgent recently.
   struct RecentSubject {
@@ -92,12 +92,12 @@ struct Urgency {
 
 // State kept between refreshes of the ring successors. Used by rounds/successors.
 struct SuccessorState {
-  // refreshes to skip before the next full scan; 0 for short lists
+  // refreshes left before the next full scan; always 0 if the successor list is short
   std::uint32_t scans_to_skip = 0;
   std::uint64_t reach = 0;     // hash distance from the local member at which the last scan ended
   Duration min_detect_time{};  // shorter detection times are raised to this minimum
-  // Members with a detection time that joined since the last refresh. If more join within a second,
-  // the rest wait for the next full scan.
+  // Members with a detection time that joined since the last refresh. Members that do not fit wait
+  // for the next full scan.
   std::array<Slot, 64> newcomers{};
   std::uint32_t count = 0;  // entries in use
 };
@@ -113,9 +113,9 @@ struct HostFailure {
   };
   Phase phase = Phase::none;
   Endpoint at;
-  Instant since{};                 // no response from this address since then
-  Duration step{};                 // step length of the quorum probe; zero if none is needed
-  Slot witness{};                  // the remaining member there with the shortest detection time
+  Instant since{};  // no response from this address since then
+  Duration step{};  // step length of the quorum probe; zero if none is needed
+  Slot witness{};   // the member to probe: the live one at this address with the shortest timeout
   Duration timeout{};              // time without a response after which the witness has failed
   std::uint32_t inconclusive = 0;  // number of inconclusive quorum probes
 };
@@ -126,8 +126,8 @@ struct HostFailures {
   Instant redialed_at{};
 };
 
-// State for the node's first member after it was declared dead repeatedly. Used by
-// rounds/flap_damping and members/dead.
+// Flap damping state of the node's first hosted member, used once it is declared dead repeatedly.
+// Used by rounds/flap_damping and members/dead.
 struct FlapDamping {
   bool checking = false;     // a reachability check (quorum probe) is running or scheduled
   bool unreachable = false;  // the last check found this node barely reachable
@@ -208,7 +208,8 @@ struct EventGossipState {
   std::uint64_t round = 0;
   std::array<std::uint8_t, shards_max> share{};  // number of peers per shard
   std::array<Slot, stop_fanout_max> chosen;      // the peers that this shard owns
-  // Checksums sent in the last round, and the replies to them.
+  // The number of event checksums sent in the last round, and of replies that reported an equal or
+  // a different checksum.
   std::uint32_t sums_sent = 0, sums_equal = 0, sums_different = 0;
 };
 // Ordered events. Used by members/user_events and shard/commands_in.
@@ -229,14 +230,16 @@ struct EventRound {
 struct EventLists {
   static constexpr std::uint32_t tried_max = 1'024;
   std::uint32_t number = 0;  // counts the lists received
-  // Checksum pairs for which a list was already sent, indexed by their low bits.
+  // Pairs of this node's and a peer's checksum for which a list was already sent, indexed by their
+  // low bits.
   std::span<std::uint32_t> tried;
-  std::uint32_t failed_attempts = 0;  // consecutive lists for repeated pairs that repaired nothing
-  std::uint32_t wait = 0;             // backoff: repeated pairs to skip before the next list
-  bool past_known = false;            // see set_past_known
-  bool without_past = false;          // see on_join_started
-  // Recent recipients of a list. Until `until`, ids from that peer are the ones that the list
-  // lacked.
+  // consecutive lists that repaired nothing, for pairs in `tried`
+  std::uint32_t failed_attempts = 0;
+  std::uint32_t wait = 0;   // backoff: occurrences of pairs in `tried` to skip before the next list
+  bool past_known = false;  // see set_past_known in exchange/event_fetch.h
+  bool without_past = false;  // a join with ignore_old is waiting for a peer's event clock
+  // Recent recipients of a list. Ids that such a peer announces before `until` count as its
+  // response: they name the events that the list lacked.
   struct Sent {
     Endpoint to;
     Instant until{};
@@ -298,7 +301,8 @@ struct StatsGathering {
   Stats sum;
   bool complete = false;  // `sum` includes all shards
   RequestIds asked;       // commands that the current gathering serves
-  RequestIds next;        // commands that arrived after it started; the next gathering serves them
+  // commands that arrived after the current gathering started; the next one serves them
+  RequestIds next;
 };
 
 // Flow control for commands that shard 0 forwards to other shards. Used by shard/shard_messages_in

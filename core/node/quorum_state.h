@@ -96,16 +96,16 @@ class QuorumProbes {
     return static_cast<std::uint32_t>(&quorum_probe - quorum_probes_.data());
   }
 
-  // Whether the last suspicions_max probes all confirmed a failure. That indicates a mass failure
-  // and not a problem on this node.
+  // Whether the last suspicions_max probes all confirmed a failure. That indicates that many
+  // members have really failed, rather than that this node has a problem.
   bool mass_failure_seen() const { return consecutive_failures_ >= suspicions_max; }
   void record_result(QuorumResult result) {
     consecutive_failures_ =
         result == QuorumResult::gone ? std::min(consecutive_failures_ + 1, suspicions_max) : 0;
   }
 
-  // The sequence number of a response encodes the probe index, the responder and the generation.
-  // Only quorum probe sequence numbers have this bit set.
+  // A quorum probe's pings use sequence numbers that encode the probe index, the responder and the
+  // generation. sequence_bit distinguishes them from all other sequence numbers.
   static constexpr std::uint32_t sequence_bit = 1u << 23;
   static constexpr std::uint32_t target_responder = voters_max;
   struct ResponseId {

@@ -13,7 +13,7 @@ void erase_member(ShardState& shard, Instant now, Slot slot);
 // Frees a row if neither layer knows the member and no report is pending.
 void release_row(ShardState& shard, Slot slot);
 
-// Returns the time after which a leaving member has also left memberlist.
+// Returns the time that a leaving member needs to also leave the memberlist layer.
 Duration prune_delay(const ShardState& shard);
 // Schedules the removal of a member that is still leaving, after prune_delay().
 void prune_later(ShardState& shard, Instant now, Slot slot);

@@ -3,7 +3,8 @@
 namespace starling {
 
 namespace {
-// Pending codes: 0 nothing, 1 status only, 2 + MemberEventKind otherwise.
+// Values of Reporter::pending_: 0 if nothing is pending, 1 for a status change without a member
+// event, and 2 + MemberEventKind for a member event.
 constexpr std::uint8_t status_only = 1;
 constexpr std::uint8_t code_of(std::optional<MemberEventKind> change) {
   return change ? static_cast<std::uint8_t>(2 + static_cast<std::uint8_t>(*change)) : status_only;
@@ -13,8 +14,8 @@ constexpr std::optional<MemberEventKind> change_of(std::uint8_t code) {
   return static_cast<MemberEventKind>(code - 2);
 }
 
-// Combines the pending change of a row with a new one. The newer change wins, except that a status
-// change never replaces a pending change and an update never replaces a join.
+// Combines the pending code of a row with a new one. The newer code wins, except that status_only
+// never replaces a pending code and an update never replaces a join.
 constexpr std::uint8_t merged(std::uint8_t before, std::uint8_t next) {
   constexpr std::uint8_t join = code_of(MemberEventKind::join);
   constexpr std::uint8_t update = code_of(MemberEventKind::update);
@@ -22,7 +23,8 @@ constexpr std::uint8_t merged(std::uint8_t before, std::uint8_t next) {
   return before == join && next == update ? join : next;
 }
 
-// Allows for a short error text. Stats are larger, but are sent only while no response is deferred.
+// Space per deferred response, enough for a short error text. Stats responses are larger, but are
+// sent only while no response is deferred.
 constexpr std::size_t response_bytes_typical = 512;
 // Doubled because query responses from peers may use half of the ring.
 constexpr std::size_t response_ring_bytes(std::uint32_t answers_max) {

@@ -66,7 +66,8 @@ ShardId owner_of(const ShardState& shard, SequenceNumber sequence) {
 Route route_of(ShardState& shard, Bytes message) {
   if (message.empty()) return {shard.id};
   const Bytes body = message.subspan(1);
-  // Shard 0 runs this node's exchange. Any shard can respond to a peer's exchange.
+  // Shard 0 runs the digest exchange that this node starts, so it gets the peer's responses. Any
+  // shard can respond to an exchange that a peer started.
   if (message.front() == std::byte{sync_message_type}) {
     return {is_from_responder(message) ? shard_zero : shard.id};
   }

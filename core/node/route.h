@@ -19,7 +19,7 @@ struct Route {
   NameHash subject{};  // 0 if the message is not about a member
 };
 // Routes a message that starts with its type byte. An undecodable message stays on this shard,
-// which counts it.
+// which counts it as dropped.
 Route route_of(ShardState& shard, Bytes message);
 // Returns the shard that waits for this sequence number, or this shard if the encoded id is
 // invalid.

@@ -1,8 +1,8 @@
 // RowDigest is a scope guard that keeps the digest correct while one row changes.
 //
-// Construct it before changing the row. The destructor replaces the row's old term in the digest
-// with its new term. Scopes for the same row may nest; only the outermost updates the digest. Does
-// nothing if digests are disabled.
+// Construct it before changing the row. Each row contributes one term (a hash of its content) to
+// the digest, and the destructor replaces the old term with the new one. Scopes for the same row
+// may nest; only the outermost updates the digest. Does nothing if digests are disabled.
 #pragma once
 
 #include <optional>

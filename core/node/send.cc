@@ -42,9 +42,10 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
   for (Bytes part; parts->next(part);) add(part);
 }
 
-// Limits piggybacking per address. Each update is sent a fixed number of times, and a gateway's
-// pings arrive in bursts, so the acks could use up all transmits on one address. A new refutation
-// is exempt, so that it reaches the peer that sent the suspicion.
+// Whether a packet to `to` may carry gossip: at most two packets per address do so within 5 ms.
+// Each update is sent a fixed number of times, and a gateway's pings arrive in bursts, so the acks
+// could use up all transmits on one address. A new refutation is exempt, so that it reaches the
+// peer that sent the suspicion.
 bool should_piggyback(ShardState& shard, const Endpoint& to) {
   constexpr Duration burst_window = std::chrono::milliseconds(5);
   constexpr std::uint32_t times_max = 2;

@@ -44,16 +44,16 @@ struct Session {
   Kind kind = Kind::unused;
   StreamId id{};
   Endpoint peer;
-  Instant started{};  // push_pull
+  Instant started{};  // push_pull only
   Instant due{};
   // For an inbound session whose request is incomplete:
   std::uint32_t source = 0;  // 1 + index into Sessions::sources_; 0 if not waiting
   Instant last_progress{};   // time of the accept, or of the last sufficient progress
   std::size_t bytes_since_progress = 0;
 
-  DialOptions dial;                       // push_pull
-  SequenceNumber ping_sequence{};         // ping
-  std::array<std::byte, 2048> ping_text;  // ping: the message to send once connected
+  DialOptions dial;                       // push_pull only
+  SequenceNumber ping_sequence{};         // ping only
+  std::array<std::byte, 2048> ping_text;  // ping only: the message to send once connected
   std::size_t ping_bytes = 0;
 
   Message message = Message::none;
@@ -70,11 +70,11 @@ struct Session {
   PushPullHeader header;
   VersionCheck versions;
   bool merge_refused = false;  // incompatible versions: keep reading but merge nothing
-  std::uint32_t epoch = 0;     // 0: nothing merged yet
+  std::uint32_t epoch = 0;     // identifies the merge; 0 if nothing is merged yet
   std::uint64_t nodes_merged = 0;
   SerfStateReader state;
   MutableBytes state_carry_buffer;
-  bool state_started = false;  // its type byte was read
+  bool state_started = false;  // the type byte of Serf's state was read
   bool state_broken = false;   // the rest of the state is ignored
 
   LivenessHello liveness;            // the hello received from an observer
@@ -131,7 +131,8 @@ class Sessions {
   // empty span if all buffers are in use.
   MutableBytes lend_local_state(Session& session);
   void return_local_state(Session& session);  // no-op if the session has no buffer
-  // See Shard::take_idle_memory. Returns immediately unless a stream or frame has ended.
+  // Returns an idle frame buffer, or an empty span; see Shard::take_idle_memory. Searches the
+  // sessions only if a stream or frame has ended since the last search that found nothing.
   MutableBytes take_idle_memory();
   void record_ended_frame() { idle_frames_ = true; }
   MutableBytes message_buffer() { return message_; }

@@ -14,7 +14,7 @@ struct RoutingLabel {
   std::uint32_t bytes;
 };
 
-// Low-priority messages leave 1/8 of the maximum record size free in each ring.
+// A low-priority message must leave 1/8 of the maximum record size free in the ring.
 constexpr std::size_t reserved_share = 8;
 // Upper bound on the bytes that one command sends to one shard.
 constexpr std::size_t command_message_bytes = 8'192;

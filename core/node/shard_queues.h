@@ -37,7 +37,7 @@ struct LocalStatePart;
 enum class PeerUse : std::uint8_t { push_pull, event_repair };
 
 // One struct per message type. Types marked `low_priority` may not use the reserved part of the
-// ring. They are the network messages and other messages of similar frequency.
+// ring. These are the forwarded network messages and other types that are similarly frequent.
 namespace shard_messages {
 
 // ---- messages from the network ------------------------------------------------------------------
@@ -83,13 +83,13 @@ struct Gossip {
 };
 // A datagram body for the ring successors that the receiving shard owns; see rounds/urgent.h.
 struct Urgent {
-  bool lone = false;  // only for successors that gossip would miss in a cluster of gateways
+  bool lone = false;  // send only to lone successors; see notify_lone_successors()
   Bytes body;
   static constexpr auto views = std::tuple(&Urgent::body);
   static constexpr bool low_priority = true;
 };
-// Part of an event gossip round, for number `member` of the `members` starling peers that the
-// receiving shard picks.
+// One packet of an event gossip round. The receiving shard picks `members` starling peers once per
+// round, and sends `body` to the one at index `member`.
 struct Extension {
   std::uint64_t round = 0;
   std::uint8_t member = 0, members = 0;
@@ -237,8 +237,8 @@ struct SyncPart {
   static constexpr auto views = std::tuple(&SyncPart::message);
   static constexpr bool low_priority = true;
 };
-// The receiving shard sends `to` its rows in these buckets whose names match none of the
-// fingerprints.
+// Asks the receiving shard to send the peer at `to` the rows that the peer lacks: those in the
+// given buckets whose names match none of the fingerprints.
 struct SyncUnseen {
   SyncHeader exchange;
   Bucket first{};
@@ -248,7 +248,7 @@ struct SyncUnseen {
   static constexpr auto views = std::tuple(&SyncUnseen::fingerprints);
   static constexpr bool low_priority = true;
 };
-// The receiving shard asks the peer which of the shard's failed members have left.
+// Makes the receiving shard ask `peer` whether the shard's failed members have in fact left.
 struct SyncFailed {
   SyncHeader request;
   Endpoint peer;
@@ -274,8 +274,8 @@ struct Command {
   Bytes record;
   static constexpr auto views = std::tuple(&Command::record);
 };
-// Adds a hosted member at index `id`. Its home shard accepts or rejects it and responds to the
-// command.
+// Adds a hosted member at index `id`. The member's home shard accepts or rejects the member and
+// responds to the command.
 struct Host {
   HostedId id{};
   std::uint32_t generation = 0;

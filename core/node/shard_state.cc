@@ -101,7 +101,8 @@ Reporter::Limits report_limits(const CapacityOptions& capacity, std::uint32_t sh
           .shards = shards};
 }
 
-// The burst is one gossip interval, so an idle tick does not reduce the budget of the next.
+// The gossip budget accumulates for up to one gossip interval, so that a tick can spend everything
+// that accrued since the previous tick.
 TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
   return {.bytes_per_second = swim.gossip_bytes_per_second_max,
           .burst = std::clamp<Duration>(swim.gossip_interval, Duration::zero(),
@@ -113,8 +114,8 @@ std::size_t stream_ops_max(const CapacityOptions& capacity) {
   return std::size_t{capacity.streams_max} * 8 + LivenessConnections::outbound_max * 8 + 64;
 }
 
-// Returns the options that the shard keeps: abilities are filled in and secrets are removed. Keys
-// change at run time, and a copy of the initial keys would outlive their removal.
+// Returns the options that the shard keeps: abilities are filled in and secrets are removed. The
+// keyring changes at run time, and a copy in the options would keep removed keys in memory.
 EngineOptions runtime_options(const EngineOptions& given) {
   EngineOptions options = given;
   options.versions.abilities =

@@ -68,7 +68,7 @@ enum class FixedTimer : std::uint32_t {
   event_gossip,        // starts the next round of event gossip
   event_wants,         // an IWANT request for user events has timed out
   member_wants,        // an IWANT request for member updates has timed out
-  provisional_events,  // no starling peer has sent the stamps of events from a push/pull
+  provisional_events,  // stops waiting for the stamps of events from a push/pull
   event_trace,         // sends or resends trace requests
   coded_symbols,       // builds the digest's coded symbols, or resumes an exchange that needs them
   successors,          // refreshes the ring successors
@@ -161,8 +161,8 @@ struct ShardState {
   bool all_left() const;
   bool alone() const { return shards == 1; }
   bool owns(NameHash hash) const { return alone() || buckets.owner(hash) == id; }
-  // The home shard of a hosted member owns its row and acts for it. Other shards only know its
-  // name.
+  // The home shard of a hosted member owns its row and acts for it. Other shards have no row for
+  // the member, only an entry in `hosted`.
   ShardId home(const Hosted& member) const { return buckets.owner(member.hash); }
   bool at_home(const Hosted& member) const { return owns(member.hash); }
   // Returns the current metadata in a hosted member's row.

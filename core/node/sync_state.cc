@@ -10,9 +10,9 @@ namespace starling {
 
 namespace {
 
-// Coded symbols can decode a difference of about a third of their number. A small table needs few,
-// because streaming it is fast. The symbols of all shards are summed, so each shard keeps as many
-// as the whole node needs.
+// Returns the number of coded symbols per shard. N symbols can decode a difference of about N/3
+// rows. A small table needs few, because sending the whole table is fast. The symbols of all shards
+// are summed, so each shard keeps as many as the whole node needs.
 std::uint32_t coded_symbols_for(const EngineOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.capacity.members_max} * options.shards / 32;
   return static_cast<std::uint32_t>(std::bit_ceil(std::clamp<std::uint64_t>(rows, 1024u, 32'768u)));

@@ -32,7 +32,7 @@ struct SyncState {
   // own exchanges.
   TokenBucket gossip_allowance;
   Slot guarded_row = no_slot;  // the row that a RowDigest currently guards
-  // header of the last exchange/left_sync.h request; matches its responses
+  // header of the last request sent by exchange/left_sync.h, used to recognize its responses
   SyncHeader left_request{};
   bool reported = true;  // the outcome of the exchange has been reported
 
@@ -53,7 +53,8 @@ struct SyncState {
   struct SummaryRequest {
     bool used = false;
     bool periodic = false;
-    std::uint8_t tries_left = 0;  // set for a starling peer, where no response implies packet loss
+    // retries; set for a starling peer, whose silence implies packet loss
+    std::uint8_t tries_left = 0;
     SequenceNumber sequence{};
     Endpoint peer;
     DialOptions dial;  // join only
@@ -62,19 +63,20 @@ struct SyncState {
     Instant due{};
   };
   std::array<SummaryRequest, 16> summary_requests;
-  // A join without streams that completes when the running exchange ends.
+  // The options of a join without streams. That join completes when the running exchange ends.
   std::optional<DialOptions> joins;
   // A new primary key changes all digest terms. During the rebuild, rows from this slot on are not
   // yet included, and the digest must not be used.
   std::uint32_t digested_end = UINT32_MAX;
   bool complete() const { return digested_end == UINT32_MAX; }
-  Instant quiet_until{};  // no exchange starts earlier, so that peers can change their key
+  // no exchange starts before this time, so that peers can change their key too
+  Instant quiet_until{};
 
   Instant full_due{};  // earliest time for a periodic full push/pull
 
-  // A sync message that carries the final digest is meaningless while other shards are still
-  // processing earlier messages. It is held here, inbound or outbound, until all shards have
-  // acknowledged a barrier.
+  // The last message of an exchange carries the final digest, which is meaningless while other
+  // shards are still applying earlier messages. That message, inbound or outbound, is held here
+  // until all shards have acknowledged a barrier (shard_messages::SyncBarrier).
   struct Held {
     std::uint64_t number = 0;   // barrier number; 0 if unused
     std::uint32_t missing = 0;  // bit mask of the shards that have not acknowledged
@@ -86,11 +88,11 @@ struct SyncState {
   std::array<Held, 16> held;
   std::uint64_t held_count = 0;
 
-  // Checksums of the event buffers last exchanged over a stream. They can differ permanently if one
-  // side joined later.
+  // This node's and the peer's event checksums at the last events-only push/pull, which is not
+  // repeated while both are unchanged. They can differ permanently if one side joined later.
   struct EventDifference {
     std::uint32_t ours = 0, theirs = 0;
-    bool listed = false;  // the last difference was left to event id lists to repair
+    bool listed = false;  // the last repair attempt used an id list, not a push/pull
   } event_difference;
 };
 

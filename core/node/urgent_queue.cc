@@ -13,7 +13,8 @@ void make_urgent(ShardState& shard, Instant now, Subject subject) {
   constexpr Duration rate_window = std::chrono::seconds(1);
   constexpr std::uint32_t urgent_per_window_max = 3;
   Urgency& urgency = shard.urgency;
-  // On a collision the newer subject takes the entry, so only a flapping member is rate limited.
+  // If two subjects share an entry, the newer one resets it. A collision therefore never rate
+  // limits a member that is not flapping.
   auto& recent_subjects =
       urgency.recent_subjects[static_cast<std::uint32_t>(subject) % urgency.recent_subjects.size()];
   if (recent_subjects.subject != subject || now - recent_subjects.since >= rate_window)

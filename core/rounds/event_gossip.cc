@@ -177,7 +177,8 @@ class RoundPacker {
   std::size_t ids_count_ = 0;
 };
 
-// Updates the event's count of idle rounds from the responses to the previous round.
+// Updates the event's count of consecutive idle rounds. The previous round was idle if no target
+// requested the event or, under the digest rule, if all targets reported an equal checksum.
 void update_idle_rounds(const EventGossipState& event_gossip, DeliveryRecord& delivery) {
   GossipProgress& progress = delivery.progress;
   if (progress.rounds == 0) return;
@@ -249,7 +250,8 @@ void begin_round(ShardState& shard) {
 
 void send_round_to(ShardState& shard, std::uint32_t number) {
   const EventGossipState& event_gossip = shard.event_gossip;
-  // Some rules use only the first few targets. The random offset spreads those over the shards.
+  // Some stop rules use only a round's first few targets. Targets are numbered shard by shard, so
+  // the random offset keeps those few from always being on the first shard.
   RoundPacker packer(shard,
                      target_of(event_gossip, (number + event_gossip.first) % event_gossip.peers));
   bool checksum_sent = false;

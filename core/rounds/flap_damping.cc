@@ -22,7 +22,8 @@ constexpr Duration check_step_max = std::chrono::milliseconds(100);
 // Used until a round-trip time has been measured.
 constexpr Duration step_unmeasured = std::chrono::milliseconds(125);
 
-// An indirect ping takes two round trips, which must complete before the quorum probe ends.
+// Returns the step length of the reachability check. It is at least the longest measured round-trip
+// time, because an indirect ping takes two round trips, which must complete before the check ends.
 Duration step_length(const ShardState& shard, const Hosted& self) {
   Duration longest{};
   for (std::uint32_t index = 0; index < shard.heartbeats.end(); ++index) {

@@ -27,9 +27,10 @@ bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
   return now - shard.members.state_changed(slot) <= shard.options.swim.gossip_to_the_dead_time;
 }
 
-// Picks members that satisfy `eligible` and returns their number. Prefers members that did not
-// receive the last packets of shard `shard_id`, then the least recent recipients. Each transmission
-// of an update thus reaches a different member, which covers all of a small cluster.
+// Picks members that satisfy `eligible` and returns their number. Prefers members that have not
+// recently received gossip that originated on shard `shard_id`, then those that received it longest
+// ago. Each transmission of an update thus reaches a different member, so in a small cluster it
+// reaches all of them.
 template <class Eligible>
 std::size_t sample(ShardState& shard, ShardId shard_id, std::span<Slot> chosen,
                    const Eligible& eligible) {
@@ -47,7 +48,8 @@ std::size_t sample(ShardState& shard, ShardId shard_id, std::span<Slot> chosen,
 }
 
 // Counts the dead members that still receive gossip, so that other shards know this shard's number
-// of targets. Returns 0 for a long list, where the scan is expensive and the dead matter little.
+// of targets. Returns 0 if the shard has more than 64 members, where the scan is expensive and a
+// few dead members barely change that number.
 std::uint32_t count_dead_targets(const ShardState& shard, Instant now) {
   constexpr std::uint32_t few = 64;
   if (shard.alone() || shard.peers.size() > few) return 0;

@@ -17,7 +17,7 @@ namespace starling {
 
 namespace {
 
-// The limit per node. Above it, the shortest detection times are extended.
+// The maximum heartbeat rate of a node. Above it, the shortest detection times are lengthened.
 constexpr double pings_per_second_max = 20'000;
 double heartbeat_rate(Duration within) {
   return 4e9 / static_cast<double>(within.count());
@@ -28,8 +28,8 @@ constexpr Duration dead_notice_min = std::chrono::milliseconds(100);
 constexpr int dead_notice_divisor = 32;
 constexpr std::uint8_t acks_while_dead_max = 8;
 // A member that has never acked may not exist, because any sender can announce any address. It may
-// also be real and have failed along with its earlier observers. So a quorum probe starts after two
-// pings, and then at most once a minute.
+// also be real and have failed along with its earlier observers. As a compromise, such an
+// unverified member gets a quorum probe after two pings, and then at most one a minute.
 constexpr Duration first_ack_interval = std::chrono::seconds(1);
 constexpr Duration first_ack_retry = std::chrono::milliseconds(250);
 constexpr Duration unverified_quorum_interval = std::chrono::minutes(1);
@@ -39,8 +39,9 @@ constexpr std::uint8_t unverified_pings = 2, unverified_quorum_steps = 5;
 constexpr Duration wheel_step = std::chrono::milliseconds(1);
 // If this many of the last 32 pings were missed, the member may be lossy and acks are counted.
 constexpr int lossy_missed_min = 16;
-// A two-member cluster has no voters. If pair_missed_min pings were lost before the current
-// outage, the number of direct pings is multiplied by pair_timeout_factor.
+// A two-member cluster has no voters, so a lossy link needs more direct pings. If at least
+// pair_missed_min recent pings were lost before the current outage, the number of direct pings is
+// multiplied by pair_timeout_factor.
 constexpr int pair_missed_min = 4;
 constexpr std::uint32_t pair_timeout_factor = 8;
 // Outages of at most this many steps are not traced.
@@ -108,9 +109,10 @@ void send_heartbeat(ShardState& shard, Instant now, HeartbeatTarget& row) {
   resend_heartbeat(shard, row);
 }
 
-// A dead member that acks without refuting has already refuted, but every copy was lost. It ignores
-// the old dead message. A suspect message with a higher incarnation makes it refute again; this
-// also works for Serf peers.
+// Writes the message that makes a dead member refute, normally its dead message. A member that acks
+// but stays dead has already refuted, and every copy of the refutation was lost. It now ignores the
+// old dead message, so it gets a suspect message with a higher incarnation, which makes it refute
+// again. This also works for Serf peers.
 void write_accusation(ShardState& shard, const HeartbeatTarget& row, Writer& out) {
   const Incarnation known = shard.members.incarnation(row.slot);
   const std::string_view name = shard.members.name(row.slot);
@@ -129,7 +131,8 @@ void notify_dead_member(ShardState& shard, Instant now, HeartbeatTarget& row) {
   if (!row.time || row.time.dry_run || row.last_ack == Instant{}) return;
   std::array<std::byte, 2048> ping_buffer, dead_buffer;
   Writer ping(ping_buffer), dead(dead_buffer);
-  // Not a brief ping: the ack may be the only packet that can carry the refutation.
+  // Send a regular ping, because the ack to a brief ping carries no gossip. This ack may be the
+  // only packet that can carry the refutation.
   Ping full_ping = ping_of(shard, row);
   full_ping.digest_summary = {};
   encode(full_ping, ping);
@@ -149,7 +152,8 @@ bool may_start_quorum_probe(const ShardState& shard) {
   return !shard.is_overloaded() && gossip_queue_drains(shard);
 }
 
-// `step` is passed to check_host_failure.
+// Declares the member dead and checks the other members at its address. `step` is the step length
+// for the quorum probe of that address, or zero if the process is known to have exited.
 void declare_target_dead(ShardState& shard, Instant now, HeartbeatTarget& row, Duration step) {
   schedule_heartbeat(shard, row, now + std::max(row.time.within, dead_notice_min));
   const shard_messages::HostSuspected suspected{.at = shard.members.endpoint(row.slot),
@@ -227,7 +231,8 @@ Duration min_detect_time(const ShardState& shard) {
   }
   const double upper = pings_per_second_max / shard.shards;
   if (pings <= upper) return {};
-  // Add up an upper bound on each bucket's ping rate, starting with the longest times.
+  // Estimate the total rate for each power of two as the minimum, from the longest time down, and
+  // stop when it exceeds the limit.
   std::uint32_t rows = std::accumulate(shorter_than.begin(), shorter_than.end(), 0u);
   double slower = 0;
   for (std::size_t power = shorter_than.size() - 1; power-- > 0;) {
@@ -353,7 +358,8 @@ void heartbeat_due(ShardState& shard, Instant now, std::uint32_t index) {
   const bool implausible = !others && missed_before(row) >= pair_missed_min;
   const std::uint32_t alone = implausible ? pair_timeout_factor * steps.alone : steps.alone;
   if (steps.enough() && row.sent >= alone) {
-    // If the direct path is broken, the quorum probe alone must span half the detection time.
+    // If the direct path is known to be broken, the missed direct pings prove nothing. The quorum
+    // probe alone must then span half the detection time.
     const Duration step =
         row.cut && !weak ? row.time.within / 2 / (steps.quorum_probe - 1) : steps.length;
     if (!may_start_quorum_probe(shard)) {

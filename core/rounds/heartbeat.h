@@ -1,19 +1,21 @@
-// Heartbeats: fast failure detection for this node's ring successors.
+// Heartbeats: fast failure detection for this node's ring successors (rounds/successors.h).
 //
 // A member with detection time D (core/swim/detect_time.h) is pinged by each of its observers every
-// D / 4. After a missed heartbeat the observer retries every D / 16, then starts a quorum probe
-// (rounds/quorum_probe.h). If no voter reaches the member either, it is declared dead D / 2 after
-// the first missed heartbeat. Shorter pauses are tolerated: any ack ends the check, and nothing is
-// broadcast. Heartbeats are memberlist pings, so they also work for Serf peers. The retry step
-// grows with the round-trip time. If D / 2 is shorter than four steps, or the member has no
-// detection time, only SWIM decides.
+// D / 4. After a missed heartbeat the observer retries once per step, then starts a quorum probe
+// (rounds/quorum_probe.h). A step is D / 16, or two round trips if that is longer. If no voter
+// reaches the member either, it is declared dead D / 2 after the first missed heartbeat. Shorter
+// pauses are tolerated: any ack ends the check, and nothing is broadcast. Heartbeats are memberlist
+// pings, so they also work for Serf peers. If D / 2 is shorter than four steps, or the member has
+// no detection time, only SWIM decides.
 //
-// A member that misses half of its heartbeats gets a quorum probe that counts acks. It is declared
-// dead if it is reached less than a third as often as the voters' own loss predicts. Flap damping
-// (flap_damping.h) keeps such a member from oscillating.
+// A member that misses half of its heartbeats gets a quorum probe that counts acks instead of
+// ending at the first. The voters' own acks show how many of the indirect pings should succeed. If
+// fewer than a third of that number do, the member is declared dead. Flap damping (flap_damping.h)
+// keeps such a member from oscillating.
 //
-// Heartbeats carry no gossip, which would spend an update's retransmit count on three members. For
-// ten minutes after a death, each ping includes the dead message so that the member can refute.
+// Heartbeats carry no gossip, because an update's limited retransmissions would all go to the same
+// few members. For ten minutes after a member's death, each ping to it includes the dead message so
+// that it can refute.
 #pragma once
 
 #include "core/node/shard_state.h"

@@ -20,8 +20,8 @@ void check_host_failure(ShardState& shard, Instant now,
 // Timer handler. Scans the next batch of rows.
 void host_failure_due(ShardState& shard, Instant now);
 void host_failure_on_result(ShardState& shard, Instant now, Slot witness, QuorumResult result);
-// Starts a push/pull with the node of a member that has refuted its death. The other members that
-// were declared dead with it learn of that through the push/pull, and refute.
+// Starts a push/pull with the node of a member that has refuted its death. The push/pull shows that
+// node which of its other members were also declared dead, so that they refute too.
 void resync_recovered_host(ShardState& shard, Instant now, Slot returned);
 
 }  // namespace starling

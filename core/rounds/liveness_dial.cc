@@ -26,7 +26,9 @@ constexpr Duration liveness_dial_timeout = seconds(3);
 constexpr Duration stable_after = milliseconds(50);
 constexpr std::array<Duration, 4> redial_delays{Duration::zero(), milliseconds(1), milliseconds(4),
                                                 milliseconds(16)};
-// Delays after the quick retries are used up, or after a refusal.
+// Delays before the next connection attempt. after_restart follows a refusal by a process that had
+// accepted before. after_silence follows retries that all timed out. after_refusal follows any
+// other refusal, or retries that were accepted and then closed.
 constexpr Duration after_restart = seconds(1);
 constexpr Duration after_silence = minutes(1);
 constexpr Duration after_refusal = minutes(10);
@@ -46,7 +48,8 @@ bool needs_liveness(const ShardState& shard, const HeartbeatTarget& row) {
          speaks_extensions(shard.members.versions(row.slot));
 }
 
-// Must not scan the list: a shard that falls behind restarts its pings.
+// Returns the member's heartbeat row, or nullptr. It must not scan the successor list, because a
+// slow lookup would look like a stall to check_refusal, which would then restart its pings.
 HeartbeatTarget* heartbeat_row_of(ShardState& shard, NameHash member) {
   const std::optional<Slot> slot = shard.members.find(member);
   HeartbeatTarget* const row = slot ? shard.heartbeats.find(*slot) : nullptr;

@@ -244,7 +244,7 @@ void probe_tick(ShardState& shard, Instant now, Hosted& member) {
 
 // Further ticks wait for the next poll, so that pending datagrams are processed first.
 constexpr std::uint32_t ticks_per_poll = 64;
-// Anti-amplification: a ping chooses the destination of its response, so the piggybacked gossip is
+// Anti-amplification: a ping can name any address for its response, so the piggybacked gossip is
 // limited by the size of the ping. A regular probe is long enough to allow a full packet.
 std::size_t piggyback_limit(const PingOrigin& origin) {
   return 20 * origin.bytes;
@@ -307,8 +307,8 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrig
   if (ping.digest_summary.size() == digest_summary_brief.size()) {
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = {}}, 0);
   }
-  // The ack carries a digest summary only if the ping did. Probes name a source address. A ping
-  // without one may precede further requests, so its ack also carries a cookie.
+  // The ack carries a digest summary only if the ping did. A ping without a source address is not a
+  // probe but may start an exchange, so its ack also carries the cookie for that.
   DigestSummaryBuffer digest_summary;
   const Endpoint* const requester = ping.source.address.empty() ? &to : nullptr;
   const Bytes ours =
@@ -316,8 +316,8 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrig
   const std::optional<DigestSummary> theirs =
       ours.empty() ? std::nullopt : read_digest_summary(ping.digest_summary);
   std::size_t gossip = piggyback_limit(origin);
-  // If the event checksums differ, reserve part of the allowance for a list of recent events. A
-  // regular probe is long enough to allow one.
+  // If the event checksums differ, a list of recent events may follow the ack, so subtract its size
+  // from the piggyback limit. A regular probe is long enough to allow such a list.
   const bool listed = theirs && gossip >= event_list_bytes_max;
   if (listed && theirs->events != recent_events_sum(shard)) gossip -= event_list_bytes_max;
   send_message(shard, to,
@@ -343,8 +343,8 @@ void apply_indirect_ping(ShardState& shard, Instant now, const IndirectPing& pin
     ++shard.counters.messages_dropped;
     return;
   }
-  // Overwrite the oldest entry rather than refuse. A voter that acked for itself without relaying
-  // the ping would count as evidence against the target.
+  // Overwrite the oldest entry rather than drop the request. In a quorum probe, a voter that acks
+  // its own ping but does not relay the indirect one would count as evidence against the target.
   relay = {.used = true,
            .nack = ping.nack,
            .ours = ours,

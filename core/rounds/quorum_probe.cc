@@ -27,8 +27,8 @@ bool is_still_needed(const ShardState& shard, const QuorumProbe& quorum_probe) {
     return false;
   }
   if (quorum_probe.reason == QuorumReason::self_check) return shard.flap_damping.checking;
-  // A new incarnation shows that the target is running. It does not clear a lossy target, which
-  // refutes regularly.
+  // A new incarnation shows that the target is running. That does not cancel the check of a lossy
+  // target, because such a target refutes regularly.
   const bool refuted = shard.members.incarnation(quorum_probe.accused) != quorum_probe.incarnation;
   if (refuted && (quorum_probe.reason == QuorumReason::missed_heartbeats ||
                   quorum_probe.reason == QuorumReason::host_failure))
@@ -181,7 +181,8 @@ bool send_quorum_step(ShardState& shard, QuorumProbe& quorum_probe) {
       continue;
     }
     const Voter& voter = quorum_probe.voter[quorum_probe.asked - 1];
-    // A few voters retry in the last step, because the direct path to the target may be broken.
+    // In the last request step, a few voters that have already acked twice are asked again, because
+    // the direct path to the target may be broken.
     const bool last_check =
         quorum_probe.step + 1 == std::min<std::uint32_t>(quorum_probe.steps, request_steps) &&
         quorum_probe.asked <= voters_of_last_check;

@@ -13,7 +13,7 @@ constexpr std::uint32_t reap_budget = 4096;
 // The retry delay when the budget ran out or the application has not drained its events.
 constexpr Duration retry_delay = std::chrono::milliseconds(100);
 
-// Returns members that are stuck in the leaving status to alive. A leave takes two broadcast
+// Resets members that are stuck in the leaving status to alive. A leave takes two broadcast
 // timeouts plus the propagation delay. A member that is still alive after twice that time has
 // rejoined, and its join intent was lost or overtaken by an older intent. Serf would show such a
 // member as leaving forever.
@@ -67,8 +67,8 @@ void reap_nodes(ShardState& shard, Instant now) {
 }
 
 void reap_more_nodes(ShardState& shard, Instant now) {
-  // With many hosted members there are thousands of ticks per interval. Start at most one sweep in
-  // each.
+  // With many hosted members there are thousands of ticks per probe interval. Start at most one
+  // sweep per interval.
   if (!shard.peers.sweeping() && is_nearly_full(shard.members) &&
       now - shard.reaping.crowded_sweep >= shard.options.swim.probe_interval) {
     shard.reaping.crowded_sweep = now;

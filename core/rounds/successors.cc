@@ -115,7 +115,8 @@ Distance find_observers(ShardState& shard, NameHash self, Nearest& nearest) {
     for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
       const ShardId other{static_cast<std::uint8_t>(shard_id)};
       if (other == shard.id) continue;
-      // A concurrent write can tear a pair. The next rebuild corrects that.
+      // A concurrent write can pair one observer's distance with another's address. The next
+      // rebuild corrects that.
       const ShardView& view = shard.view->shard(other);
       for (std::size_t i = 0; i < nearest.size(); ++i) {
         insert(nearest, {view.next_observers[i].load(std::memory_order_relaxed),

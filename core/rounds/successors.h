@@ -1,10 +1,10 @@
-// Ring successors: the members that follow this node on the ring of name hashes, up to the third
-// starling peer.
+// Ring successors: the members that follow this node on the ring of name hashes, up to and
+// including the third starling peer.
 //
 // Each starling node observes its successors. Every member, Serf or starling, thus gets three
 // pseudo-random observers without coordination. Observers at the member's own address do not count,
-// because they would fail with it. While tables differ, a member may have two or four observers,
-// which is harmless.
+// because they would fail with it. While the nodes' member tables differ, a member may have two or
+// four observers, which is harmless.
 //
 // The member table's buckets are in hash order, so no ring is maintained: the list is rebuilt from
 // the table once a second. A long list is rebuilt less often, and in between only new members with

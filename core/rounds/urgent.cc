@@ -32,7 +32,8 @@ Packed pack(ShardState& shard) {
   const Urgency& urgency = shard.urgency;
   CompoundBuilder builder(shard.packet_scratch);
   Packed packed;
-  // If some successors have already received this packet, pack the same updates for the rest.
+  // If some successors have already received this packet, pack the same updates for the remaining
+  // successors.
   const std::uint32_t limit = urgency.next > 0 ? urgency.packed : urgency.count;
   for (const Subject subject : urgency.updates.first(limit)) {
     const Bytes queued = shard.broadcasts.about(subject);

@@ -18,8 +18,9 @@ void urgent_tick(ShardState& shard, Instant now);
 // Timer handler. Sends the next urgent gossip round.
 void urgent_due(ShardState& shard, Instant now);
 // Called at the end of a poll. In a cluster that consists mostly of gateways, sends newly queued
-// updates to the lone successors (HeartbeatTarget::lone). Random gossip rarely reaches those: it
-// picks members uniformly, and a gateway forwards an update only once for all its members.
+// updates to the lone successors: those that share their address with few or no other members
+// (HeartbeatTarget::lone). Random gossip rarely reaches those: it picks members uniformly, and a
+// gateway forwards an update only once for all its members.
 void notify_lone_successors(ShardState& shard, Instant now);
 // Sends another shard's urgent packet to the successors that this shard owns.
 void notify_successors_for(ShardState& shard, const shard_messages::Urgent& message);

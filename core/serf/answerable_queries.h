@@ -1,8 +1,9 @@
 // AnswerableQueries: a ring of the received queries that this node can still respond to.
 //
 // protocol/serf section 10 allows one response per query, before its deadline. The originator
-// chooses the deadline, so entries are not reserved until then: a new query overwrites the oldest,
-// and a peer cannot fill the table by sending many. Owned by one shard and called on its thread.
+// chooses the deadline, so keeping each entry until its deadline would let a peer fill the table.
+// Instead, a new query always overwrites the oldest entry. Owned by one shard and called on its
+// thread.
 //
 // Bounds: `queries_max` entries, each with a name of up to `name_bytes_max`, from the arena.
 #pragma once
@@ -39,8 +40,8 @@ class AnswerableQueries {
   AnswerableQueries(Arena& arena, AnswerableQueryLimits limits);
   static std::size_t footprint(AnswerableQueryLimits limits);
 
-  // Stores a query and assigns its number. `source`, the originator's name, is truncated to
-  // name_bytes_max, because it only labels relayed responses.
+  // Stores a query and assigns its number. `source` is the originator's name. It is truncated to
+  // name_bytes_max, which is harmless because it only labels relayed responses.
   const AnswerableQuery& add(AnswerableQuery query, std::string_view source);
   // Returns nullptr if the number is unknown or a newer query has overwritten the entry.
   AnswerableQuery* find(std::uint64_t number);

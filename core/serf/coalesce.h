@@ -1,8 +1,8 @@
 // Event coalescing: merges a burst of events into a few (protocol/serf section 13).
 //
-// The first event starts a quantum, and every event restarts a quiescent period. The collected
-// events are flushed when either period ends.
-// - Member events: keeps the latest event of each member, unless it repeats the last one reported.
+// The first event starts a fixed period, the quantum. Every event restarts a second period, the
+// quiescent period. The collected events are flushed when either period ends. - Member events:
+// keeps the latest event of each member, unless it repeats the last one reported.
 //   A join followed by an update becomes a join with the newest tags. (Serf reports only the
 //   update, so it loses the join of a member that sets a tag right after starting.)
 // - User events: keeps, for each name, the events with the highest Lamport time.
@@ -93,8 +93,8 @@ class MemberCoalescer {
   MemberCoalescer(CoalescePeriods periods, Limits limits)
       : timer_(periods), limits_(limits), last_(limits.remembered_max) {}
 
-  // Returns false when full; flush and retry. A nonzero `wait` marks an urgent failure or recovery
-  // and is the longest time it is held. With zero, the coalescing periods apply.
+  // Returns false when full; flush and retry. If `wait` is nonzero, the event is an urgent failure
+  // or recovery and is held for at most `wait`. If it is zero, the coalescing periods apply.
   bool add(MemberEventKind kind, std::string_view name, Member member, Instant now,
            Duration wait = {}) {
     const auto held = held_.find(name);
@@ -187,7 +187,8 @@ class MemberCoalescer {
     return true;
   }
 
-  // Reports the held events that are due, together with all others whose wait is no longer.
+  // Reports the held events that are due. Other held events are reported early in the same batch if
+  // their `wait` is at most the longest `wait` of the due events.
   template <class OnEvent>
   void flush_held(Instant now, OnEvent&& on_event) {
     if (held_.empty() || held_due_ > now) return;

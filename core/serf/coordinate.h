@@ -75,7 +75,7 @@ class CoordinateClient {
   void update_gravity();
 
   Coordinate coordinate_;
-  std::array<double, window> errors_{};  // a ring; survives a reset
+  std::array<double, window> errors_{};  // ring of recent estimation errors; kept across a reset
   std::size_t next_error_ = 0;
   std::uint64_t resets_ = 0;
   Rng rng_;

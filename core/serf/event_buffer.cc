@@ -182,7 +182,8 @@ const EventBuffer::RingSlot& EventBuffer::slot_of(LamportTime time) const {
   return slots_[to_number(time) % slots_.size()];
 }
 
-// A time never returns to its slot once it has been replaced, so comparing the times is enough.
+// Returns true if the record is still stored. Comparing the times is enough, because a slot never
+// goes back to a time that it has replaced.
 bool EventBuffer::live(const Record& record) const {
   const RingSlot& slot = slot_of(record.time);
   return record.gone == 0 && slot.count > 0 && slot.time == record.time;
@@ -266,7 +267,8 @@ bool EventBuffer::make_space(LamportTime time, std::size_t bytes) {
     drop_slot(*lowest);
     ++evicted_slots_;
   }
-  // Too little to reclaim: compaction would be repeated for every event.
+  // Reject the event if compaction would free less than 1/8 of both the records and the storage.
+  // Otherwise every further event would trigger a compaction.
   if (records_used_ - events_ < records_.size() / 8 &&
       storage_used_ - bytes_live_ < storage_.size() / 8) {
     return false;

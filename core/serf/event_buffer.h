@@ -18,8 +18,8 @@
 // Provisional events: a push/pull strips the parts that Serf does not define, such as the stamp of
 // an ordered event. The caller can store such an event as provisional. It then counts as missing
 // when starling peers compare events, and is delivered only after a starling peer has sent it or
-// after confirm_provisional(). A stamped copy that arrives later still replaces it, so all members
-// converge.
+// after confirm_provisional(). A stamped copy that arrives later still replaces the unstamped one,
+// so all members converge.
 //
 // Owned by one shard and called on its thread. Bounds: `limits`, with all memory from the arena.
 // accept() is amortized O(1).
@@ -55,7 +55,7 @@ struct DeliveryRecord {
   std::uint8_t ids = 0;      // announcements of its id received
   std::uint8_t served = 0;   // copies sent on request
   bool requested = false;    // a peer has requested it since the last round
-  std::uint32_t listed = 0;  // number of the last peer's event list that included it
+  std::uint32_t listed = 0;  // serial number of the last peer event list that named this event
 };
 inline void count_up(std::uint8_t& count, std::uint32_t more = 1) {
   count = static_cast<std::uint8_t>(std::min<std::uint32_t>(255, count + more));
@@ -93,8 +93,8 @@ class EventBuffer {
                  Bytes parts = {}) {
     return accept(time, name, payload, {.coalesce = coalesce, .parts = parts});
   }
-  // Turns all provisional events into regular ones. Call when no starling peer has sent them in
-  // time.
+  // Turns all provisional events into regular ones. Call when the wait for a starling peer's copies
+  // has timed out.
   void confirm_provisional();
 
   // A stored event, with everything needed to send it. Views are valid until the next accept().
@@ -107,7 +107,7 @@ class EventBuffer {
     bool repeated;  // already delivered to the application without its stamp
     DeliveryRecord* delivery;
   };
-  // Returns the event's id, which covers the stamp but nothing else in `parts`.
+  // Returns the event's id: a hash of the time, name, payload and the stamp in `parts`, if any.
   static EventId id_of(LamportTime time, const Event& event, Bytes parts = {});
   // Returns true if an event with this time, name and payload is stored, with any stamp.
   bool has_content(LamportTime time, const Event& event) {
@@ -233,7 +233,8 @@ class EventBuffer {
   // together they have one entry in the content index.
   std::span<std::uint32_t> stamps_;
   std::span<std::uint32_t> contents_;
-  // one entry per short id, plus one per full id whose short id is taken
+  // Maps each short id to its first event. A later event with the same short id is entered under
+  // its full id.
   std::span<std::uint32_t> ids_;
   std::span<std::byte> storage_;
   std::uint32_t index_mask_ = 0;
@@ -243,7 +244,7 @@ class EventBuffer {
   LamportTime minimum_{};
   LamportTime kept_from_{};  // times before this one were evicted
   std::uint32_t undelivered_ = 0;
-  // lower bound of the undelivered times; meaningless if there are none
+  // No undelivered event has an earlier time. Meaningless if all events are delivered.
   LamportTime undelivered_from_{};
   std::uint64_t evicted_slots_ = 0, compactions_ = 0;
   std::uint64_t sum_ = 0;  // sum of the ids of all stored events that are not provisional
@@ -278,7 +279,8 @@ void EventBuffer::newest_first(LamportTime before, OnEvent&& on_event) {
 
 template <class OnEvent>
 void EventBuffer::deliver(LamportTime last, OnEvent&& on_event) {
-  std::optional<LamportTime> provisional;  // time of the first one, which stays undelivered
+  // time of the first provisional event, which stays undelivered
+  std::optional<LamportTime> provisional;
   // All undelivered events are within one lap of the ring; see displaces().
   for (std::size_t steps = slots_.size();
        steps > 0 && undelivered_ > 0 && undelivered_from_ <= last; --steps) {

@@ -26,7 +26,7 @@ RecentIntents::RecentIntents(Arena& arena, std::uint32_t intents_max, HashKey ke
   entries_ = arena.make_zeroed<Entry>(intents_max);
   index_ = arena.make<std::uint32_t>(index_entries(intents_max));
   mask_ = static_cast<std::uint32_t>(index_.size()) - 1;
-  // In a free entry, `newer` is the offset from the following entry to the next free one, modulo
+  // The free list is stored as offsets: the free entry after entry i is i + 1 + `newer`, modulo
   // 2^32. Untouched, zeroed memory is therefore already a free list of all entries. The index
   // entries_.size() ends the list.
   free_ = 0;

@@ -57,7 +57,7 @@ class RecentIntents {
   };
 
   std::uint32_t home(NameHash name) const;
-  // in index_: the entry, or the empty position for it
+  // Returns the position of `name` in index_, or the empty position where it would be inserted.
   std::uint32_t position_of(NameHash name) const;
   void unlink(std::uint32_t entry);
   void link_newest(std::uint32_t entry);

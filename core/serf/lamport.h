@@ -6,8 +6,8 @@
 // A time more than leap_max ahead of the clock is implausible and is ignored. Otherwise a single
 // message could push all clocks to the maximum, after which no message would count as new: Serf's
 // clocks wrap around there, and other members would reject the small times as too old. A joining
-// node adopts the cluster's time without this check. Otherwise it would reject all messages in a
-// cluster whose clocks had been pushed far ahead step by step.
+// node adopts the cluster's time without this check. With the check, it would reject all messages
+// in a cluster whose clocks had been pushed far ahead step by step.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@ namespace starling {
 
 class LamportClock {
  public:
-  // The largest plausible lead over the clock. Overflowing the clock takes as many such leaps.
+  // How far a plausible time may be ahead of the clock. An overflow takes 2^32 jumps of this size.
   static constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
   // The highest clock that a joining node adopts; far below the overflow.
   static constexpr LamportTime joined_max{std::uint64_t{1} << 62};
@@ -28,7 +28,7 @@ class LamportClock {
 
   constexpr LamportTime time() const { return now_; }
 
-  // Returns true if a received time is at most leap_max ahead. Callers drop messages that fail.
+  // Returns true if a received time is at most leap_max ahead. Callers drop a message otherwise.
   constexpr bool is_plausible(LamportTime seen) const {
     return seen <= now_ || to_number(seen) - to_number(now_) <= leap_max;
   }

@@ -27,11 +27,12 @@ struct OpenQueryLimits {
 struct OpenQuery {
   bool used = false;
   bool want_acks = false;
-  // no caller is waiting; kept to recognize late replies until the space is needed
+  // No caller is waiting for the query. It is kept to recognize late replies until its entry is
+  // needed.
   bool ended = false;
   std::uint32_t id = 0;
   std::uint32_t index = 0;    // index in the table; also identifies its timer
-  std::uint32_t answers = 0;  // its first reply entry + 1
+  std::uint32_t answers = 0;  // head of its reply list, as entry index + 1; 0 if empty
   LamportTime time{};
   std::uint64_t request_id = 0;  // of the command that started the query
   Instant deadline{};

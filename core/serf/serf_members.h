@@ -58,7 +58,7 @@ class SerfMembers {
 
   struct LeaveOptions {
     bool is_self = false;
-    // the local member is not leaving or left, so it refutes leave intents
+    // The local member is neither leaving nor left, so it refutes leave intents about itself.
     bool self_alive = false;
     bool prune = false;
   };
@@ -80,14 +80,14 @@ class SerfMembers {
   struct ReapTimeouts {
     Duration reconnect;  // failed members
     Duration tombstone;  // left members
-    // Upper bound for failed or left members with a pending prune; see prune_due().
+    // Caps both timeouts for members with a pending prune; see prune_due().
     Duration prune = Duration::max();
   };
   template <std::invocable<Slot> OnReap>
   bool reap(Instant now, ReapTimeouts timeouts, std::uint32_t budget, OnReap&& on_reap);
 
-  // Picks a failed member to reconnect to, with probability min(1, failed / max(1, others)). See
-  // protocol/serf section 8.
+  // Returns a random failed member to reconnect to with probability min(1, failed / max(1, alive)),
+  // using the numbers of counts(). Returns nullopt otherwise. See protocol/serf section 8.
   std::optional<Slot> reconnect_candidate(Rng& rng) const;
 
   bool contains(Slot slot) const { return status(slot) != MemberStatus::none; }
@@ -97,7 +97,8 @@ class SerfMembers {
   LamportTime status_time(Slot slot) const { return status_time_[index_of(slot)]; }
   // Records when the member began leaving. Shares the column of gone_since().
   void set_leaving_since(Slot slot, Instant now) { gone_since_.set(index_of(slot), now); }
-  // Returns a leaving member that never left to alive, without an event.
+  // Sets a leaving member back to alive, without an event. For a member that announced a leave but
+  // stayed.
   void cancel_leave(Slot slot);
 
   // Returns when the member failed, left or began leaving, rounded by InstantColumn. Meaningless

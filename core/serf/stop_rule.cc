@@ -14,7 +14,8 @@ namespace {
 constexpr std::uint32_t default_stop_fanout = 3;
 constexpr std::uint32_t default_stop_limit = 3;
 constexpr std::uint32_t default_decay_percent = 90;
-constexpr std::uint32_t chance_max = 93;     // higher values would outlast stop_rounds_max
+// percent; above it, `decay` would outlast stop_rounds_max
+constexpr std::uint32_t chance_max = 93;
 constexpr double decay_cutoff = 0.01;        // `decay` ends below this probability
 constexpr std::uint32_t count_multiple = 4;  // memberlist's RetransmitMult
 
@@ -49,7 +50,8 @@ double chance_after(std::uint32_t hundredths, std::uint32_t rounds) {
   return chance;
 }
 
-// Caps the messages at four times memberlist's limit, whatever rule an untrusted sender selects.
+// Returns the most messages that a member sends about one event, whatever rule an untrusted sender
+// selects: four times memberlist's retransmit limit, clamped to 64 .. 255.
 std::uint32_t messages_max(std::uint32_t members) {
   return std::clamp(4 * retransmit_limit(count_multiple, members), 64u, stop_messages_max);
 }

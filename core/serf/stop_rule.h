@@ -10,9 +10,9 @@
 //
 // Under any rule, gossip misses a fraction e^(-m(1-p)) of the members, where m is the number of
 // messages that each member sends and p is the loss rate (Demers et al.). A rule can therefore save
-// only by sending ids instead of events, or by leaving the last members to repair. `automatic` does
-// both. Each member announces the id once to ln n + 3 peers, which reaches all members with 95%
-// probability (Kermarrec, Massoulie, Ganesh 2003).
+// bandwidth only by sending ids instead of events, or by stopping early and leaving the missed
+// members to anti-entropy. `automatic` does both. Each member announces the id once to ln n + 3
+// peers, which reaches all members with 95% probability (Kermarrec, Massoulie, Ganesh 2003).
 //
 // Pure functions on small values.
 #pragma once
@@ -82,8 +82,9 @@ StopRule clamped(StopRule rule);
 StopRule completed(StopRule rule, std::uint32_t members);
 // Returns ceil(ln n) + 3, but at most the number of other members.
 std::uint32_t event_fanout(std::uint32_t members);
-// Returns the round limit for rules that depend on feedback from peers. The last member that still
-// gossips receives no more duplicates, so it needs this limit to stop.
+// Returns the maximum number of rounds for `saturate`, `compare` and `digest`, which stop on
+// feedback from peers. That feedback may never come: for example, the last member that still
+// gossips receives no more duplicates.
 std::uint32_t stop_rounds(std::uint32_t fanout, std::uint32_t members);
 
 // Returns the action for the round that is starting. `random` is uniform and is used by `decay`.

@@ -30,7 +30,8 @@ void WantList::add(EventId id, const Announcer& announcer, Instant due, EventSou
     const bool corrects =
         entry.announcer.at == announcer.at && entry.announcer.cookie != announcer.cookie;
     if (corrects) entry.due = std::min(entry.due, due);
-    // Earlier announcers caused the backoff, so reset it for a new announcer or version.
+    // The backoff was caused by earlier unanswered requests, so reset it for a new announcer or
+    // version.
     if (entry.requests > requests_before_backoff &&
         (entry.announcer.at != announcer.at || version > entry.version)) {
       entry.requests = requests_before_backoff;

@@ -41,11 +41,15 @@ class WantList {
     SyncCookie cookie{};
     friend bool operator==(const Announcer&, const Announcer&) = default;
   };
-  // Records that `announcer` has an event that this node lacks. The first announcer is due for a
-  // request at `due`. A later announcer is used for the next retry, or at `due` if the same peer
-  // announces with a different cookie. A full list overwrites its entries round-robin; events that
-  // were already requested are accepted even without an entry. `source` is `repaired` if the id
-  // came from an event list and `asked` otherwise. `asked` overrides `repaired`.
+  // Records that `announcer` has an event that this node lacks. A new entry is due for a request at
+  // `due`. For an existing entry, `announcer` becomes the target of the next retry. That retry
+  // moves up to `due` if the same peer announces with a different cookie.
+  //
+  // A full list overwrites its entries round-robin. An event that was already requested is still
+  // accepted after its entry is overwritten.
+  //
+  // `source` is `repaired` if the id came from an event list and `requested` otherwise. An entry
+  // that is added with both keeps `requested`.
   void add(EventId id, const Announcer& announcer, Instant due,
            EventSource source = EventSource::requested, std::uint32_t version = 0);
   // Removes the entry once the event has arrived or can never be accepted. Returns its source, or

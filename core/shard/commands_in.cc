@@ -158,9 +158,9 @@ void declare_failed(ShardState& shard, Instant now, std::uint64_t request_id,
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-// Returns the Lamport time for a new event. Ordered events sent in quick succession share a time
-// unless they are identical. Peers remember a fixed number of Lamport times, regardless of how many
-// events each time has.
+// Returns the Lamport time for a new event. Peers remember a fixed number of Lamport times,
+// regardless of how many events each time has. Ordered events sent in quick succession therefore
+// share a time. An identical event gets a new time, or it would be dropped as a duplicate.
 LamportTime time_for(ShardState& shard, Instant now, const commands::UserEvent& command) {
   const LamportTime next = shard.events.time();
   if (command.stamp.empty()) return next;

@@ -41,10 +41,10 @@ HostError check_admission(const ShardState& shard, const HostedView& member,
   return alive && elsewhere ? HostError::name_taken : HostError::none;
 }
 
-// Queues the member's first alive message, with an incarnation above any known earlier one. A
-// member that failed behind another gateway is accepted as a freshly started agent would accept it:
-// this node ignores the old address. Peers reject the new address until they have forgotten the
-// failure.
+// Queues the member's first alive message, with an incarnation above any known earlier one. If the
+// member failed or left at another address, such as another gateway, this node ignores that
+// address, as a freshly started agent would. Peers reject the new address until they have forgotten
+// the failure.
 HostError announce_first_alive(ShardState& shard, Instant now, Hosted& hosted,
                                const HostedView& member, std::optional<Slot> row) {
   const bool known = row && shard.members.listed(*row);
@@ -117,7 +117,7 @@ void abandon(ShardState& shard, Hosted& member) {
 
 void declare_dead(ShardState& shard, Instant now, Hosted& member) {
   const Slot slot = member.slot;
-  abandon(shard, member);  // first, or this node would refute its own dead message
+  abandon(shard, member);  // must come first, or this node would refute the dead message
   if (slot == no_slot) return;
   const std::string_view name = shard.members.name(slot);
   std::string_view representative = shard.representative_name();

@@ -34,8 +34,9 @@ void pause_before_left(ShardState& shard, Instant now, Hosted& member) {
   shard.wheel.arm(shard.leave_timer(member), now + shard.options.serf.leave_propagate_delay);
 }
 
-// A stage ends when its ticket reports the broadcast as sent, or after the broadcast timeout. If
-// more members leave at once than there are tickets, only the timeout applies.
+// Waits for the broadcast of the current leave stage. The stage ends when `ticket` reports the
+// broadcast as sent, or after the broadcast timeout. `ticket` is 0 if the table of waiters was
+// full; then only the timeout applies.
 void wait_for(ShardState& shard, Instant now, Hosted& member, Ticket ticket) {
   if (ticket != 0) return arm_wait(shard, now, ticket);
   shard.wheel.arm(shard.leave_timer(member), now + shard.options.serf.broadcast_timeout);

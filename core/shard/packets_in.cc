@@ -25,16 +25,16 @@ constexpr std::size_t replies_typical = 2;
 // can compress 100 pings into less space than one ack, and direct the acks at a victim.
 constexpr std::size_t pings_max = replies_typical;
 constexpr std::size_t ping_expansion_max = 2;  // ping size, as a multiple of the datagram size
-constexpr std::size_t exchanges_max = 8;  // sync and extension messages, which may cause replies,
-constexpr std::size_t bytes_per_exchange = 256;  // plus one for each this many datagram bytes
-// Bytes of id lists: a multiple of the datagram size, plus a fixed allowance. Real ids barely
-// compress.
+constexpr std::size_t exchanges_max = 8;  // sync and extension messages, which may cause replies
+constexpr std::size_t bytes_per_exchange = 256;  // one more is allowed per this many datagram bytes
+// Limit on the total bytes of extension messages, which are mostly id lists: a multiple of the
+// datagram size, plus a fixed allowance. Real ids barely compress.
 constexpr std::size_t id_expansion_max = 2, id_bytes_allowance = 64;
 
-// Queries: a fixed count, plus one per `bytes_per_query` datagram bytes. Each query is limited to a
-// multiple of the datagram size.
+// Limit on queries: a fixed count, plus one per `bytes_per_query` datagram bytes. The size of each
+// query is limited to a multiple of the datagram size.
 constexpr std::size_t queries_max = 8, bytes_per_query = 16, query_expansion_max = 8;
-// Relay messages. Real peers send them one per datagram.
+// Limit on relay messages. Real peers send one per datagram.
 constexpr std::size_t relays_per_datagram_max = 2;
 
 void report_fault(ShardState& shard, Instant now, TraceKind kind, const Endpoint& from,
@@ -67,7 +67,7 @@ void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& ro
   apply_decoded(shard, now, from, decode_alive(body, shard.decode_scratch),
                 [&](const Alive& alive) {
                   // A message may repeat the name field. Routing used the first value and decoding
-                  // uses the last.
+                  // uses the last, which may belong to another shard.
                   if (!shard.owns(hash_name(alive.node))) {
                     ++shard.counters.messages_dropped;
                     return;
@@ -164,7 +164,7 @@ void order_queries(ShardState& shard, std::span<RoutedMessage> routed_messages) 
 
 void prefetch_rows(const ShardState& shard, std::span<const RoutedMessage> routed_messages) {
   if (routed_messages.size() < 2) return;
-  // with one shard, drop_known_alives has just read KnownAlives
+  // With one shard, drop_known_alives() has just read the KnownAlives entries, so they are cached.
   const bool shared = !shard.alone();
   for (const RoutedMessage& routed : routed_messages) {
     if (routed.subject != NameHash{}) shard.members.prefetch(routed.subject);
@@ -209,9 +209,10 @@ std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> me
   return messages.size() - std::ranges::remove_if(all, old).size();
 }
 
-// A peer that accuses a hosted member pings it in the same datagram. The ack carries the refutation
-// only if the member's owner shard sends it, so both messages are routed there. That ack may be the
-// only way back, because a node that was cut off has no peers to gossip to.
+// Routes a ping to the same shard as the suspect or dead message about a hosted member that shares
+// its datagram. The ack carries the refutation only if the member's owner shard sends it. The ack
+// may be the only way to deliver the refutation, because a node that was cut off has no peers to
+// gossip to.
 void route_ping_with_accusation(ShardState& shard, std::span<const RoutedMessage> messages,
                                 std::span<Route> routes) {
   if (messages.size() != 2) return;
@@ -259,8 +260,8 @@ void dispatch_messages(ShardState& shard, Instant now, std::span<RoutedMessage> 
   route_to_owners(shard, now, messages, from);
 }
 
-// Requests in direct messages are zero-padded to the size of their response, so they legitimately
-// compress well.
+// Direct messages are exempt from the limit on extension bytes. Their requests are zero-padded to
+// the size of the response, so they legitimately compress well.
 bool is_direct_message(Bytes message) {
   constexpr std::size_t kind = ExtensionBody(DirectMessageFrame{}).index();
   return message.size() > 1 && std::to_integer<std::size_t>(message[1]) == kind;

@@ -19,7 +19,8 @@ constexpr Duration timeout_max = std::chrono::hours(24 * 365);
 // Older memberlist versions do not support relayed messages.
 constexpr std::uint8_t relay_protocol_min = 5;
 constexpr std::size_t relays_max = 255;
-// As in PeerList::sample: enough attempts even if only one member in a thousand qualifies.
+// Limit on random picks when choosing relays. As in PeerList::sample, it is enough even if only one
+// member in a thousand qualifies.
 constexpr std::uint64_t relay_samples_max = 16'384;
 
 Duration timeout_of(std::int64_t nanoseconds) {
@@ -113,7 +114,8 @@ struct QueryOriginator {
   std::uint8_t relay_factor = 0;
 };
 
-// Returns false, and relays nothing, if the reply with its relay header exceeds the size limit.
+// Sends a reply through the originator's `relay_factor` random members. Returns false, and relays
+// nothing, if the reply with its relay header exceeds the size limit.
 bool relay_reply(ShardState& shard, const QueryOriginator& originator, Bytes answer) {
   if (originator.relay_factor == 0) return true;
   if (shard.serf_total() < std::uint32_t{originator.relay_factor} + 1)
@@ -175,8 +177,8 @@ class AckMessage {
 
 // The hosted members that a query addresses.
 struct Addressees {
-  bool first = false;    // the first hosted member, which responds
-  bool by_tags = false;  // some member, if its tags match
+  bool first = false;    // the query may address the first hosted member, which responds
+  bool by_tags = false;  // the query addresses a hosted member if that member's tags match
 };
 
 Addressees acknowledge_all(ShardState& shard, Instant now, const Query& query,

@@ -1,10 +1,10 @@
 // Serf queries: starting, receiving, responding, and collecting acks and responses.
 //
-// See protocol/serf sections 10 and 11. Everything runs on shard 0, except sending to relays. A
-// query addresses every hosted member that matches its filters, and each of them acks it. The first
-// hosted member responds, once, on the application's command. If the query has no filters, the
-// application may also respond once for each other hosted member, because Serf's key queries expect
-// a response from every member.
+// See protocol/serf sections 10 and 11. Everything runs on shard 0, except sending to relays and
+// relaying for peers. A query addresses every hosted member that matches its filters, and each of
+// them acks it. The first hosted member responds, once, on the application's command. If the query
+// has no filters, the application may also respond once for each other hosted member, because
+// Serf's key queries expect a response from every member.
 //
 // Acks and responses go directly to the originator as user messages, and also through
 // `relay_factor` random members. Replies to this node's own queries bypass the network, because its

@@ -106,8 +106,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
                            const Budget& budget) {
   record_poll_start(shard_, now);
   shard_.pause_guard.begin(now);
-  // Check before reading shard messages, so that this poll sees everything the other shards
-  // forwarded.
+  // After a pause, check whether the other shards have read their input. Do so before reading shard
+  // messages, so that this poll sees everything that they forwarded.
   const Instant pause = shard_.pause_guard.since();
   const bool others_caught_up =
       pause == Instant::min() || shard_.alone() || shard_.view->drained_since(pause, shard_.id);
@@ -124,7 +124,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   const bool all_read = rx.empty() && !more_shard_messages;
   if (all_read && others_caught_up) shard_.pause_guard.caught_up();
   shard_.out.begin_timers();
-  // The input that the budget deferred may contain the ack that a timer is waiting for.
+  // If the budget left input unprocessed, delay timers by up to timer_yield_max: that input may
+  // contain the ack that a timer is waiting for.
   const bool cut_short = budget.clock != nullptr && (taken < rx.size() || more_shard_messages) &&
                          shard_.wheel.next_due() > now - timer_yield_max;
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
@@ -162,7 +163,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   return result;
 }
 
-// Takes commands one at a time, because each completion event may block the next command.
+// Takes commands one at a time, because the response to one may fill the event ring, and no command
+// may be accepted after that.
 ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) {
   Commands commands;
   const auto take = [&](Bytes record) { route_command(shard_, now, record); };

@@ -39,8 +39,8 @@ namespace starling {
 
 namespace {
 
-// Messages taken from each sender between checks for free tx buffers, and the number of such
-// batches per poll. One burst of packets produces no more than that.
+// The number of messages taken from each sender between checks for free tx buffers, and the number
+// of such batches per poll. One burst of packets produces no more messages than a poll takes.
 constexpr std::size_t shard_messages_per_batch = 32;
 constexpr int shard_batches_per_poll = 8;
 

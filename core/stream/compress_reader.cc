@@ -36,7 +36,7 @@ Decoded<StreamProgress> CompressReader::feed(Bytes chunk, MessageReader& message
 
 // Returns false when the chunk is exhausted or the stage is final.
 bool CompressReader::step(Bytes& chunk, MessageReader& message, InboundSink& sink) {
-  // An empty buffer is complete without a further byte.
+  // An empty chunk ends the loop, unless Buf has no bytes left and so needs no more input.
   if (chunk.empty() && !(stage_ == Stage::buffer && buffer_left_ == 0)) return false;
   switch (stage_) {
     case Stage::header:
@@ -75,7 +75,8 @@ bool CompressReader::read_header(Bytes& chunk) {
   return next_field();
 }
 
-// Steps to the next field of the map, or of the array in declaration order.
+// Advances to the next field. If the struct is encoded as an array, the fields have no keys and
+// come in Go's declaration order.
 bool CompressReader::next_field() {
   if (--fields_left_ == 0) {
     if (!buffer_seen_) return fail(WireFault::malformed, "Buf");

@@ -1,11 +1,11 @@
 // CompressReader: decompresses a stream's compress message incrementally, without buffering the
 // output.
 //
-// protocol/memberlist sections 4.2 and 5.3. A push/pull of up to 40 MiB is compressed into a single
-// msgpack byte string. The reader parses the enclosing map by hand and passes the string's bytes
-// through the LZW decoder and a small window into the MessageReader. Nested compression is an
-// unsupported type on streams. Owned by one InboundStream and used on its shard's thread. Does not
-// allocate.
+// See protocol/memberlist sections 4.2 and 5.3. A push/pull of up to 40 MiB is compressed into a
+// single msgpack byte string. The reader parses the enclosing map by hand, decodes the string's LZW
+// data into a small buffer, and feeds that buffer to the MessageReader. A compress message inside
+// another is rejected as an unsupported type. Owned by one InboundStream and used on its shard's
+// thread. Does not allocate.
 #pragma once
 
 #include "core/stream/message_reader.h"
@@ -15,8 +15,8 @@ namespace starling {
 
 class CompressReader {
  public:
-  // `carry` may be shared with the MessageReader, because only one of them holds an item at a time.
-  // `window` is the buffer for decompressed bytes.
+  // `carry` buffers an item that spans chunks. It may be shared with the MessageReader, because
+  // only one of them holds an item at a time. `window` is the buffer for decompressed bytes.
   CompressReader(std::size_t inflated_bytes_max, MutableBytes carry, MutableBytes window);
   void reset();
 

@@ -12,7 +12,7 @@ namespace {
 constexpr std::byte encrypt_marker{static_cast<std::uint8_t>(MessageType::encrypt)};
 constexpr std::byte compress_marker{static_cast<std::uint8_t>(MessageType::compress)};
 constexpr std::size_t frame_prefix_bytes = 1 + nonce_bytes;
-// take_idle_frame() keeps this much resident, which is enough for ordinary frames.
+// take_idle_frame() never returns this first part of the buffer, which ordinary frames reuse.
 constexpr std::size_t frame_kept_bytes = 256 << 10;
 
 }  // namespace
@@ -157,7 +157,7 @@ void InboundStream::begin_plain(std::byte type) {
 void InboundStream::read_plain(Bytes plain, InboundSink& sink) {
   const bool compressed = stage_ == Stage::compressed;
   const bool at_start = plain_bytes_ == 0;
-  // Frames have their own limit.
+  // plain_bytes_max does not apply to a decrypted frame, which frame_bytes_max already limits.
   const std::size_t space =
       frame_bytes_ > 0 ? plain.size() : limits_.plain_bytes_max - plain_bytes_;
   Bytes permitted = plain.first(std::min(plain.size(), space));

@@ -1,4 +1,5 @@
-// HeartbeatTable: a shard's ring successors and their recent heartbeat results.
+// HeartbeatTable: the members that a shard sends heartbeats and urgent updates to, with their
+// recent heartbeat results. They are its successors on the hash ring.
 //
 // A row is found by the member's slot, or by the row index in a heartbeat's sequence number. A row
 // keeps its index while its member is a successor. rounds/successors.h fills the table, and
@@ -28,15 +29,16 @@ struct HeartbeatTarget {
   bool used = false;
   bool seen = false;     // included in the current rebuild
   bool counted = false;  // included in the per-address counts
-  // Represents its address: an update sent to this member reaches all members there.
+  // This member is the representative of its address: an update sent to it reaches all members at
+  // that address.
   bool is_starling_peer = false;
   bool quorum_running = false;  // a quorum probe is running
   bool weighed = false;         // that quorum probe counts acks, so one ack does not end it
   bool far = false;             // the round-trip time is too long for the detection time
   // For a representative: the other successors at its address, capped at `crowd`.
   std::uint8_t beside = 0;
-  bool cut = false;                  // the last quorum probe reached it, but direct pings do not
-  std::uint8_t acks_while_dead = 0;  // acks that brought no refutation
+  bool cut = false;                  // the last quorum probe reached it; direct pings do not
+  std::uint8_t acks_while_dead = 0;  // acks received while it is marked dead, without a refutation
   Slot slot{};
   NameHash hash{};          // detects that the slot was reused for another name
   DetectTime time{};        // if empty, the member gets urgent updates but no heartbeats
@@ -49,12 +51,13 @@ struct HeartbeatTarget {
   std::uint32_t missed = 0;  // one bit per unacked ping of the last 32; bit 0 is the newest
   // Sequence numbers of the last pings, newest first. They are random, to make acks hard to forge.
   std::array<std::uint32_t, 4> numbers{};
-  std::uint8_t sent = 0;             // pings since the last ack
-  std::uint8_t failed_attempts = 0;  // consecutive quorum probes without a failure
-  std::uint8_t voters = 0;           // voters asked in the last quorum probe
-  std::uint8_t there = 0;            // voters that responded
-  Instant decided_at{};              // when the member was found to be down, or zero
-  Instant missed_at{};               // start of the last quorum probe before the first ack
+  std::uint8_t sent = 0;  // pings since the last ack
+  // quorum probes since the last ack that did not declare it dead; at most 4
+  std::uint8_t failed_attempts = 0;
+  std::uint8_t voters = 0;  // voters asked in the last quorum probe
+  std::uint8_t there = 0;   // voters that responded
+  Instant decided_at{};     // when the member was found to be down, or zero
+  Instant missed_at{};      // start of the last quorum probe for a member that has not acked yet
 
   static constexpr std::uint8_t crowd = 8;
   bool lone() const { return is_starling_peer && beside < crowd; }
@@ -139,7 +142,8 @@ class HeartbeatTable {
     const std::size_t mask = representatives_.size() - 1;
     const Endpoint& at = endpoint_of(row.slot);
     std::size_t probe = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
-    // An entry is also free if its representative has died or this member has taken over its row.
+    // An entry is also free if its representative is no longer live, or if it refers to this
+    // member's row, which a previous member may have used.
     const auto is_free = [&] {
       return representatives_[probe] == 0 || representatives_[probe] == index + 1 ||
              !is_live(rows_[representatives_[probe] - 1]);
@@ -169,7 +173,8 @@ class HeartbeatTable {
     }
     return end_;
   }
-  // The number of live successors, of their addresses, and of addresses with only a few members.
+  // The numbers of live successors, of their distinct addresses, and of those addresses that have
+  // at most `crowd` successors.
   std::uint32_t living() const { return living_; }
   std::uint32_t addresses() const { return addresses_; }
   std::uint32_t lone() const { return lone_; }
@@ -191,8 +196,8 @@ class HeartbeatTable {
   // One past the highest index in use.
   std::uint32_t end() const { return end_; }
 
-  // A heartbeat's sequence number is sequence_bit, the row index and a random number. Other
-  // sequence numbers do not have this bit set.
+  // A heartbeat's sequence number consists of sequence_bit, the row index and a random number. No
+  // other ping has sequence_bit set.
   static constexpr std::uint32_t sequence_bits = 22;
   static constexpr std::uint32_t sequence_bit = 1u << sequence_bits;
   static bool is_answer(SequenceNumber number) { return (to_number(number) & sequence_bit) != 0; }

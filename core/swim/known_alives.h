@@ -41,7 +41,8 @@ class KnownAlives {
   // Returns true if this is the message last recorded for the member.
   bool contains(NameHash subject, Sum message) const;
 
-  // Records that this message is now a duplicate. Only the member's owner may call this.
+  // Records the alive message that matches the member's row, so that further copies count as
+  // duplicates. Only the shard that owns the member may call this.
   void record(NameHash subject, Sum message);
   // Removes the member's fingerprint, so that its next message is processed normally. Call when the
   // row is erased, or when the same message could have a different effect.

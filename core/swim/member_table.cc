@@ -5,7 +5,8 @@
 namespace starling {
 
 namespace {
-// The limit on a bucket scan: eight times the average bucket size in a table of a million.
+// The most rows that find() compares in one bucket: eight times the average bucket size in a table
+// of a million members.
 constexpr std::size_t bucket_compares_max = 2'048;
 constexpr std::size_t rows_ahead = 16;
 

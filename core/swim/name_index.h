@@ -1,11 +1,11 @@
 // NameIndex: a fixed-size hash table from a member's name to its slot.
 //
-// With a million members, cache misses dominate a lookup, so the first memory access must nearly
-// always settle it. The table uses open addressing over groups. A group's 16-byte header holds 14
-// tags (8 hash bits each, 0 = empty), which are compared at once, and an overflow count: the
-// entries that found the group full and moved on. A lookup stops at the first group whose count is
-// zero. Erasing an entry decrements the counts along its probe sequence, so there are no tombstones
-// and churn does not slow lookups down. On average, groups are at most 6/7 full.
+// With a million members, cache misses dominate a lookup, so nearly every lookup must need only one
+// memory access. The table uses open addressing over groups. A group's 16-byte header holds 14 tags
+// (8 hash bits each, 0 = empty), which are compared at once, and an overflow count: the entries
+// that found the group full and moved on. A lookup stops at the first group whose count is zero.
+// Erasing an entry decrements the counts along its probe sequence, so there are no tombstones and
+// churn does not slow lookups down. On average, groups are at most 6/7 full.
 //
 // Untrusted senders choose the names, so the table must resist hash flooding. The first group is
 // selected by a keyed hash of the name hash. Names with equal hashes are easy to construct and fill

@@ -93,8 +93,8 @@ class PeerList {
   //
   // If the list is shorter than 3 * out.size(), a copy is shuffled. Otherwise members are picked at
   // random, at most min(3 * size(), sample_attempts_max) times. A list longer than short_list_max
-  // may thus yield fewer members than are eligible. If one member in 1,000 is eligible, fewer than
-  // one sample in a million is empty.
+  // may thus yield fewer members than are eligible. If the list has 5,000 members or more and one
+  // in 1,000 is eligible, fewer than one sample in a million is empty.
   template <std::predicate<Slot> Excluded>
   std::size_t sample(Rng& rng, std::span<Slot> out, Excluded&& excluded) const {
     CHECK(out.size() <= sample_max);
@@ -116,7 +116,7 @@ class PeerList {
   static constexpr std::uint32_t sample_attempts_max = 16'384;
 
  private:
-  // Fills the hole while keeping the visited and unvisited members partitioned.
+  // Removes the member at position `hole`. The visited members stay in front of the unvisited ones.
   void remove(std::uint32_t hole) {
     if (hole < visited_) {
       slots_[hole] = slots_[--visited_];

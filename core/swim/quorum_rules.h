@@ -18,7 +18,7 @@ inline constexpr std::uint32_t voters_max = 16;
 
 struct QuorumTally {
   std::uint32_t voters = 0;  // voters asked
-  std::uint32_t there = 0;   // voters that responded, see Voter
+  std::uint32_t there = 0;   // voters that count as responsive; see Voter
   bool reached = false;      // the target acked, directly or through a voter
   // Totals for a quorum probe that counts acks instead of ending at the first one: requests sent to
   // voters, acks from the voters themselves, and acks relayed from the target.
@@ -59,9 +59,9 @@ constexpr QuorumResult quorum_verdict(const QuorumTally& seen) {
   return seen.there >= quorum(seen.voters) ? QuorumResult::gone : QuorumResult::inconclusive;
 }
 
-// The decision when acks were counted. replies / requests estimates the success rate of one round
-// trip, and an indirect ping needs two. The target is lossy if it achieves less than a third of the
-// predicted rate.
+// Returns the result of a quorum probe that counts acks. replies / requests estimates the success
+// rate of one round trip. An indirect ping needs two round trips, so its expected success rate is
+// the square of that. The target is lossy if acks / requests is below a third of the expected rate.
 constexpr QuorumResult counted_quorum_verdict(const QuorumTally& seen) {
   if (seen.voters == 0 || seen.there < quorum(seen.voters)) return QuorumResult::inconclusive;
   if (seen.acks == 0) return QuorumResult::gone;
@@ -69,14 +69,15 @@ constexpr QuorumResult counted_quorum_verdict(const QuorumTally& seen) {
   return seldom ? QuorumResult::lossy : QuorumResult::alive;
 }
 
-// Returns true if a member that probed itself is reachable enough to refute (flap damping).
+// For flap damping, where a member has voters ping it. Returns true if at least a quarter of the
+// requests were acked, so that the member is reachable enough to refute.
 constexpr bool is_reached(const QuorumTally& seen) {
   return 4 * seen.acks >= seen.requests;
 }
 
-// A voter in a quorum probe. It counts as responsive after two acks at least `apart` apart, which
-// leaves time for the target's ack to arrive. Two acks that are read from the receive queue
-// together do not count.
+// A voter in a quorum probe. It counts as responsive once two of its acks have arrived with a delay
+// of at least `apart` between them. That delay leaves time for the target's ack to arrive too. Two
+// acks that are read from the receive queue together therefore do not suffice.
 class Voter {
  public:
   Voter() = default;

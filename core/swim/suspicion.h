@@ -22,8 +22,8 @@ namespace starling {
 // suspicion starts.
 struct ExpiryProgress {
   bool probing = false;   // a quorum probe is running
-  bool waited = false;    // has waited for a dead message from the accusers
-  bool notified = false;  // the suspect was notified directly, for lack of a free quorum probe
+  bool waited = false;    // the timeout was extended once to await an accuser's dead message
+  bool notified = false;  // the suspect was notified directly because no quorum probe could start
   bool reached = false;   // the last quorum probe reached the suspect and restarted the suspicion
   std::uint8_t inconclusive = 0;  // number of inconclusive quorum probes
 };

@@ -116,7 +116,8 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
       const bool too_large = frame.payload.size() > datagram_bytes_max_;
       if (too_large) count(counters_->datagrams_too_large);
       if (!damaged && !too_large) {
-        // Assigned field by field: a wide copy of values that were just stored is slower.
+        // Assigned field by field, because copying the whole struct right after its fields were
+        // stored is slower.
         RxPacket& packet = arrived_[arrived_packets_++];
         packet.from.address = frame.from.address;
         packet.from.port = frame.from.port;
@@ -155,7 +156,8 @@ void DpdkDatagrams::on_discovery(Instant now, rte_mbuf* mbuf) {
   send_raw(bytes, reply);
 }
 
-// Learns from the discovery frames that other shards received. Those shards have already replied.
+// Updates the neighbor cache from the ARP and neighbor discovery frames that other shards received.
+// Sends no replies, because those shards already did.
 void DpdkDatagrams::drain_discoveries() {
   while (rte_mbuf* const mbuf = shared_->next_discovery(shard_)) {
     const Instant now = MonotonicClock::now();
@@ -252,7 +254,8 @@ void DpdkDatagrams::send_waiting(Instant now) {
   waiting_retry_at_ = now + waiting_retry_interval;
   const std::size_t packets = std::exchange(waiting_packets_, 0);
   for (std::size_t i = 0; i < packets; ++i) {
-    // A packet that still waits is stored at an index already visited, which keeps the order.
+    // send_or_wait() puts a packet that must keep waiting back at an index of at most i. It
+    // therefore overwrites no unvisited packet, and the order is preserved.
     const Waiting waiting = waiting_[i];
     send_or_wait(now, waiting.mbuf, waiting.bytes, waiting.to);
   }

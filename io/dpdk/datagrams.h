@@ -1,9 +1,13 @@
-// DpdkDatagrams: one shard's UDP traffic on a DPDK device, in bursts.
+// DpdkDatagrams: sends and receives one shard's UDP datagrams on a DPDK device, in bursts.
 //
-// Received datagrams are views into mbufs. Transmit buffers are mbufs with headroom for the
-// headers, which are written when the packet is sent. Up to `send_slots` packets can wait for their
-// next hop to be resolved. Other frames go to the exception path if there is one; otherwise they
-// are dropped. (With a packet socket, the kernel receives its own copy.)
+// Received datagrams are views into mbufs, DPDK's packet buffers. Transmit buffers are mbufs with
+// headroom for the headers, which are written when the packet is sent. Up to `send_slots` packets
+// can wait for the MAC address of their next hop.
+//
+// Received frames that are not this node's datagrams go to the kernel through the exception path
+// (exception_path.h). Without one, they are dropped, after built-in neighbor resolution has read
+// any ARP and neighbor discovery frames. A packet socket device needs no exception path, because
+// the kernel receives its own copy of each frame.
 //
 // Owned by DpdkTransport and used only by the shard's thread. Never blocks. io/transport.h
 // documents the overrides.

@@ -22,8 +22,9 @@ bool is_tap(std::uint16_t number) {
          std::string_view(info.driver_name) == "net_tap";
 }
 
-// Pools are never freed, because their mbufs can still be in another device's rings and be returned
-// later. A reopened device finds its pool by name.
+// Returns the device's mbuf pool, and creates it on first use. Pools are never freed, because
+// another device's rings can still hold their mbufs and free them later. A reopened device finds
+// its pool by name.
 rte_mempool* pool_of(std::uint16_t device, const Device::Options& options, std::size_t queues,
                      std::size_t buffer_bytes) {
   // Enough for full device rings, the packets that each shard holds, and one cache per shard plus
@@ -86,7 +87,8 @@ std::string Device::configure(const Options& options) {
   constexpr std::uint64_t rx_offloads =
       RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM;
   offload_ = (info_.tx_offload_capa & tx_offloads) == tx_offloads;
-  // Packets from the local kernel over a virtual link (veth) have incomplete checksums.
+  // Do not use receive checksum offload on a device that has a kernel interface. Packets from the
+  // local kernel over a virtual link (veth) have incomplete checksums and would be rejected.
   verifies_ = info_.if_index == 0 && (info_.rx_offload_capa & rx_offloads) == rx_offloads;
   if (offload_) conf.txmode.offloads = tx_offloads;
   if (verifies_) conf.rxmode.offloads = rx_offloads;
@@ -128,8 +130,8 @@ int Device::configure_queues(std::uint32_t shards, rte_eth_conf& conf) {
     return static_cast<std::uint16_t>(
         std::clamp<std::uint32_t>(needed, 1, std::max<std::uint16_t>(available, 1)));
   };
-  // A driver without RSS may distribute packets over all queues it was created with, so use them
-  // all.
+  // A driver without RSS may distribute packets over every receive queue that it was created with,
+  // so all of those queues must be polled.
   const bool fixed = spread_by == 0 && info_.max_rx_queues <= queues_fixed_max;
   receive_queues_ = clamp_queues(fixed ? info_.max_rx_queues : shards, info_.max_rx_queues);
   send_queues_ = info_.max_tx_queues >= shards ? static_cast<std::uint16_t>(shards) : 1;
@@ -167,8 +169,8 @@ void Device::set_mac(const MacAddress& mac) {
 }
 
 std::size_t Device::send(std::span<rte_mbuf*> packets, std::uint16_t queue) {
-  // On hardware, a full ring drains within microseconds. A device that accepts nothing for this
-  // many attempts has lost its link.
+  // On hardware, a full transmit ring drains within microseconds. If the packets are still not
+  // accepted after this many attempts, the link is assumed to be down.
   constexpr int tries_max = 16;
   std::size_t sent = 0;
   for (int tries = 0; sent < packets.size() && tries < tries_max; ++tries) {

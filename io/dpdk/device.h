@@ -26,7 +26,7 @@ enum class DeviceNumber : std::uint16_t {};
 
 class Device {
  public:
-  // Maximum packets per receive() call. Drivers return larger numbers only over several calls.
+  // Maximum packets per receive() call. Some drivers return no more than this in one call.
   static constexpr std::size_t burst_max = 32;
 
   // Settings for open().
@@ -74,7 +74,8 @@ class Device {
   std::uint32_t receive_queues() const { return receive_queues_; }
   // Returns the number of send queues: one per shard, or one in total.
   std::uint32_t send_queues() const { return send_queues_; }
-  // Returns true if RSS distributes received packets over the queues.
+  // Returns true if the device distributes received packets over its queues by receive-side scaling
+  // (RSS).
   bool spreads() const { return spreads_; }
 
   // Returns the device's mbuf pool, which is never freed.

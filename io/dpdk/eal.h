@@ -24,7 +24,7 @@ std::vector<std::string> eal_arguments(const std::vector<std::string>& user_argu
                                        bool huge_pages);
 
 // Extracts the errors of EAL and its option parser from `printed`, the captured stderr. Drops
-// progress lines and duplicates, and joins the rest with "; ".
+// progress lines and duplicates, and joins the remaining lines with "; ".
 std::string eal_failure(std::string_view printed);
 
 // The result of start_eal().

@@ -101,9 +101,10 @@ class InternetSum {
   std::uint64_t sum_ = 0;
 };
 
-// Overwrites the bytes at offset `at` with `value`, for rewriting a header in flight. Returns the
-// change to pass to change_checksum() for each checksum that covers them (RFC 1624). The size must
-// be even, and is a template parameter because this runs for every packet.
+// Overwrites the bytes at offset `at` with `value`, to modify the header of an existing packet.
+// Returns the checksum difference (RFC 1624). Pass it to change_checksum() for each checksum that
+// covers those bytes. The size must be even, and is a template parameter because this runs for
+// every packet.
 template <std::size_t Size>
 std::uint16_t replace_bytes(MutableBytes bytes, std::size_t at,
                             std::span<const std::byte, Size> value) {

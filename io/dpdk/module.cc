@@ -9,7 +9,8 @@ namespace starling::io {
 
 namespace {
 
-// Prefers the program's directory, then the install directory. Both are as trusted as the program.
+// Returns the library's path in the program's directory if it is there, and otherwise in the
+// install directory. Both directories are trusted as much as the program itself.
 std::string module_path() {
   constexpr std::string_view file = "libstarling_dpdk.so";
   std::array<char, 4096> program{};

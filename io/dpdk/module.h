@@ -1,10 +1,12 @@
 // DpdkModule: the DPDK transport as a shared library that is loaded on demand.
 //
-// DPDK pulls in fifteen libraries, which would cost an agent that does not use it about a megabyte
-// and some milliseconds at startup. A program therefore links either the transport itself (as its
-// tests do) or this loader. The loader implements dpdk/open.h by loading libstarling_dpdk.so from
-// the program's directory or from the install directory. The library must come from the same build
-// as the program. It has its own copy of the code that it uses, and is never unloaded.
+// Linking DPDK loads fifteen libraries. That would cost every agent about a megabyte and some
+// milliseconds at startup, even if it does not use DPDK. Programs therefore link this loader
+// instead; the tests of the DPDK transport link the transport directly.
+//
+// The loader implements dpdk/open.h by loading libstarling_dpdk.so from the program's directory or
+// from the install directory. The library must come from the same build as the program. It has its
+// own copy of the starling code that it uses, and is never unloaded.
 #pragma once
 
 #include <expected>

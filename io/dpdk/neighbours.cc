@@ -136,8 +136,8 @@ std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buff
   const std::optional<Discovered> found = read_discovery(frame, own);
   if (!found || !found->sender) return 0;
   if (found->targets_own_address) {
-    // A neighbor that requests the local address is about to send traffic, so it gets an entry (RFC
-    // 826).
+    // A neighbor that asks for the local MAC is about to send traffic, so create a cache entry for
+    // it (RFC 826).
     learn(now, *found->sender, &entry_of(found->sender->address));
     return write_answer(buffer, own, *found->sender);
   }

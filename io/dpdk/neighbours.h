@@ -1,8 +1,10 @@
 // Neighbours: a fixed-size cache of the next-hop MAC and the source address for each destination.
 //
-// If the kernel owns the addresses (a packet socket, or a TAP device as exception path), routes and
-// MACs come from rtnetlink, and the kernel is prompted to resolve unknown neighbors. Otherwise this
-// class runs ARP and neighbor discovery itself and treats every destination as on-link.
+// It resolves destinations in one of two ways. Kernel resolution applies if a kernel interface
+// holds the node's IP address, as with a packet socket or a TAP device. Routes and MACs then come
+// from rtnetlink, and the kernel is prompted to resolve unknown neighbors. Otherwise built-in
+// resolution applies: this class runs ARP and neighbor discovery itself and treats every
+// destination as on-link.
 //
 // Owned by DpdkDatagrams and used only by the shard's thread. Never blocks.
 #pragma once
@@ -30,11 +32,12 @@ class Neighbours {
     LocalAddress local;
     // The kernel interface that holds the addresses, or none for built-in resolution.
     InterfaceIndex interface = InterfaceIndex::none;
-    // Cache capacity: a power of two, at least 8. A full set of eight evicts the entry that expires
-    // first.
+    // Cache capacity: a power of two, at least 8. Each destination hashes to a set of eight
+    // entries. If that set is full, the entry that expires first is evicted.
     std::size_t destinations_max = 4096;
-    // How long an entry is used before it is resolved again. There is no change notification, and
-    // the kernel itself treats an idle neighbor as reachable for about 30 s.
+    // How long an entry is used before it is resolved again. Entries must expire because the cache
+    // is not notified of changes. For comparison, the kernel treats an idle neighbor as reachable
+    // for about 30 s.
     Duration entry_ttl = std::chrono::seconds(10);
     // How long resolution may take before the destination is reported as unreachable.
     Duration search_max = std::chrono::seconds(1);

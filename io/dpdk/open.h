@@ -35,11 +35,13 @@ std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports
 // free non-TAP device, with a free TAP device as the exception path. If there is only a TAP device,
 // it becomes the main device.
 //
-// Takes ownership of `kernels`: one socket transport per shard, bound to the node's address, with
-// its datagrams muted. Returns an error if no device is free or the setup fails.
+// Takes ownership of `kernels`: one socket transport per shard, bound to the node's address, whose
+// UDP socket was passed to mute_datagrams(). Returns an error if no device is free or the setup
+// fails.
 std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
     TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels);
-// Calls mute(); see exception_path.h, which cannot be included without DPDK's headers.
+// Makes the kernel drop all datagrams for `udp_socket`. Wraps mute() from exception_path.h, which
+// cannot be included without DPDK's headers.
 bool mute_datagrams(int udp_socket);
 
 }  // namespace starling::io

@@ -28,9 +28,9 @@ class RingInbox {
 
   // Returns the ring, whose entries are rte_mbuf pointers.
   rte_ring* ring() { return ring_; }
-  // Called by the receiver before it sleeps; it must then check the ring once more. Sequentially
-  // consistent with notify_receiver(): either the receiver sees the packet or the sender sees the
-  // flag.
+  // Sets the sleep flag. The receiver calls it before it sleeps, and must then check the ring once
+  // more. Pairs with the fence in notify_receiver(): either the receiver sees the packet or the
+  // sender sees the flag.
   void prepare_sleep() { asleep_.store(true, std::memory_order_seq_cst); }
   // Called by the receiver after it wakes.
   void finish_sleep() { asleep_.store(false, std::memory_order_relaxed); }

@@ -31,8 +31,8 @@ std::size_t pool_mib(const RingNetwork::Options& options) {
   return (packets(options) * each >> 20) + 1;
 }
 
-// Like rte_pktmbuf_pool_create(), but mbufs may cross page boundaries, because no device reads
-// them. Otherwise an ordinary page would hold only one mbuf.
+// Like rte_pktmbuf_pool_create(), but lets mbufs cross page boundaries, which is safe because no
+// device reads them. Without that, a 4 KiB page would hold only one mbuf.
 rte_mempool* make_pool(const std::string& name, const RingNetwork::Options& options) {
   const std::size_t each =
       sizeof(rte_mbuf) + RingDatagrams::private_bytes() + buffer_bytes(options);

@@ -25,10 +25,11 @@ class RingNetwork {
   // Settings for create().
   struct Options {
     std::uint32_t transports_max = 16;  // maximum transports open at a time
-    std::size_t waiting_max = 4'096;    // datagrams that each receive ring holds, at least
+    std::size_t waiting_max = 4'096;    // minimum capacity of each receive ring, in datagrams
     TransportOptions transport;         // the typical options of one transport; sizes the pool
   };
-  // Returns EAL arguments that reserve enough memory, in ordinary pages, for such a network.
+  // Returns EAL arguments that reserve enough memory for a network with `options`, without huge
+  // pages.
   static std::string eal_arguments(const Options& options);
   // Creates the network and its mbuf pool. Starts EAL with eal_arguments() unless it is running;
   // see eal.h for the restriction on threads. `streams` opens the transports that carry the streams

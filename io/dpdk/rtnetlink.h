@@ -1,8 +1,8 @@
 // Rtnetlink: queries the kernel's route and neighbor tables (rtnetlink(7)).
 //
-// Where the kernel owns the addresses, it keeps the routes and runs ARP and neighbor discovery. A
-// transport that writes its own Ethernet headers reads both tables from it. The kernel responds to
-// these queries before send() returns, so they do not block.
+// If a kernel interface holds the node's IP address, the kernel keeps the routes and runs ARP and
+// neighbor discovery. The DPDK transport writes its own Ethernet headers, so it must read both
+// tables. The kernel responds to these queries before send() returns, so they do not block.
 //
 // An Rtnetlink is used only by the shard's thread. The free functions are thread-safe.
 #pragma once
@@ -29,7 +29,8 @@ struct KernelRoute {
 // A resolved entry of the kernel's neighbor table.
 struct KernelNeighbour {
   MacAddress mac;
-  // False if the entry is stale. Traffic through the kernel then makes it revalidate the entry.
+  // False if the entry is stale. The kernel revalidates a stale entry only when the kernel itself
+  // sends a packet to that neighbor.
   bool fresh = false;
 };
 

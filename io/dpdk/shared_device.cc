@@ -6,12 +6,12 @@ namespace starling::io {
 
 namespace {
 
-// Capacity for the frames that all shards send between two polls of shard 0, which sleeps at most 1
-// ms.
+// Capacity of the ring to shard 0. It must hold the frames that the other shards send while shard 0
+// sleeps, which is at most 1 ms.
 constexpr unsigned outgoing_frames = 2048;
 constexpr unsigned kernel_frames = 512;
-// Capacity for the discovery frames between two polls of a shard. After an overflow, the shard
-// repeats its request.
+// Capacity of each shard's ring for ARP and neighbor discovery frames. If a reply is lost to an
+// overflow, the shard repeats its request.
 constexpr unsigned discovery_frames = 64;
 // Maximum bursts per pump(), so that a flood cannot stall shard 0.
 constexpr int moved_bursts_max = 8;

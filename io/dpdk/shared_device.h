@@ -1,13 +1,15 @@
 // SharedDevice: one DPDK device shared by all shards of a node.
 //
-// - With a queue pair per shard, the shards use the device independently. The device distributes
-//   received packets, by RSS if supported. As with sockets, a shard forwards messages that belong
-//   to another shard as shard messages.
-// - With fewer receive queues than shards, the first shards get one each, and the others receive
-//   only shard messages.
-// - With fewer send queues than shards, all shards send through a ring to shard 0.
-// - Shard 0 runs the exception path.
-// - An ARP or neighbor discovery frame arrives at one shard and is copied to all others.
+// - If each shard has its own receive and send queue, the shards use the device independently. The
+//   device distributes received packets, by receive-side scaling (RSS) if supported. As with
+//   sockets, a shard that receives a message for another shard forwards it to that shard.
+// - With fewer receive queues than shards, the first shards get one queue each. The others receive
+//   only the messages that are forwarded to them.
+// - With fewer send queues than shards, the other shards pass their packets through a ring to
+//   shard 0, which sends them.
+// - Shard 0 forwards frames to and from the kernel (exception_path.h).
+// - With built-in neighbor resolution, the shard that receives an ARP or neighbor discovery frame
+//   copies it to all other shards.
 //
 // The shards' transports share ownership. A function that takes `shard` must be called by that
 // shard's thread.
@@ -46,8 +48,8 @@ class SharedDevice {
   std::size_t send(std::uint32_t shard, std::span<rte_mbuf*> packets);
   // Forwards `packets` to the kernel and takes ownership of them. Requires an exception path.
   void to_kernel(std::uint32_t shard, std::span<rte_mbuf*> packets);
-  // Forwards a bounded number of bursts that the kernel and the other shards have queued. Returns
-  // the number of frames. Only shard 0's thread may call it.
+  // Forwards the frames that the kernel and the other shards have queued, up to a fixed number of
+  // bursts. Returns the number of frames. Only shard 0's thread may call it.
   std::size_t pump();
 
   // Copies an ARP or neighbor discovery frame to the other shards, best effort. The caller still

@@ -13,10 +13,12 @@ namespace {
 
 using std::chrono::microseconds;
 
-// Long enough for an ack on a fast link, and longer than the cost of a sleep and a wakeup.
+// How long wait() spins after the last packet. An ack on a fast link arrives within this time, and
+// a sleep followed by a wakeup costs less than this.
 constexpr Duration spin_max = microseconds(50);
 constexpr Duration nap_min = microseconds(50);
-// An idle shard polls 1000 times per second, which delays a ping by at most this long.
+// The longest sleep between two polls of the device. It bounds the extra delay of a ping to an idle
+// shard.
 constexpr Duration nap_max = std::chrono::milliseconds(1);
 // Caps the timeout so that the deadline does not overflow.
 constexpr Duration wait_max = std::chrono::hours(1);
@@ -50,7 +52,7 @@ DpdkTransport::~DpdkTransport() = default;
 void DpdkTransport::start() {
   if (started_) return;
   started_ = true;
-  // An unregistered thread has no mbuf cache. It still works if registration fails.
+  // Registration gives the thread an mbuf cache. The transport also works if registration fails.
   if (rte_lcore_id() == LCORE_ID_ANY) registered_ = rte_thread_register() == 0;
 }
 

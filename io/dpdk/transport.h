@@ -1,9 +1,10 @@
-// DpdkTransport: datagrams through DPDK, streams through the kernel.
+// DpdkTransport: a transport that carries datagrams through DPDK and streams through the kernel.
 //
-// A socket transport is opened first. It holds the address, the TCP listener and a muted UDP socket
-// (see mute()). DPDK must be polled, so wait() is adaptive: it spins for 50 microseconds after the
-// last packet, and then sleeps for intervals that grow to 1 ms. A stream event or wake() ends a
-// sleep. An idle node uses 1 to 2 % of a core.
+// It wraps a socket transport, which reserves the address and holds the TCP listener. That
+// transport's UDP socket is muted: it drops all datagrams (see mute()). DPDK must be polled, so
+// wait() is adaptive: it spins for 50 microseconds after the last packet, and then sleeps for
+// intervals that grow to 1 ms. A stream event or wake() ends a sleep. An idle node uses 1 to 2 % of
+// a core.
 //
 // Any thread may create it, one thread uses it, and any thread may call wake(). io/transport.h
 // documents the overrides.

@@ -27,7 +27,8 @@ class MemoryNetwork {
 
  private:
   std::shared_ptr<Switchboard> switchboard_;
-  // advances cyclically, so that a released port is not reused immediately
+  // The next port to try when port 0 is requested. It advances cyclically, so that a released port
+  // is not reused immediately.
   std::uint16_t next_port_;
 };
 

@@ -142,7 +142,8 @@ void MemoryStreams::close(std::size_t row) {
   free(row);
 }
 
-// Further writes by the peer are discarded. Bytes already written to the peer stay readable.
+// Ends the stream in both directions and frees its row. Further writes by the peer are discarded.
+// Bytes already written to the peer stay readable.
 void MemoryStreams::free(std::size_t row) {
   Stream& stream = streams_[row];
   stream.outgoing().ended = true;
@@ -238,7 +239,7 @@ MemoryStreams::RowEvents MemoryStreams::collect_events(std::size_t row, Instant 
     stream.announced = true;
     emit(stream.dialled ? StreamEvent::Kind::connected : StreamEvent::Kind::accepted);
   }
-  // Input received before a reset is delivered before the `failed` event.
+  // After a reset, one last chunk of input is delivered before the `failed` event.
   Pipe& incoming = stream.incoming();
   const std::size_t got = take_chunk(incoming);
   if (got > 0) {

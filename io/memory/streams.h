@@ -1,9 +1,10 @@
 // MemoryStreams: the stream half of a MemoryTransport. A stream is a pair of bounded in-memory
 // pipes.
 //
-// A connect adds the connection to the target's backlog, and the target's next deliver() accepts it
-// if a row is free. Only the writer's thread copies bytes into a pipe, because its shard owns them.
-// A reader that frees space only notifies the writer.
+// A connect adds the connection to the target's backlog. The target's next deliver() accepts it if
+// the target's stream table has a free row. Only the writer's thread copies bytes into a pipe,
+// because the writer's shard owns those bytes. A reader that frees space in the pipe therefore
+// notifies the writer, which copies more.
 //
 // Owned by MemoryTransport. The switchboard's mutex guards all shared state. io/transport.h
 // documents the overrides.
@@ -56,7 +57,8 @@ class MemoryStreams final : public StreamTransport {
     std::size_t size() const { return put - taken; }
     std::size_t space() const { return pipe_bytes - size(); }
   };
-  // Both directions and both ends of a stream. `to[i]` flows to `side[i]`; side 0 connected.
+  // Both directions and both ends of a stream. The pipe `to[i]` flows to `side[i]`. Side 0 opened
+  // the connection, and side 1 accepts it.
   struct Connection {
     std::array<Pipe, 2> to;
     std::array<MemoryStreams*, 2> side{};  // nullptr if that side closed or has not accepted yet
@@ -99,7 +101,7 @@ class MemoryStreams final : public StreamTransport {
   std::size_t take_chunk(Pipe& pipe);
   void free(std::size_t row);
   std::size_t take_row();
-  // Marks the other end of `stream` as due and wakes its transport.
+  // Makes due() true at the other end of `stream` and wakes that end's transport.
   void notify_peer(const Stream& stream);
 
   Switchboard* switchboard_;

@@ -66,7 +66,8 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
                          .bytes = rx_slots_.at(slots[i]).first(headers_[i].msg_len),
                          .user_data = slots[i]};
   }
-  // Free in reverse order, so that the next batch reuses the same, cached slots.
+  // Free the unused slots in reverse order, so that the next batch takes the same slots, which are
+  // still in the CPU cache.
   for (std::size_t i = requested; i > arrived; --i) rx_slots_.give(slots[i - 1]);
   return arrived == requested;
 }

@@ -1,5 +1,5 @@
-// SocketDatagrams: UDP with recvmmsg and sendmmsg, one batch per system call. A run of datagrams to
-// one peer is sent as one message (segmentation.h).
+// SocketDatagrams: UDP with recvmmsg and sendmmsg, one batch per system call. Consecutive datagrams
+// of equal size to one peer (a run) are sent as one message; see segmentation.h.
 //
 // Owned by SocketTransport and used only by the shard's thread. Never blocks. io/transport.h
 // documents the overrides.

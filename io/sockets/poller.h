@@ -10,8 +10,9 @@
 
 namespace starling::io {
 
-// Identifies a registered descriptor. A stream's tag includes its slot and serial, so that a stale
-// event for an earlier stream in that slot can be recognized.
+// Identifies a registered descriptor. For a stream, `slot` is its row in StreamRows and `serial`
+// counts the reuses of that row. A stale event for an earlier stream in the row has a different
+// serial.
 struct PollTag {
   enum class Kind : std::uint8_t { wake, datagrams, listener, stream };
   Kind kind{};

@@ -211,7 +211,8 @@ void SocketStreams::watch(std::size_t row) {
   poller_->change(sockets_[row].descriptor(), tag(row), events);
 }
 
-// Leaves connections in the backlog while no row or descriptor is available.
+// Polls the listener only while a row and a descriptor are available. At other times, new
+// connections wait in the kernel's backlog.
 void SocketStreams::watch_listener() {
   const bool should_accept = rows_.space() > 0 && !accept_pause_.active();
   if (should_accept == accepting_ || !listener_.open()) return;

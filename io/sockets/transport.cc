@@ -74,7 +74,7 @@ void SocketTransport::poll(Duration at_most) {
       std::uint64_t wakes = 0;
       woken_ = ::read(wake_.descriptor(), &wakes, sizeof wakes) > 0;
     }
-    // Datagram events are not kept, because the loop calls receive() on every iteration.
+    // Datagram events are not kept, because run_shard() calls receive() on every iteration.
     if (tag.kind == PollTag::Kind::wake || tag.kind == PollTag::Kind::datagrams) continue;
     ready_[static_cast<std::size_t>(ready_count_++)] = ready_[static_cast<std::size_t>(i)];
   }

@@ -1,9 +1,9 @@
 // Doorbell: a cross-thread notification that work is pending.
 //
-// It consists of an eventfd, which a poll loop can wait on, and a flag that skips the system call
-// while the bell is already rung. Any thread may ring. One thread, the consumer, calls
-// acknowledge() and then processes the work. Several rings can result in one wakeup, and wakeups
-// can be spurious.
+// It consists of an eventfd, which a poll loop can wait on, and a flag that lets ring() skip the
+// system call while a notification is pending. Any thread may call ring(). One thread, the
+// consumer, calls acknowledge() and then processes the work. Several calls of ring() can result in
+// one wakeup, and wakeups can be spurious.
 #pragma once
 
 #include <atomic>

@@ -40,8 +40,8 @@ class ShardWakeups {
     }
   }
 
-  // Sets the sleep flag of `shard`, on that shard's thread. The caller must then check for shard
-  // messages, and sleep only if there are none.
+  // Sets the sleep flag of `shard`, on that shard's thread. The caller must then check for messages
+  // from other shards, and sleep only if there are none.
   void prepare_sleep(std::size_t shard) {
     sleep_flags_[shard].asleep.store(true, std::memory_order_relaxed);
     // Pairs with the fence in wake().

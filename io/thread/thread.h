@@ -1,5 +1,6 @@
-// Thread: a move-only, joining thread whose creation returns an error where std::thread would
-// throw. A node must keep running when the system is out of threads.
+// Thread: a move-only thread that is joined on destruction. If the thread cannot be created,
+// start() returns an error, whereas std::thread would throw. This lets a node keep running when the
+// system is out of threads.
 //
 // The functions of one Thread object must not be called concurrently.
 #pragma once

@@ -11,7 +11,7 @@ namespace starling::io {
 namespace {
 
 constexpr std::size_t buffers_max = 32'768;  // the kernel's limit
-constexpr std::size_t buffers_min = 16;      // ENOMEM at this size is an error
+constexpr std::size_t buffers_min = 16;      // create() fails if even this many get ENOMEM
 
 }  // namespace
 

@@ -21,8 +21,8 @@ class BufferRing {
   // Settings for create().
   struct Options {
     std::uint16_t group = 0;  // buffer group id, unique within the Ring
-    // Number of buffers. Rounded up to a power of two and capped at 32768. Halved, down to 16,
-    // while locked memory is short.
+    // Number of buffers. Rounded up to a power of two and capped at 32768. It is then halved, down
+    // to 16, until the ring fits the limit on locked memory.
     std::size_t buffers = 0;
     std::size_t buffer_bytes = 0;  // size of each buffer
   };

@@ -108,7 +108,8 @@ void UringDatagrams::send(std::span<const TxPacket> filled) {
   ++send_serial_;
   for (std::size_t at = 0; at < filled.size();) {
     const std::size_t run = segmentation_.run(filled.subspan(at));
-    // A run has at least two borrowed packets, so the capacity of runs_ always suffices.
+    // A run has at least two of the `send_slots` borrowed packets, so the send_slots / 2 entries
+    // reserved in runs_ always suffice.
     if (run > 1) {
       prepare_run(filled.subspan(at, run), at);
     } else if (filled[at].bytes > 0) {
@@ -169,7 +170,7 @@ void UringDatagrams::submit_batch() {
 }
 
 void UringDatagrams::on_run_failed(RingTag tag, int result) {
-  // The packets of an earlier send() are gone and cannot be resent.
+  // A late completion from an earlier send(): its buffers were taken back, so it cannot be resent.
   if (tag.serial != send_serial_) return count(counters_->datagrams_send_failed);
   Run& run = runs_[tag.slot];
   if (!Segmentation::is_refusal(-result)) {

@@ -1,9 +1,10 @@
 // UringDatagrams: UDP with one multishot receive into a buffer ring, and batched sends.
 //
-// The receive stays armed, so each datagram costs a completion but no system call. Sends use
-// MSG_DONTWAIT, so the kernel is done with their buffers when submit() returns, and only failed
-// sends produce a completion. A run of datagrams to one peer is one send (segmentation.h).
-// Zero-copy is not used: measurements show that it is slower at the size of a gossip packet.
+// A multishot receive is submitted once and then produces one completion per datagram, without
+// further system calls. Sends use MSG_DONTWAIT, so the kernel is done with their buffers when
+// submit() returns. Only failed sends produce a completion. Consecutive datagrams of equal size to
+// one peer (a run) are one send; see segmentation.h. Zero-copy is not used: measurements show that
+// it is slower at the size of a gossip packet.
 //
 // Owned by UringTransport and used only by the shard's thread.
 #pragma once
@@ -65,8 +66,8 @@ class UringDatagrams {
     std::uint32_t buffer;
     std::uint32_t bytes;  // size of the whole record: header, address and payload
   };
-  // Maximum sends per submission. Their addresses and vectors must stay valid until it is
-  // submitted.
+  // Maximum sends per submission. The address and the iovecs of each send must stay valid until the
+  // submission is made.
   static constexpr std::size_t batch_max = 64;
   static constexpr std::size_t vectors_max = 4 * batch_max;
   struct Run {

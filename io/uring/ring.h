@@ -22,13 +22,17 @@ namespace starling::io {
 // Identifies the operation that a completion belongs to. Stored in the entry's `user_data`.
 struct RingTag {
   enum class Kind : std::uint8_t {
-    ignored,   // a cancellation, whose result is not needed
-    wake,      // the read of the wakeup eventfd
-    receive,   // the multishot receive of datagrams
-    send,      // a single datagram; completes only on failure
-    send_run,  // a run of datagrams, only on failure; slot: the run; serial: the send() call
-    accept,    // slot: index of the pending accept
-    connect,   // for this and the following kinds, slot: the stream's row; serial: the row's serial
+    ignored,  // a cancellation, whose result is not needed
+    wake,     // the read of the wakeup eventfd
+    receive,  // the multishot receive of datagrams
+    send,     // a single datagram; completes only on failure
+    // a run of datagrams (segmentation.h); completes only on failure. `slot` is the run's index,
+    // and `serial` identifies the send() call.
+    send_run,
+    accept,  // slot: index of the pending accept
+    // For this and the following kinds, `slot` is the stream's row in StreamRows and `serial` is
+    // that row's serial.
+    connect,
     read,
     write,
     writable,
@@ -55,8 +59,9 @@ class Ring {
   // if it can, and otherwise the failed system call and its error. Thread-safe.
   static std::optional<std::string> unsupported_reason();
 
-  // Creates a disabled ring with 256 submission and 8192 completion entries, or fewer if locked
-  // memory is short. The error gives the cause of the io_uring_setup failure.
+  // Creates a ring that is disabled until start(). It has 256 submission and 8192 completion
+  // entries, or fewer if the limit on locked memory requires that. The error gives the cause of the
+  // io_uring_setup failure.
   static std::expected<std::unique_ptr<Ring>, std::string> create();
   ~Ring();
   Ring(const Ring&) = delete;

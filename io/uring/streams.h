@@ -42,12 +42,13 @@ class UringStreams {
   void submit(std::span<const StreamOp> ops);
   std::size_t deliver(StreamTransport::Sink& sink);
 
-  // Prepares up to four accepts, as far as the stream limit allows. Does nothing during a backoff.
+  // Prepares up to four accepts, as far as the stream limit allows. Does nothing while accepts are
+  // paused for lack of resources (accept_pause.h).
   void arm_accepts();
   // Handles a completion of the kind `accept`, `connect`, `read`, `write` or `writable`.
   void on_completion(RingTag tag, int result, unsigned flags);
-  // Returns true, once, if a completion prepared a write. The caller must then submit the ring
-  // before it calls the shard, which owns the bytes.
+  // Returns true if a completion has prepared a write since the last call. The caller must then
+  // submit the ring before it calls the shard, because the shard may free the bytes of that write.
   bool take_urgent() { return std::exchange(urgent_, false); }
 
   // Returns true if deliver() may have events now.

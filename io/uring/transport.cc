@@ -100,9 +100,10 @@ void UringTransport::gather() {
 }
 
 void UringTransport::take_completions() {
-  // A completion can prepare a write of the shard's bytes, which must be submitted before the shard
-  // is called again. That write's completion can prepare another. The loop is bounded: each round
-  // fills a socket buffer, and the next poll handles the rest.
+  // Handling a completion can prepare a write, which must be submitted before the shard runs again
+  // because the shard owns the bytes. That write's completion can prepare another write, hence the
+  // loop. Each pass fills a socket buffer. After rounds_max passes, the next poll handles the
+  // remaining completions.
   constexpr int rounds_max = 8;
   for (int round = 0; round < rounds_max; ++round) {
     ring_->take([&](RingTag tag, int result, unsigned flags) {
@@ -179,7 +180,7 @@ void UringTransport::DatagramSide::send(std::span<const TxPacket> filled) {
 void UringTransport::StreamSide::submit(std::span<const StreamOp> ops) {
   transport_->start();
   transport_->streams_->submit(ops);
-  // The bytes of a write belong to the shard: the kernel takes what it can now.
+  // Submit now, so that the kernel copies the bytes of each write before the shard can free them.
   transport_->ring_->submit();
   transport_->take_completions();
 }

@@ -24,10 +24,11 @@ std::string to_base64(std::string_view text);
 // Returns an empty vector for invalid input.
 std::vector<std::byte> from_base64(std::string_view text);
 
-// Read a JSON object's member. etcd encodes 64-bit numbers as strings and omits zeros.
+// These return the value of a JSON object's field. etcd encodes 64-bit numbers as strings and omits
+// zero values, so an absent field yields "" or 0.
 std::string_view text_at(const nlohmann::json& object, const char* name);
 std::uint64_t number_at(const nlohmann::json& object, const char* name);
-// Returns null if the member is absent.
+// Returns a JSON null if the field is absent.
 const nlohmann::json& member_at(const nlohmann::json& object, const char* name);
 
 class EtcdClient {

@@ -161,8 +161,9 @@ std::expected<std::string, std::string> EtcdStore::take_over() {
   return name.empty() ? "another sequencer" : name;
 }
 
-// Changes the writer value. An append may still be pending in a server, and must not be applied
-// after open() has read the journal.
+// Gives this store a new writer value after a failed append. The append may still be pending in a
+// server. Once open() stores the new value, its condition fails, so it cannot be applied after
+// open() has read the journal.
 void EtcdStore::end_tenure() {
   ++options_.nonce;
   former_value_ = std::exchange(writer_value_, value_of_writer(options_));
@@ -307,8 +308,9 @@ Store::Appended EtcdStore::append(const Journal::Batch& batch) {
   return {.result = Journal::Result::durable};
 }
 
-// etcd keeps old revisions until they are compacted. Compaction affects other applications' keys
-// too, whose watches and paged reads need some history, so the last interval is kept.
+// etcd keeps old revisions until they are compacted. Compaction also affects other applications,
+// whose watches and paged reads need some history. The revisions of the last compact_interval are
+// therefore kept.
 void EtcdStore::compact() {
   const Instant now = io::MonotonicClock::now();
   if (now < compact_next_ || revision_ == 0) return;

@@ -56,7 +56,8 @@ class EtcdStore final : public Store {
 
   std::string batch_key(Hlc first) const;
   Json writer_is(const std::string& value) const;  // a transaction condition
-  // Runs `then` if this store is still the writer. Otherwise the response names the writer.
+  // Runs the operations `then` in a transaction if this store is still the writer. Otherwise the
+  // response names the current writer.
   Response if_writer(Json then, Duration at_most);
   Response repeat_if_writer(const Json& then);
   bool renew_lease(std::string& why);
@@ -69,7 +70,7 @@ class EtcdStore final : public Store {
 
   Options options_;
   std::string prefix_;      // of all keys
-  std::string writer_key_;  // base64, like the next two
+  std::string writer_key_;  // base64, as are writer_value_ and former_value_
   std::string writer_value_;
   std::string former_value_;  // the value before the last failed append
   EtcdClient client_;

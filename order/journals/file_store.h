@@ -62,7 +62,7 @@ class FileStore final : public Store {
   io::File file_;  // the last segment
   std::deque<Segment> segments_;
   std::uint64_t bytes_ = 0;
-  std::string failure_;  // permanent
+  std::string failure_;  // if not empty, the error that has disabled the store until restart
 };
 
 }  // namespace starling::order

@@ -8,7 +8,8 @@
 //   sum     u32  CRC-32 of the preceding 28 bytes
 //   content
 //
-// The two checksums distinguish a torn write from corruption: no valid batch follows a torn one.
+// The header has its own checksum, so a scan can find valid headers after an invalid batch. If it
+// finds one, the file is corrupt. Otherwise the invalid batch is a torn final write.
 #pragma once
 
 #include <optional>

@@ -39,7 +39,8 @@ class Tally {
       bytes += part.size() + compound_part_overhead_bytes;
     }
     if (messages == 0) return;
-    // Any other message in the packet would have been sent anyway.
+    // If the packet also carries unrelated messages, it would have been sent anyway, so count only
+    // the event's bytes.
     const bool alone = messages == parts.size();
     outcome_.packets += alone ? 1 : 0;
     outcome_.bytes += alone ? packet_bytes(static_cast<std::uint32_t>(datagram.size())) : bytes;
@@ -66,7 +67,7 @@ class Tally {
     }
     Route back() const { return {to, from}; }
   };
-  // Why a response is expected: because of the stop rule, or because of a probe.
+  // Why a response is expected: because of the stop rule, or because a probe started a repair.
   enum class Cause : std::uint8_t { nothing, by_rule, by_probe };
 
   // Counts a message. Returns false if it is unrelated to the event.
@@ -109,7 +110,8 @@ class Tally {
     ++outcome_.pushed;
     return true;
   }
-  // A checksum mismatch triggers one id list under the stop rule. Probes trigger all other lists.
+  // Under the stop rule, a checksum mismatch triggers one id list. Any other id list is attributed
+  // to a probe.
   bool on(Route route, const EventChecksumReply& message) {
     if (!message.equal) expected_[route.back().number()] = Cause::by_rule;
     return true;
@@ -270,7 +272,8 @@ Outcome EngineCluster::run(StopRule rule) {
     world_.run_until(begin + probes_waited_for * timing.probe_interval,
                      [&] { return tally.arrivals() == experiment_.members; });
   }
-  // Only a much later push/pull repairs what gossip missed at Serf peers, so do not wait for that.
+  // A Serf peer that gossip missed gets the event only from a much later push/pull. Do not wait for
+  // that; wait only until gossip has ended.
   const bool both = experiment_.serf_share > 0;
   world_.run_until(world_.now() + std::max(gossip_duration_max(rule),
                                            both ? gossip_duration_max({.kind = StopKind::count})

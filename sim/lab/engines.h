@@ -25,7 +25,8 @@ class EngineCluster {
   // The rule `count` is unmodified memberlist, so with that rule all nodes act as Serf peers.
   EngineCluster(const Experiment& experiment, std::uint64_t seed);
 
-  // Sends one event from a random starling peer. `rule` may be `count` only if the experiment's is.
+  // Sends one event from a random starling peer, or from a Serf peer if there is none. `rule` may
+  // be `count` only if the experiment's rule is `count`.
   Outcome run(StopRule rule);
 
  private:

@@ -50,7 +50,8 @@ struct Outcome {
   std::vector<std::uint32_t> arrivals_us;
   std::uint32_t repaired = 0;  // members that received the event through a probe
   // Totals sent by all members, including lost messages.
-  std::uint64_t pushed = 0;   // unrequested messages, which the theory counts
+  // messages sent without a request; the input of the formulas in theory.h
+  std::uint64_t pushed = 0;
   std::uint64_t copies = 0;   // copies of the event
   std::uint64_t ids = 0;      // ids and checksums, excluding requests, responses and lists
   std::uint64_t packets = 0;  // all packets except probes, which are sent anyway

@@ -13,7 +13,7 @@
 namespace starling::sim::lab {
 namespace {
 
-constexpr std::uint32_t requests_max = 8;  // consecutive requests; the next id starts over
+constexpr std::uint32_t requests_max = 8;  // consecutive requests; the next id resets the count
 // Probes are generated for one slice of the members at a time.
 constexpr std::uint32_t slices = 64;
 // A stopped member returns after this many probe intervals.
@@ -27,7 +27,8 @@ class Model {
   Outcome run();
 
  private:
-  // Member flags. They are stored apart from State because every message reads them.
+  // Member flags: has the event, is stopped now, has been stopped at least once. They are stored
+  // apart from State because every message reads them.
   enum Flag : std::uint8_t { has = 1, away = 2, churned = 4 };
 
   std::uint32_t ticks(Duration time) const {
@@ -46,7 +47,7 @@ class Model {
   bool over() const;
   void take(const Message& message);
   std::uint32_t size_of(Kind kind) const;
-  // The flag is true for a message that was not requested.
+  // `pushed` is true for a message that was not requested.
   void send(const Message& message, bool pushed = false);
   void deliver(const Message& message) {
     if (experiment_.loss > 0 && random_.chance(experiment_.loss)) return;
@@ -85,7 +86,7 @@ class Model {
   const Experiment& experiment_;
   const Duration tick_;
   const std::uint32_t members_;
-  const std::uint32_t starling_peers_;  // they come first; the rule scales by this count
+  const std::uint32_t starling_peers_;  // their count; they have the lowest member numbers
   const StopRule rule_;
   const std::uint32_t fanout_;  // peers per round
   const std::uint32_t window_;  // ticks per slice
@@ -194,7 +195,7 @@ void Model::send(const Message& message, bool pushed) {
   if (pushed) ++outcome_.pushed;
   if (event) ++outcome_.copies;
   if (message.kind == Kind::id || message.kind == Kind::checksum) ++outcome_.ids;
-  // Most ids reach members that already have the event, so skip their delivery.
+  // Skip delivery to a member that has the event (the usual case), unless duplicates are counted.
   const bool spreads = message.kind == Kind::event || message.kind == Kind::id;
   if (spreads && is(message.to, has) && !counts_duplicates_) return;
   deliver(message);
@@ -279,7 +280,7 @@ void Model::on_ping(const Message& message) {
   send({.to = message.from, .from = message.to, .kind = Kind::list, .from_probe = true});
 }
 
-// Handles a list. Usually exactly one of the two members has the event.
+// Handles an id list. Of the two members, the one that has the event announces it to the other.
 void Model::on_list(const Message& message) {
   if (is(message.to, has)) {
     send({.to = message.from,
@@ -291,7 +292,7 @@ void Model::on_list(const Message& message) {
   }
 }
 
-// Evaluates the last round, for rules that count rounds without effect.
+// Counts consecutive rounds in which no peer lacked the event. Some rules stop on that count.
 void Model::count_effect(State& state) const {
   const bool compares = rule_.kind == StopKind::compare;
   if (state.progress.rounds == 0) return;
@@ -327,7 +328,8 @@ void Model::round(Member member) {
   later(ticks(experiment_.timing.event_interval), member, Kind::round);
 }
 
-// Counts a queue transmission. Returns false if none is left, or starling peers use another rule.
+// Takes one transmission from memberlist's queue. Returns false if none is left, or if both members
+// are starling peers and the event spreads between them by a rule other than `count`.
 bool Model::fetch(Member from, Member to) {
   if (!queued(from)) return false;
   ++states_[from].gossiped;
@@ -389,7 +391,8 @@ void Model::leave(Member member) {
   returns_.push_back({.at = calendar_.now() + length, .member = member});
 }
 
-// Applies churn. A returning member has no state, and has the event if its push/pull peer does.
+// Restarts the members that are due and stops others. A restarted member loses its state. It has
+// the event if the random peer of its join push/pull has it.
 void Model::apply_churn() {
   while (!returns_.empty() && returns_.front().at <= calendar_.now()) {
     const Member member = returns_.front().member;
@@ -490,7 +493,7 @@ Outcome simulate(const Experiment& experiment, std::uint64_t seed) {
 std::uint64_t memory_needed(const Experiment& experiment) {
   const std::uint64_t fanout = completed(experiment.rule, experiment.members).fanout;
   const std::uint64_t member = sizeof(State) + 1 + 3 * sizeof(std::uint32_t);
-  // Messages to members that have the event are dropped, so about a quarter is in flight.
+  // Messages to members that have the event are skipped, so about a quarter are in flight at once.
   return experiment.members * (member + sizeof(Message) * (fanout + 4) / 4) + (8u << 20);
 }
 

@@ -50,7 +50,8 @@ struct State {
   Member announcer = 0;       // the peer that last announced the event
 };
 
-// Returns true for messages that recur forever or have no effect by themselves.
+// Returns true for messages that do not keep a run going: they recur forever or have no effect by
+// themselves.
 constexpr bool is_idle(const Message& message) {
   const bool empty_ping = message.kind == Kind::ping && !message.piggybacked;
   return empty_ping || message.kind == Kind::probe || message.kind == Kind::sweep;

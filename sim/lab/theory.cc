@@ -6,8 +6,8 @@
 namespace starling::sim::lab {
 namespace {
 
-// Permutations stop once this many have reached the observed distance, so smaller p-values get more
-// permutations (Besag and Clifford 1991).
+// The permutation test stops once this many permutations have given at least the observed distance.
+// Smaller p-values therefore get more permutations (Besag and Clifford 1991).
 constexpr std::uint32_t extreme_count_max = 20;
 constexpr std::uint32_t permutations_max = 50'000;
 

@@ -10,12 +10,13 @@
 
 namespace starling::sim::lab {
 
-// Returns the share of members missed when members send `messages` on average: e^(-m(1-p)) for any
-// rule (Demers et al. 1987).
+// Returns the share of members that never receive the event if each member sends m = `messages` on
+// average, with loss probability p: e^(-m(1-p)). This holds for any rule (Demers et al. 1987).
 double missed_share(double messages, double loss);
 
-// Returns the share of members missed when each receiver forwards once to `fanout` peers, without a
-// hop limit: the solution below 1 of s = e^(-F(1-p)(1-s)).
+// Returns the share s of members that never receive the event if each receiver forwards it once to
+// F = `fanout` peers, with loss probability p and no hop limit: the solution below 1 of s =
+// e^(-F(1-p)(1-s)).
 double residue(double fanout, double loss);
 
 // Returns the round in which the last member is reached, with a fan-out of 3 (Pittel 1987).

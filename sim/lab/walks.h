@@ -1,9 +1,10 @@
-// A stateless permutation of the other members for each member.
+// Walks: gives each member a pseudorandom order in which to visit its peers, without per-member
+// state.
 //
-// A member that gossips a message several times prefers peers to which it has not yet sent it
-// (core/swim/recent_targets.h). Ten million such lists would not fit into memory. An arithmetic
-// progression also visits every peer once, if its stride is coprime to the number of peers. Value
-// type; any thread may use it.
+// An engine that gossips a message several times keeps a list of recent targets and prefers other
+// peers (core/swim/recent_targets.h). Ten million such lists would not fit into memory, so the
+// model uses an arithmetic progression instead. It visits every peer once, because its stride is
+// coprime to the number of peers. Value type; any thread may use it.
 #pragma once
 
 #include <array>

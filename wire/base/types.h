@@ -33,7 +33,7 @@ inline bool equal(Bytes a, Bytes b) {
 enum class Incarnation : std::uint32_t {};
 // Serf's logical clocks (one each for members, events and queries).
 enum class LamportTime : std::uint64_t {};
-// Pairs a ping with its ack. The top 8 bits carry the shard that sent it.
+// Pairs a ping with its ack. The top 8 bits identify the shard that sent the ping.
 enum class SequenceNumber : std::uint32_t {};
 
 constexpr std::uint32_t to_number(Incarnation value) {
@@ -101,8 +101,8 @@ class IpAddress {
   Bytes bytes() const { return Bytes(octets_).first(size_); }
   bool empty() const { return size_ == 0; }
   friend bool operator==(const IpAddress& one, const IpAddress& other) {
-    // Unused octets are zero. Compare by words, because the compiler would call memcmp on a branch
-    // that it considers cold.
+    // Unused octets are zero, so all 16 can be compared. Compare by words, because in code that the
+    // compiler considers cold it would call memcmp instead of inlining it.
     using Words = std::array<std::uint64_t, 2>;
     const auto a = std::bit_cast<Words>(one.octets_), b = std::bit_cast<Words>(other.octets_);
     return ((a[0] ^ b[0]) | (a[1] ^ b[1])) == 0 && one.size_ == other.size_;
