@@ -42,7 +42,7 @@ constexpr Duration stall_threshold = milliseconds(20);
 
 // One connection covers all members at an address.
 bool needs_liveness(const ShardState& shard, const HeartbeatTarget& row) {
-  return row.used && row.is_starling_peer && row.time && !row.time.dry_run &&
+  return row.used && row.represents_address && row.time && !row.time.dry_run &&
          shard.members.occupied(row.slot) && shard.members.hash(row.slot) == row.hash &&
          is_exposed(shard.members.state(row.slot)) &&
          speaks_extensions(shard.members.versions(row.slot));

@@ -17,7 +17,7 @@ namespace {
 constexpr Duration urgent_round_interval = std::chrono::milliseconds(20);
 
 bool should_notify(const ShardState& shard, const HeartbeatTarget& successor) {
-  return successor.used && successor.is_starling_peer && shard.members.occupied(successor.slot) &&
+  return successor.used && successor.represents_address && shard.members.occupied(successor.slot) &&
          shard.members.hash(successor.slot) == successor.hash &&
          is_exposed(shard.members.state(successor.slot));
 }

@@ -31,7 +31,7 @@ struct HeartbeatTarget {
   bool counted = false;  // included in the per-address counts
   // This member is the representative of its address: an update sent to it reaches all members at
   // that address.
-  bool is_starling_peer = false;
+  bool represents_address = false;
   bool quorum_running = false;  // a quorum probe is running
   bool weighed = false;         // that quorum probe counts acks, so one ack does not end it
   bool far = false;             // the round-trip time is too long for the detection time
@@ -60,7 +60,7 @@ struct HeartbeatTarget {
   Instant missed_at{};      // start of the last quorum probe for a member that has not acked yet
 
   static constexpr std::uint8_t crowd = 8;
-  bool lone() const { return is_starling_peer && beside < crowd; }
+  bool lone() const { return represents_address && beside < crowd; }
 };
 
 class HeartbeatTable {
@@ -127,7 +127,7 @@ class HeartbeatTable {
     std::ranges::fill(representative_bits_, 0u);
     living_ = lone_ = addresses_ = 0;
     for (HeartbeatTarget& row : rows_.first(end_)) {
-      row.counted = row.is_starling_peer = false;
+      row.counted = row.represents_address = false;
       if (row.used && is_live(row)) count_at_address(row, is_live, endpoint_of);
     }
   }
@@ -151,9 +151,9 @@ class HeartbeatTable {
     while (!is_free() && !(endpoint_of(rows_[representatives_[probe] - 1].slot) == at))
       probe = (probe + 1) & mask;
     row.counted = true;
-    row.is_starling_peer = is_free();
+    row.represents_address = is_free();
     ++living_;
-    if (row.is_starling_peer) {
+    if (row.represents_address) {
       representatives_[probe] = index + 1;
       representative_bits_[index / 64] |= std::uint64_t{1} << index % 64;
       row.beside = 0;

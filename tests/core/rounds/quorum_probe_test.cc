@@ -80,8 +80,9 @@ class QuorumCluster {
         ++deads_sent[std::string(decode_dead(body_of(message), scratch)->node)];
       }
       if (!reachable(peer)) continue;
-      const bool ping = message.front() == std::byte{static_cast<std::uint8_t>(MessageType::ping)};
-      if (ping && !(path_to_p0_broken && peer == 0)) {
+      const bool is_ping =
+          message.front() == std::byte{static_cast<std::uint8_t>(MessageType::ping)};
+      if (is_ping && !(path_to_p0_broken && peer == 0)) {
         deliver(Ack{.sequence = decode_ping(body_of(message), scratch)->sequence, .payload = {}});
       }
       if (message.front() == std::byte{static_cast<std::uint8_t>(MessageType::indirect_ping)}) {

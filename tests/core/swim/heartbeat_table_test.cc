@@ -78,7 +78,7 @@ TEST_F(AddressRepresentatives, NewMemberReplacesDeadRepresentative) {
   gone = Slot{0};
   HeartbeatTarget& replacement = follow(1, 7);
   count(replacement);
-  EXPECT_TRUE(replacement.is_starling_peer);
+  EXPECT_TRUE(replacement.represents_address);
 }
 
 TEST_F(AddressRepresentatives, NewNameInRepresentativesRowRepresentsAddress) {
@@ -86,7 +86,7 @@ TEST_F(AddressRepresentatives, NewNameInRepresentativesRowRepresentsAddress) {
   choose();
   HeartbeatTarget& replacement = follow(0, 1, 1);
   count(replacement);
-  EXPECT_TRUE(replacement.is_starling_peer);
+  EXPECT_TRUE(replacement.represents_address);
 }
 
 }  // namespace
