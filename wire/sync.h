@@ -228,7 +228,7 @@ void put_coded_symbol(const SyncCodedSymbol& coded, Writer& out);
 inline constexpr std::size_t sync_finished_bytes = 1 + 1 + 4 + 4 + 1 + 8 + 4;
 // Offset of the flags in a want or records message, for setting `last` after encoding.
 inline constexpr std::size_t sync_flags_offset = 10;
-// Offset of the last page in a records message that has a range.
+// Offset of the `last_page` field in a records message that has a range.
 inline constexpr std::size_t sync_last_page_offset = sync_flags_offset + 1 + 6;
 
 }  // namespace starling

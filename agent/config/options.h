@@ -545,17 +545,17 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"kv_keys_max",
      &Config::kv_keys_max,
      {"", "",
-      "Number of keys in the KV store, 1 to 65536, beyond which\n"
-      "this agent refuses to add keys. Default: 4096."},
+      "This agent refuses new keys once the KV store holds this\n"
+      "many, 1 to 65536. Default: 4096."},
      {.min = 1, .max = 65'536}},
     // Remote writes can grow the store to twice this size, and a full listing must still fit into
     // one RPC response.
     {"kv_bytes_max",
      &Config::kv_bytes_max,
      {"", "",
-      "Size of the KV store in bytes (keys, values and writer\n"
-      "names), 4 KiB to 4 MiB, beyond which this agent refuses to\n"
-      "add data. Default: 1 MiB."},
+      "This agent refuses new data once the KV store holds this\n"
+      "many bytes of keys, values and writer names, 4 KiB to\n"
+      "4 MiB. Default: 1 MiB."},
      {.min = 4 << 10, .max = 4 << 20}},
     {"order_verified",
      &Config::order_verified,

@@ -295,7 +295,7 @@ FlagSet LabFlags::flags() {
              [this](std::string_view text) {
                return read_time(text, std::chrono::hours(1), options_.within);
              });
-  set.custom({"runs", "20", "Number of runs per combination."},
+  set.custom({"runs", "20", "Runs per combination. Default: 20, or 100 with -check."},
              whole_number(options_.runs, 1, runs_max));
   set.custom({"seed", "1", "Random seed. The same seed gives the same results."},
              whole_number(options_.seed, 0, std::uint64_t{1} << 53));

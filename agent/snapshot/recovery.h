@@ -28,7 +28,7 @@ inline constexpr std::size_t snapshot_topics_max = 4'096;
 
 // The last id of each topic, for at most snapshot_topics_max topics.
 using TopicPositions = std::map<std::string, std::uint64_t>;
-// Records a topic's position. If the map is full, evicts the least recently active topic and
+// Records a topic's position. If the map is full, evicts the topic with the smallest last id and
 // returns its name.
 std::optional<std::string> record_topic_position(TopicPositions& positions,
                                                  const std::string& topic, std::uint64_t id);

@@ -89,10 +89,10 @@ bool receives_no_datagrams(const ShardState& shard) {
   return asked;
 }
 
-// Whether to leave a suspicion of the node's first hosted member unrefuted; see
-// rounds/flap_damping.h. A suspect message with this node's own name as its sender was created
-// while merging a push/pull. TCP can still reach a member that receives no datagrams, and refuting
-// would make that member flap.
+// Whether the node's own member delays refuting a suspicion, because refuting would make it flap.
+// It does so during flap damping (rounds/flap_damping.h). It also does so if it has an enforced
+// detection time, receives no datagrams, and learned of the suspicion over TCP by push/pull. The
+// merge of a push/pull creates suspect messages with this node's own name as the sender.
 bool withholds_refutation(ShardState& shard, Slot self, const Suspect& suspect) {
   if (to_number(shard.hosted.of(self)->id) != 0) return false;
   return shard.flap_damping.deferred ||

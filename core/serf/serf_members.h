@@ -66,8 +66,8 @@ class SerfMembers {
   Outcome leave_intent(Slot slot, LamportTime time, LeaveOptions options);
   Outcome join_intent(Slot slot, LamportTime time);
 
-  // Call when the timer of erase_after_delay fires. If true, the shard reports member-reap and
-  // calls erase(). Returns false if the member has rejoined.
+  // Whether the member is still marked for pruning; a rejoin clears the mark. Call when the timer
+  // of erase_after_delay fires. If true, the shard reports member-reap and calls erase().
   bool prune_due(Slot slot) const;
 
   // Sets the member's status to none and removes it from the lists.

@@ -85,8 +85,8 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
 
     const Instant now = MonotonicClock::now();  // the loop's only clock read per iteration
     ToShard sink(shard, now);
-    // The shard may have to forward stream input to other shards, so that input is not delivered
-    // while their queues are full.
+    // Hold back stream input while the queues to other shards are full, because the shard may have
+    // to forward it.
     const std::size_t delivered = shard.accepts_stream_events() ? streams.deliver(sink) : 0;
     const PollResult result = shard.poll(now, std::span(rx).first(held), std::span(tx).first(lent));
     const std::span<const StreamOp> ops = shard.take_stream_ops();

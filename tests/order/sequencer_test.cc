@@ -151,7 +151,7 @@ TEST_F(Sequencers, SurviveTemporarilyWrongClock) {
   EXPECT_EQ(sequence_at(1s, "b", to_number(after_start(1s))), last + 1);
 }
 
-TEST_F(Sequencers, GossipEventsThatPublisherDidNot) {
+TEST_F(Sequencers, BroadcastsEventItselfIfPublisherDoesNot) {
   begin_serving();
   submit(submission("web", "a", {5}));
   finish(Result::durable);
