@@ -14,6 +14,14 @@ constexpr std::array<std::string_view, fault_kinds> fault_names = {
     "leave", "set_meta",    "user_event",    "force_leave",     "query",           "move",
     "host",  "rotate_keys", "name_conflict", "invalid_message", "slow_application"};
 
+// Returns the label that seeds the random stream of a kind. Changing it changes every seed's plan.
+constexpr std::string_view seed_label(FaultKind kind) {
+  if (kind == FaultKind::name_conflict) return "claim";
+  if (kind == FaultKind::invalid_message) return "odd_message";
+  if (kind == FaultKind::slow_application) return "slow_owner";
+  return fault_names[static_cast<std::size_t>(kind)];
+}
+
 constexpr bool ends(FaultKind kind) {
   switch (kind) {
     case FaultKind::set_meta:
@@ -153,7 +161,7 @@ FaultPlan sample_plan(Random random, std::size_t nodes, Duration length, FaultMa
   FaultPlan plan;
   for (std::size_t i = 0; i < fault_kinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
-    Random own = random.fork(to_text(kind));
+    Random own = random.fork(seed_label(kind));
     const bool on = own.chance(0.55) || every_kind;
     const std::uint64_t episodes = own.between(1, episodes_max(kind));
     for (std::uint64_t episode = 0; episode < episodes; ++episode) {

@@ -9,12 +9,10 @@
 #include <vector>
 
 #include "core/api/options.h"
+#include "sim/frozen_labels.h"
 #include "wire/envelope.h"
 
 namespace starling::sim {
-
-// A name that no node has. A node that lists it has accepted a forged message.
-inline constexpr std::string_view forged_name = "impostor";
 
 class Forger {
  public:

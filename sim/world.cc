@@ -4,6 +4,7 @@
 
 #include "core/base/rng.h"
 #include "sim/forger.h"
+#include "sim/frozen_labels.h"
 #include "wire/serf_messages.h"
 
 namespace starling::sim {
@@ -96,7 +97,7 @@ EngineOptions World::engine_options(NodeId node) const {
 }
 
 bool is_serf_peer(const WorldOptions& options, NodeId node) {
-  return Random(options.seed).fork("serf_peer", index_of(node)).chance(options.serf_share);
+  return Random(options.seed).fork(serf_peer_label, index_of(node)).chance(options.serf_share);
 }
 
 bool is_streamless(const WorldOptions& options, NodeId node) {

@@ -48,6 +48,7 @@ EXEMPT = {
     "tests/agent/base/deprecated_names_test.cc": "tests the old flags and keys",
     "scripts/checks/wording.py": "lists the words",
     "tests/lint/wording_test.py": "tests this check",
+    "sim/frozen_labels.h": "renaming these strings would change the outcome of every seed",
     "tests/fuzz/corpus/": "fuzzer input",
     "tests/vectors/": "recorded from Serf",
 }

@@ -7,6 +7,7 @@
 
 #include "order/holdback_queue.h"
 #include "order/stamper.h"
+#include "sim/frozen_labels.h"
 #include "sim/probe.h"
 
 namespace starling::sim {
@@ -95,7 +96,7 @@ TEST_P(OrderedEvents, DeliveredInOrderDespiteLossAndPartition) {
   // Serf peers neither publish nor order these events. A push/pull with a Serf peer transfers
   // events without their stamps.
   const auto runs_serf = [&](std::size_t node) {
-    return Random(cluster.seed).fork("serf_peer", node).chance(cluster.serf_share);
+    return Random(cluster.seed).fork(serf_peer_label, node).chance(cluster.serf_share);
   };
   std::size_t unstamped = 0;
   world.set_event_hook([&](Instant now, NodeId node, const Event& event) {
