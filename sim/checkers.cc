@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "core/swim/quorum_rules.h"
+#include "core/api/detection.h"
 #include "sim/bounds.h"
 
 namespace starling::sim {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/swim/quorum_rules.h"
+#include "core/api/detection.h"
 
 namespace starling::sim {
 

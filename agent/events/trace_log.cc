@@ -131,7 +131,9 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
               fmt::format("memberlist: Dry run: would mark {} as failed, no heartbeat ack for {}",
                           trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
-    case TraceKind::rtt_too_long:
+    case TraceKind::path_recovered:
+      return {debug, "memberlist: Path recovered"};
+    case TraceKind::path_degraded:
       return {warn,
               fmt::format(
                   "memberlist: Detection time of {} too short for RTT {}; falling back to SWIM",

@@ -73,6 +73,7 @@ struct Stats {
   std::uint32_t incarnation = 0;         // of the first hosted member
   std::uint32_t incarnation_max = 0;     // highest among all hosted members
   std::uint32_t suspicions = 0;          // members that are currently suspect
+  std::uint32_t paths_degraded = 0;      // observed members whose PathState is not healthy
   std::uint32_t streams = 0;             // stream sessions in use
   bool encrypted = false;                // a keyring is installed
   // The digest of the member table (core/digest): the sum of its row hashes, and its row count.
@@ -112,6 +113,7 @@ inline void Stats::add(const Stats& other) {
   incarnation = std::max(incarnation, other.incarnation);  // nonzero only on the owner shard
   incarnation_max = std::max(incarnation_max, other.incarnation_max);
   suspicions += other.suspicions;
+  paths_degraded += other.paths_degraded;
   streams += other.streams;
   digest_root += other.digest_root;  // the digest is additive
   digest_count += other.digest_count;

@@ -140,8 +140,10 @@ std::string_view to_text(TraceKind kind) {
       return "heartbeat-resumed";
     case TraceKind::dry_run_failure:
       return "dry-run-failure";
-    case TraceKind::rtt_too_long:
-      return "rtt-too-long";
+    case TraceKind::path_degraded:
+      return "path-degraded";
+    case TraceKind::path_recovered:
+      return "path-recovered";
     case TraceKind::process_ended:
       return "process-ended";
   }

@@ -96,8 +96,11 @@ enum class TraceKind : std::uint8_t {
   heartbeat_resumed,   // `name` acks heartbeats again; `number`: the gap in ns
   // like heartbeat_resumed, but without dry-run mode `name` would have been marked failed
   dry_run_failure,
-  rtt_too_long,   // RTT to `name`, `number` ns, is too long for its detection time
-  process_ended,  // `name` failed because its machine refuses connections to it
+  // The path to `name` is degraded (core/api/detection.h). `text`: its PathState; `number`: the
+  // detection time in effect in ns, or 0 if only SWIM applies; `endpoint`: the relay, if indirect
+  path_degraded,
+  process_ended,   // `name` failed because its machine refuses connections to it
+  path_recovered,  // the path to `name` is healthy again, or this node no longer observes `name`
 };
 // Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);

@@ -11,6 +11,7 @@
 #include <optional>
 #include <type_traits>
 
+#include "core/api/detection.h"
 #include "core/serf/intents.h"
 #include "core/serf/leave_stage.h"
 #include "core/serf/status_rules.h"
@@ -47,12 +48,15 @@ struct Explanation {
   // confirmations entries are valid.
   std::array<NameHash, 1 + Suspicions::confirmers_max> accusers{};
 
-  // The member's detection time, and its heartbeat state if this node is one of its observers
-  // (core/swim/heartbeat_table.h).
+  // The member's detection time, and its heartbeat state if this node is one of its observers.
   DetectTime detect;
   bool observed = false;  // this node sends it heartbeats; the fields below are valid
   Instant last_ack{};     // time of the last heartbeat ack
   Duration round_trip{}, longest_heartbeat_gap{};  // smoothed RTT, and the longest heartbeat gap
+  PathState path = PathState::healthy;
+  Duration detect_in_effect{};  // at least detect.within; zero if only SWIM detects a failure now
+  std::uint32_t heartbeat_loss_percent = 0;  // share of the last 32 heartbeats that needed a retry
+  Endpoint relay;  // if the path is indirect, the member that last relayed an ack
   Instant decided_at{};  // when this node concluded that the member had failed; zero if it has not
   // voters asked, and responding, in the quorum probe for that conclusion
   std::uint32_t voters = 0, voters_responded = 0;

@@ -36,6 +36,9 @@ struct SwimOptions {
   unsigned indirect_checks = 3;                             // relays per indirect probe, at most 14
   bool stream_pings = true;               // send a TCP fallback ping along with indirect probes
   unsigned awareness_max_multiplier = 8;  // poor local health stretches probes up to this factor
+  // End each suspicion with a quorum probe (core/detector/quorum_probe.h). If false, the timeout
+  // alone declares a member dead, as in memberlist.
+  bool confirm_suspicions = true;
 
   // A suspicion lasts at least suspicion_mult (1 to 10) * max(1, log10(members)) probe intervals.
   // Without confirmations it lasts suspicion_max_timeout_mult times as long.
@@ -67,7 +70,7 @@ struct SwimOptions {
   // members; the node learns of those by gossip.
   bool streams = true;
 
-  // Detection time applied to members that do not set their own (rounds/heartbeat.h). If unset,
+  // Detection time applied to members that do not set their own (core/detector/heartbeat.h). If unset,
   // only SWIM probes detect their failure.
   DetectTime detect_others;
 
@@ -131,7 +134,7 @@ struct CapacityOptions {
   // Network coordinates cached for the most recently probed peers. Each takes 160 bytes, more than
   // a member's row. 0 selects members_max, up to 16384.
   std::uint32_t coordinates_max = 0;
-  // Maximum members to which one shard sends heartbeats; see rounds/successors.h. If all members
+  // Maximum members to which one shard sends heartbeats; see core/detector/successors.h. If all members
   // are starling peers, a node sends heartbeats to only three.
   std::uint32_t heartbeat_targets_max = 4'096;
   std::uint32_t open_queries_max = 256;          // queries started here that have not expired

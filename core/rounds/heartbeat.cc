@@ -207,7 +207,7 @@ void update_round_trip(ShardState& shard, Instant now, HeartbeatTarget& row, Dur
   // Do not warn on the first sample alone.
   const bool far = !first && !steps_of(row).enough();
   if (far && !row.far) {
-    shard.report.trace(now, TraceKind::rtt_too_long,
+    shard.report.trace(now, TraceKind::path_degraded,
                        {.name = shard.members.name(row.slot),
                         .number = static_cast<std::uint64_t>(row.round_trip.count())},
                        shard.counters);
@@ -409,7 +409,7 @@ void heartbeat_on_result(ShardState& shard, Instant now, Slot slot, QuorumResult
   row->quorum_running = false;
   row->voters = static_cast<std::uint8_t>(tally.voters);
   row->there = static_cast<std::uint8_t>(tally.there);
-  if (result == QuorumResult::gone || result == QuorumResult::lossy)
+  if (result == QuorumResult::gone)
     return declare(shard, now, *row);
   // The direct path is broken, or this node is isolated. The member has other observers, so back
   // off exponentially.

@@ -43,6 +43,10 @@ void suspicion_due(ShardState& shard, Instant now, Slot slot) {
   if (!shard.suspicions.running(slot) || shard.members.state(slot) != MemberState::suspect) return;
   ExpiryProgress& expiry = shard.suspicions.expiry(slot);
   if (expiry.probing) return;
+  if (!shard.options.swim.confirm_suspicions) {
+    if (std::exchange(expiry.waited, true)) return declare(shard, now, slot, QuorumResult::gone);
+    return postpone_suspicion(shard, now, slot);
+  }
   if (!is_keeping_up(shard, now)) return postpone_suspicion(shard, now, slot);
   const bool accused_here = std::ranges::any_of(
       shard.suspicions.accusers(slot), [&](NameHash accuser) { return shard.hosted.has(accuser); });

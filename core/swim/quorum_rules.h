@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/api/detection.h"
 #include "core/base/time.h"
 #include "wire/base/types.h"
 
@@ -24,27 +25,6 @@ struct QuorumTally {
   // voters, acks from the voters themselves, and acks relayed from the target.
   std::uint32_t requests = 0, replies = 0, acks = 0;
 };
-
-enum class QuorumResult : std::uint8_t {
-  alive,
-  gone,
-  inconclusive,  // too few voters responded; this node may be isolated
-  lossy,         // the target acks, but far less often than the voters
-};
-
-constexpr std::string_view to_text(QuorumResult result) {
-  switch (result) {
-    case QuorumResult::alive:
-      return "alive";
-    case QuorumResult::gone:
-      return "gone";
-    case QuorumResult::inconclusive:
-      return "inconclusive";
-    case QuorumResult::lossy:
-      return "lossy";
-  }
-  return "";
-}
 
 // Returns the number of voters that must respond. Requiring 12 of 16 keeps the minority side of a
 // partition from reaching a quorum. With fewer voters, all peers take part, and half of them
@@ -66,7 +46,7 @@ constexpr QuorumResult counted_quorum_verdict(const QuorumTally& seen) {
   if (seen.voters == 0 || seen.there < quorum(seen.voters)) return QuorumResult::inconclusive;
   if (seen.acks == 0) return QuorumResult::gone;
   const bool seldom = 3 * seen.acks * seen.requests < seen.replies * seen.replies;
-  return seldom ? QuorumResult::lossy : QuorumResult::alive;
+  return seldom ? QuorumResult::gone : QuorumResult::alive;
 }
 
 // For flap damping, where a member has voters ping it. Returns true if at least a quarter of the

@@ -217,7 +217,7 @@ TEST(Heartbeat, DistantMemberIsReportedOnceAndDoesNotFail) {
     }
     for (const CapturedEvent& kept : node.take_events()) {
       EXPECT_FALSE(kept.is(MemberEventKind::failed));
-      too_far_traces += kept.is(TraceKind::rtt_too_long);
+      too_far_traces += kept.is(TraceKind::path_degraded);
     }
   }
   EXPECT_EQ(too_far_traces, 1U);
@@ -236,7 +236,7 @@ TEST(Heartbeat, SlowFirstAckIsNotReportedAsDistant) {
       node.receive_message(ack);
     }
     for (const CapturedEvent& kept : node.take_events())
-      EXPECT_FALSE(kept.is(TraceKind::rtt_too_long));
+      EXPECT_FALSE(kept.is(TraceKind::path_degraded));
   }
   EXPECT_FALSE(first);
 }
