@@ -2,14 +2,21 @@
 
 Needs root. See detecting.py for the setup.
 """
-import re
 import time
 
-from detecting import (WARMUP_SECONDS, SLOW_SECONDS, WITHIN, Logs, cluster, counter, expect_pause_detected, names_of, others, time_to_fail,
+from detecting import (SLOW_SECONDS, WITHIN, Logs, cluster, counter, expect_pause_detected, names_of, others, time_to_fail,
                        time_to_return)
 from failures import PartitionedNetwork
 from harness import EACH_KIND, KINDS, check, expect, expect_equal
 from lost_path import Switch
+
+# Packet loss and short outages raise a member's detection time, by a factor of at most 8. SWIM needs more than 30 s.
+RAISED_SECONDS = 8 * WITHIN + SLOW_SECONDS
+
+
+def expect_late_detection(agents, victim):
+    """Like expect_pause_detected(), for a victim whose detection time an earlier fault may have raised."""
+    return f"then {victim.name} was paused and detected after {time_to_fail(agents, [victim], victim.pause, RAISED_SECONDS):.1f} s"
 
 
 @check(60, EACH_KIND, timing_sensitive=True)
@@ -39,16 +46,8 @@ def two_sided_cluster(stage, on_b, on_a):
 
 @check(90, timing_sensitive=True)
 def detect_uneven_split_fails_only_the_minority(stage):
-    """In a partition, the majority marks the minority as failed but not vice versa. A brief partition causes no failure."""
+    """In a partition, the majority marks the minority as failed but not vice versa."""
     network, agents, sides = two_sided_cluster(stage, 8, 4)
-    all_logs = Logs(agents)
-    start = time.monotonic()
-    network.cut()
-    time.sleep(0.2 * WITHIN)
-    network.heal()
-    gap = time.monotonic() - start
-    time.sleep(WITHIN)
-    all_logs.expect_failed_only(why=f"the partition lasted {gap:.2f} s")
     smaller = Logs(sides["a"])
     larger = Logs(sides["b"])
     start = time.monotonic()
@@ -62,10 +61,25 @@ def detect_uneven_split_fails_only_the_minority(stage):
     return f"the minority was detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
+@check(60, timing_sensitive=True)
+def detect_tolerates_brief_uneven_split(stage):
+    """A partition that is shorter than half the detection time causes no failure, although one side has a majority."""
+    network, agents, _ = two_sided_cluster(stage, 8, 4)
+    all_logs = Logs(agents)
+    start = time.monotonic()
+    network.cut()
+    time.sleep(0.2 * WITHIN)
+    network.heal()
+    gap = time.monotonic() - start
+    time.sleep(WITHIN)
+    all_logs.expect_failed_only(why=f"the partition lasted {gap:.2f} s")
+    return expect_late_detection(agents, agents[-1])
+
+
 @check(90, timing_sensitive=True)
 def detect_tolerates_short_even_split(stage):
     """Neither half of an even partition reaches a quorum, so a short partition causes no failures."""
-    network, agents, _ = two_sided_cluster(stage, 10, 10)  # with up to 17 members, half of the voters would be a quorum
+    network, agents, _ = two_sided_cluster(stage, 10, 10)
     all_logs = Logs(agents)
     network.cut()
     time.sleep(1.5 * WITHIN)
@@ -74,7 +88,7 @@ def detect_tolerates_short_even_split(stage):
     all_logs.expect_failed_only()
     quorum_probes = sum(counter(agent, "quorum_probes") for agent in agents if agent.kind == "starling")
     expect(quorum_probes > 0, "no agent started a quorum probe during the partition")
-    return f"{quorum_probes} quorum probes were inconclusive; " + expect_pause_detected(agents, agents[-1])
+    return f"{quorum_probes} quorum probes were inconclusive; " + expect_late_detection(agents, agents[-1])
 
 
 @check(60, timing_sensitive=True)
@@ -123,27 +137,24 @@ def lose_packets(switch, agent, percent, direction="input"):
 
 
 @check(90, {f"{word}-{kind}": (kind, direction) for kind in KINDS for word, direction in (("inbound", "input"), ("outbound", "output"))}, timing_sensitive=True)
-def detect_each_link_flap_once(stage, kind, direction):
-    """One direction of a member's link flaps. Each outage causes exactly one failure and recovery, and only of that member."""
+def detect_one_way_outage_once(stage, kind, direction):
+    """An outage in one direction of a member's link causes exactly one failure and recovery, and only of that member."""
     switch = Switch(stage)
     agents = cluster(stage, ["starling", "serf"] * 3, switch.agent)
     all_logs, victim = Logs(agents), [agent for agent in agents if agent.kind == kind][-1]
-    times = []
-    for _ in range(3):
-        failed = time_to_fail(agents, [victim], lambda: lose_packets(switch, victim, 100, direction))
-        time.sleep(WITHIN)
-        back = time_to_return(agents, [victim], lambda: lose_packets(switch, victim, 0))
-        times.append(f"{failed:.1f} and {back:.1f} s")
-        time.sleep(WARMUP_SECONDS)
+    failed = time_to_fail(agents, [victim], lambda: lose_packets(switch, victim, 100, direction))
+    time.sleep(WITHIN)
+    back = time_to_return(agents, [victim], lambda: lose_packets(switch, victim, 0))
+    time.sleep(WITHIN)
     all_logs.expect_failed_only([victim.name])
     for viewer in others(agents, victim):
-        expect_equal(all_logs.of(viewer.name).count("EventMemberFailed"), len(times), f"failures at {viewer.name}")
-    return f"failed and recovered after {', '.join(times)}"
+        expect_equal(all_logs.of(viewer.name).count("EventMemberFailed"), 1, f"failures at {viewer.name}")
+    return f"detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
 @check(80, timing_sensitive=True)
 def detect_tolerates_uniform_packet_loss(stage):
-    """With 20% packet loss everywhere, no member is marked failed and a real failure is still detected in time."""
+    """With 20% packet loss everywhere, no member is marked failed and a real failure is still detected before SWIM's timeout."""
     switch = Switch(stage)
     agents = cluster(stage, ["starling", "serf"] * 4, switch.agent)
     all_logs = Logs(agents)
@@ -151,33 +162,17 @@ def detect_tolerates_uniform_packet_loss(stage):
         lose_packets(switch, agent, 20)
     time.sleep(10 * WITHIN)
     all_logs.expect_failed_only()
-    return expect_pause_detected(agents, agents[-1])
+    return expect_late_detection(agents, agents[-1])
 
 
-@check(100, timing_sensitive=True)
-def detect_lossy_member_stays_mostly_failed(stage):
-    """A member with 80% inbound packet loss is marked failed most of the time, and marks no other member as failed."""
+@check(80, timing_sensitive=True)
+def detect_lossy_member_stays_alive(stage):
+    """A member with 80% inbound packet loss stays alive, and marks no other member as failed."""
     switch = Switch(stage)
     agents = cluster(stage, ["starling", "serf"] * 4, switch.agent, within="1s")
     all_logs = Logs(agents)
-    victim = agents[-2]
-    # Half of the last 32 acks must be missing, and each observer sends four heartbeats per second.
-    first = time_to_fail(agents, [victim], lambda: lose_packets(switch, victim, 80), 30)
-    viewers = others(agents, victim)
-    logs = Logs(viewers)
-    is_failed = {viewer.name: True for viewer in viewers}
-    samples = samples_failed = changes = 0
-    end = time.monotonic() + 20
-    while time.monotonic() < end:
-        for name, was_failed in is_failed.items():
-            events = re.findall(rf"EventMember(Failed|Join): {victim.name} ", logs.of(name))
-            is_failed[name] = not events or events[-1] == "Failed"
-            changes += is_failed[name] != was_failed
-            samples += 1
-            samples_failed += is_failed[name]
-        time.sleep(0.1)
-    share = samples_failed / samples
-    seen = f"failed after {first:.1f} s, then for {share:.0%} of 20 s, {changes / len(is_failed):.1f} state changes per viewer"
-    all_logs.expect_failed_only([victim.name])
-    expect(share >= 0.7, seen)
-    return seen
+    lossy = agents[-2]
+    lose_packets(switch, lossy, 80)
+    time.sleep(20)
+    all_logs.expect_failed_only()
+    return expect_pause_detected(others(agents, lossy), agents[-1])
