@@ -1,5 +1,6 @@
 #include "sim/command_line.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "core/node/node_view.h"
@@ -42,9 +43,8 @@ std::string_view usage() {
          "starling_sim --stalls        Run Lifeguard's overload experiment on 80 clusters of\n"
          "                             128 nodes. Exits with 1 if a healthy member marks\n"
          "                             another healthy member as failed.\n"
-         "starling_sim --weak-links    Measure how 2 of 128 members with heavy packet loss\n"
-         "                             are reported. Always uses one shard. The exit status\n"
-         "                             is as for --stalls.\n"
+         "starling_sim --matrix        Measure the failure detector on degraded networks.\n"
+         "                             Exits with 1 if it misses a goal.\n"
          "\n"
          "  --first SEED     First seed of a campaign or measurement (default 1).\n"
          "  --without A,B    Disable kinds of fault: loss duplicate reorder corrupt one_way\n"
@@ -63,16 +63,38 @@ std::string_view usage() {
          "  --loss PERCENT   Datagram loss in --detect.\n"
          "  --dark           In --detect, power off machines instead of killing processes.\n"
          "  --profile P      Timing profile for measurements: lan (default), wan or local.\n"
-         "  --json FILE      Output file for a measurement (default: standard output).\n";
+         "  --json FILE      Output file for a measurement (default: standard output).\n"
+         "\n"
+         "Options of --matrix (a LIST is separated by commas):\n"
+         "  --scenarios LIST     Prefixes of scenario names (default: all scenarios).\n"
+         "  --sizes LIST         Nodes, 2 to 1024 (default 3,9,18).\n"
+         "  --shards LIST        Shards per node (default 1).\n"
+         "  --modes LIST         detect: every member has a detection time; off: no member\n"
+         "                       has one; swim: plain SWIM (default: all three).\n"
+         "  --seeds N            Seeds per combination (default 3), from --first (default 1).\n"
+         "  --within TIME        Detection time of the mode detect (default 1s).\n"
+         "  --serf-peers PERCENT Share of nodes that act as Serf peers (default 0).\n"
+         "  --member-hours H     Length of each loss and burst scenario (default 1).\n"
+         "  --json FILE          Write all runs to FILE.\n"
+         "  --summary            Print a Markdown table by size range and mode.\n"
+         "  --quiet              Do not print a line for each run.\n";
 }
 
 std::expected<CommandLine, std::string> read_command_line(
     std::span<const std::string_view> arguments) {
   using Task = CommandLine::Task;
   CommandLine line;
+  const auto has = [&](std::string_view flag) { return std::ranges::count(arguments, flag) > 0; };
+  if (has("--help") || has("-h")) return line;
+  if (has("--matrix")) {
+    std::expected<matrix::Options, std::string> options = matrix::read_options(arguments);
+    if (!options) return std::unexpected(options.error());
+    line.task = Task::matrix;
+    line.matrix = std::move(*options);
+    return line;
+  }
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const std::string_view argument = arguments[i];
-    if (argument == "--help" || argument == "-h") return CommandLine{};
     if (argument == "--quiet") {
       line.quiet = true;
       continue;
@@ -95,10 +117,6 @@ std::expected<CommandLine, std::string> read_command_line(
     }
     if (argument == "--stalls") {
       line.task = Task::stalls;
-      continue;
-    }
-    if (argument == "--weak-links") {
-      line.task = Task::weak_links;
       continue;
     }
     if (!argument.starts_with("-")) {
@@ -126,10 +144,10 @@ std::expected<CommandLine, std::string> read_command_line(
       line.task = Task::reduce;
       line.seed = *number;
     } else if (argument == "--first") {
-      line.first_seed = line.probe.first_seed = line.stalls.seed = line.weak_links.seed = *number;
+      line.first_seed = line.probe.first_seed = line.stalls.seed = *number;
     } else if (argument == "--nodes") {
       if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes must be 2 to 4096");
-      line.run.nodes = line.probe.nodes = line.stalls.nodes = line.weak_links.nodes = *number;
+      line.run.nodes = line.probe.nodes = line.stalls.nodes = *number;
     } else if (argument == "--shards") {
       if (*number < 1 || *number > shards_max) return std::unexpected("--shards must be 1 to 32");
       line.run.shards = line.probe.shards = line.stalls.shards =
@@ -151,7 +169,7 @@ std::expected<CommandLine, std::string> read_command_line(
     } else if (argument == "--within") {
       const std::optional<DetectTime> within = detect_time_from(value);
       if (!within) return std::unexpected("invalid detection time: " + std::string(value));
-      line.probe.within = line.stalls.within = line.weak_links.within = *within;
+      line.probe.within = line.stalls.within = *within;
     } else if (argument == "--loss") {
       if (*number > 99) return std::unexpected("--loss must be 0 to 99");
       line.probe.loss = static_cast<double>(*number) / 100;

@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "sim/campaign.h"
+#include "sim/matrix/options.h"
 #include "sim/probe.h"
 #include "sim/stalls.h"
-#include "sim/weak_links.h"
 
 namespace starling::sim {
 
@@ -22,7 +22,7 @@ struct CommandLine {
     detect,
     disseminate,
     stalls,
-    weak_links,
+    matrix,
     help
   };
   Task task = Task::help;
@@ -34,7 +34,7 @@ struct CommandLine {
   RunOptions run;
   ProbeOptions probe;
   StallOptions stalls;
-  WeakLinkOptions weak_links;
+  matrix::Options matrix;
   std::string json;  // output file for measurements; empty: standard output
 };
 

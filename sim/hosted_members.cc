@@ -65,10 +65,10 @@ void SimHostedMembers::try_host(std::size_t number) {
       world_.leaving(hosted_member.home))
     return;
   const NodeId id = member(number);
-  const std::string name = name_of(id), meta = "\xff\x81\xa4role\xa5guest";
+  const std::string name = name_of(id), meta = hosted_meta(world_.options());
   const Endpoint endpoint = world_.links().endpoint(hosted_member.home);
   // The engine reports the member before it completes the command.
-  world_.checkers().on_hosted(id, hosted_member.home, endpoint, meta);
+  if (world_.options().checked) world_.checkers().on_hosted(id, hosted_member.home, endpoint, meta);
   const commands::Host host{.advertise = endpoint, .name = name, .meta = as_bytes(meta)};
   if (!world_.command(hosted_member.home, host)) return retry_later(number);
   hosted_member.request_id = world_.last_request_id();

@@ -10,7 +10,12 @@ void Links::split(std::uint32_t number, std::vector<std::uint8_t> group_of_node)
   partitions_.push_back({number, std::move(group_of_node)});
 }
 
+void Links::add_rule(std::uint32_t number, LinkRule rule) {
+  rules_.emplace_back(number, std::move(rule));
+}
+
 void Links::heal(std::uint32_t number) {
+  std::erase_if(rules_, [&](const auto& each) { return each.first == number; });
   std::erase_if(partitions_, [&](const Partition& each) { return each.number == number; });
 }
 
@@ -21,6 +26,7 @@ void Links::open_again(NodeId from, NodeId to) {
 
 void Links::heal_all() {
   partitions_.clear();
+  rules_.clear();
   std::fill(blocked_.begin(), blocked_.end(), std::uint16_t{0});
 }
 
@@ -28,6 +34,14 @@ bool Links::partitioned(NodeId a, NodeId b) const {
   return std::any_of(partitions_.begin(), partitions_.end(), [&](const Partition& each) {
     return each.group_of_node[index_of(a)] != each.group_of_node[index_of(b)];
   });
+}
+
+LinkAction Links::action(NodeId from, NodeId to, LinkProtocol protocol) const {
+  for (const auto& [number, rule] : rules_) {
+    const LinkAction action = rule.action ? rule.action(from, to, protocol) : LinkAction::pass;
+    if (action != LinkAction::pass) return action;
+  }
+  return LinkAction::pass;
 }
 
 Duration Links::propagation(NodeId from, NodeId to) const {
@@ -46,9 +60,13 @@ Duration Links::floor(NodeId from, NodeId to) const {
 }
 
 Duration Links::latency(NodeId from, NodeId to, Random& random) const {
-  if (model_.sampler) return model_.sampler(from, to, random);
+  Duration delay{};
+  for (const auto& [number, rule] : rules_) {
+    if (rule.delay) delay += rule.delay(from, to);
+  }
+  if (model_.sampler) return delay + model_.sampler(from, to, random);
   const double unit = random.unit();
-  return floor(from, to) +
+  return delay + floor(from, to) +
          Duration(static_cast<Duration::rep>(unit * unit * unit *
                                              static_cast<double>(model_.jitter_max.count())));
 }

@@ -1,4 +1,4 @@
-// Connectivity and latency between nodes: partitions, one-way blocks and powered-off machines.
+// Connectivity and latency between nodes: partitions, one-way blocks, rules and power loss.
 //
 // The datagram and stream models share one instance, so a partition affects both. Owned by the
 // world; single-threaded.
@@ -29,6 +29,18 @@ struct LatencyModel {
   std::function<Duration(NodeId from, NodeId to, Random& random)> sampler;
 };
 
+enum class LinkProtocol : std::uint8_t { udp, tcp };
+// `reject` drops a datagram, and answers a TCP segment with a reset, like a firewall's REJECT rule.
+enum class LinkAction : std::uint8_t { pass, drop, reject };
+
+// A degradation of some links, for datagrams and TCP segments alike. Either function may be empty.
+struct LinkRule {
+  // Called once per datagram and once per transmission of a segment, so it may be random.
+  std::function<LinkAction(NodeId from, NodeId to, LinkProtocol protocol)> action;
+  // Returns the additional one-way latency.
+  std::function<Duration(NodeId from, NodeId to)> delay;
+};
+
 class Links {
  public:
   // `seed` determines the base latencies, independently of calls to latency().
@@ -53,13 +65,16 @@ class Links {
   // Separates nodes of different groups until heal() is called with the same number. Several
   // partitions may be active; a link is open only if all of them allow it.
   void split(std::uint32_t number, std::vector<std::uint8_t> group_of_node);
+  // Applies `rule` until heal() is called with the same number. Delays add up, and the earliest
+  // rule that does not pass a packet decides its action.
+  void add_rule(std::uint32_t number, LinkRule rule);
   void heal(std::uint32_t number);
   // Drops all traffic in one direction. Calls nest: each needs one open_again().
   void close(NodeId from, NodeId to) { ++blocked_[at(from, to)]; }
   void open_again(NodeId from, NodeId to);
   // Powers the machine off or on. While off, it sends and receives nothing, not even resets.
   void set_powered_off(NodeId node, bool dark) { powered_off_[index_of(node)] = dark; }
-  // Ends all partitions and one-way blocks. Machines that are off stay off.
+  // Ends all partitions, one-way blocks and rules. Machines that are off stay off.
   void heal_all();
 
   bool open(NodeId from, NodeId to) const {
@@ -68,6 +83,8 @@ class Links {
   bool dark(NodeId node) const { return powered_off_[index_of(node)]; }
   bool blocked(NodeId from, NodeId to) const { return blocked_[at(from, to)] != 0; }
   bool partitioned(NodeId a, NodeId b) const;
+  // Returns what the rules do to one datagram or segment. Independent of open().
+  LinkAction action(NodeId from, NodeId to, LinkProtocol protocol) const;
 
   // Returns the minimum latency of a link.
   Duration floor(NodeId from, NodeId to) const;
@@ -90,6 +107,7 @@ class Links {
   std::vector<std::uint16_t> blocked_;
   std::vector<std::uint8_t> moves_;
   std::vector<Partition> partitions_;
+  std::vector<std::pair<std::uint32_t, LinkRule>> rules_;
 };
 
 }  // namespace starling::sim

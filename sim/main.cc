@@ -6,6 +6,9 @@
 
 #include "sim/campaign.h"
 #include "sim/command_line.h"
+#include "sim/matrix/goals.h"
+#include "sim/matrix/output.h"
+#include "sim/matrix/runner.h"
 
 namespace starling::sim {
 namespace {
@@ -111,19 +114,24 @@ int reduce(const CommandLine& line) {
   return 0;
 }
 
-int measure(const CommandLine& line) {
-  const std::string json =
-      line.task == CommandLine::Task::detect
-          ? detections_to_json(line.probe, probe_detection(line.probe))
-          : disseminations_to_json(line.probe, probe_dissemination(line.probe));
-  std::FILE* const file = line.json.empty() ? stdout : std::fopen(line.json.c_str(), "w");
+// Writes to standard output if `path` is empty. Returns the exit status.
+int write_json(const std::string& path, const std::string& json) {
+  std::FILE* const file = path.empty() ? stdout : std::fopen(path.c_str(), "w");
   if (file == nullptr) {
-    std::fprintf(stderr, "starling_sim: cannot write %s\n", line.json.c_str());
+    std::fprintf(stderr, "starling_sim: cannot write %s\n", path.c_str());
     return 1;
   }
   std::fwrite(json.data(), 1, json.size(), file);
   if (file != stdout) std::fclose(file);
   return 0;
+}
+
+int measure(const CommandLine& line) {
+  const std::string json =
+      line.task == CommandLine::Task::detect
+          ? detections_to_json(line.probe, probe_detection(line.probe))
+          : disseminations_to_json(line.probe, probe_dissemination(line.probe));
+  return write_json(line.json, json);
 }
 
 // Runs a separate cluster for each parameter combination.
@@ -147,22 +155,24 @@ int measure_stalls(const CommandLine& line) {
   return sum.at_healthy == 0 ? 0 : 1;
 }
 
-int measure_weak_links(WeakLinkOptions options) {
-  std::uint64_t wrong = 0;
-  const auto row = [&](const char* what, double loss, Duration bad) {
-    options.loss = loss;
-    options.bad = bad;
-    const WeakLinkReports reports = run_weak_links(options);
-    std::printf("%-22s  %13.0f %%  %16.1f  %14llu\n", what, 100 * reports.weak_shown_failed,
-                reports.changes_per_minute,
-                static_cast<unsigned long long>(reports.healthy_failed));
-    wrong += reports.healthy_failed;
-  };
-  current_seed = options.seed;
-  std::printf("loss at two members     shown as failed    changes/minute  healthy failed\n");
-  row("80 % inbound", 0.8, {});
-  row("100 %, 20 s on and off", 1, std::chrono::seconds(20));
-  return wrong == 0 ? 0 : 1;
+int measure_matrix(const matrix::Options& options) {
+  const auto results = matrix::run(options, [&](const matrix::Result& result) {
+    if (!options.quiet) std::puts(matrix::to_line(result).c_str());
+    std::fflush(stdout);
+  });
+  if (!results) {
+    std::fprintf(stderr, "starling_sim: %s\n", results.error().c_str());
+    return 2;
+  }
+  if (options.summary) std::printf("\n%s\n", matrix::to_markdown(*results).c_str());
+  const matrix::GoalReport goals = matrix::check_goals(*results, options.within);
+  for (const std::string& miss : goals.missed) std::printf("goal missed: %s\n", miss.c_str());
+  std::printf("%zu runs, %zu goals checked, %zu missed, %zu skipped for lack of the mode swim\n",
+              results->size(), goals.checked, goals.missed.size(), goals.skipped);
+  if (!options.json.empty() && write_json(options.json, matrix::to_json(options, *results)) != 0) {
+    return 2;
+  }
+  return goals.missed.empty() ? 0 : 1;
 }
 
 int run(std::span<const std::string_view> arguments) {
@@ -185,8 +195,8 @@ int run(std::span<const std::string_view> arguments) {
       return measure(*line);
     case CommandLine::Task::stalls:
       return measure_stalls(*line);
-    case CommandLine::Task::weak_links:
-      return measure_weak_links(line->weak_links);
+    case CommandLine::Task::matrix:
+      return measure_matrix(line->matrix);
     case CommandLine::Task::help:
       break;
   }

@@ -54,6 +54,10 @@ SendResult Network::send(Instant now, NodeId from, const Endpoint& to, Bytes byt
     return SendResult::blocked;
   }
   if (links_.dark(receiver)) return SendResult::blocked;
+  if (links_.action(from, receiver, LinkProtocol::udp) != LinkAction::pass) {
+    report_.add(Count::rule_drops);
+    return SendResult::blocked;
+  }
   if (samples.lost) {
     report_.add(Count::datagrams_lost);
     return SendResult::lost;

@@ -21,11 +21,13 @@ enum class Count : std::uint8_t {
   datagrams_corrupted,
   one_way_drops,
   partition_drops,
+  rule_drops,  // datagrams that a LinkRule dropped or rejected
   streams_opened,
   streams_refused,
   streams_stalled,
   streams_reset,
   streams_slowed,
+  streams_rejected,  // segments that a LinkRule rejected
   partitions,
   crashes,
   power_losses,

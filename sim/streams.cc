@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 namespace starling::sim {
 
@@ -10,6 +11,7 @@ constexpr std::size_t window_bytes = 64 * 1024;
 constexpr std::size_t chunk_bytes_max = 1460;
 constexpr Duration resend_after = std::chrono::milliseconds(200);
 constexpr Duration connect_again_after = std::chrono::seconds(1);
+constexpr Duration keepalive_interval = std::chrono::seconds(60);
 constexpr std::uint8_t attempts_max = 7;  // doubling from 200 ms: about 25 s of silence
 
 constexpr std::uint8_t other(std::uint8_t side) {
@@ -45,7 +47,11 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
     Side& self = connections_.at(number).sides[side];
     switch (op.kind) {
       case StreamOp::Kind::connect:
+        break;
       case StreamOp::Kind::keep:  // the model does not limit how many streams stay open
+        if (!std::exchange(self.kept, true)) {
+          schedule(now + keepalive_interval, number, side, ActionKind::keepalive);
+        }
         break;
       case StreamOp::Kind::write:
         CHECK(!self.writing && !self.finishing);  // one write at a time per stream
@@ -159,10 +165,31 @@ std::optional<StreamDelivery> Streams::pop_due(Instant now) {
 bool Streams::retry(Instant now, Action action) {
   if (action.attempts >= attempts_max) return false;
   report_.add(Count::streams_stalled);
-  const Duration base = action.what == ActionKind::syn ? connect_again_after : resend_after;
+  const bool handshake = action.what == ActionKind::syn || action.what == ActionKind::connected;
+  const Duration base = handshake ? connect_again_after : resend_after;
   schedule(now + base * (1 << action.attempts), action.connection, action.side, action.what,
            action.error_number, static_cast<std::uint8_t>(action.attempts + 1));
   return true;
+}
+
+// Returns true if the segment of `action` crosses its link. Otherwise the sender's kernel
+// retransmits it or fails the stream.
+bool Streams::arrives(Instant now, const Action& action, const Connection& connection) {
+  const Side& receiver = connection.sides[action.side];
+  const Side& sender = connection.sides[other(action.side)];
+  const LinkAction link = links_.open(sender.node, receiver.node)
+                              ? links_.action(sender.node, receiver.node, LinkProtocol::tcp)
+                              : LinkAction::drop;
+  if (link == LinkAction::pass) return true;
+  if (link == LinkAction::drop && retry(now, action)) return false;
+  if (link == LinkAction::reject) report_.add(Count::streams_rejected);
+  const int error_number = link == LinkAction::drop         ? ETIMEDOUT
+                           : action.what == ActionKind::syn ? ECONNREFUSED
+                                                            : ECONNRESET;
+  if (sender.live) {
+    schedule(now, action.connection, other(action.side), ActionKind::broken, error_number);
+  }
+  return false;
 }
 
 std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) {
@@ -177,14 +204,9 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
   }
   const bool from_outside =
       action.what != ActionKind::written && action.what != ActionKind::broken &&
-      action.what != ActionKind::accepted && action.error_number != EHOSTUNREACH;
-  if (from_outside && !links_.open(peer.node, self.node)) {
-    if (retry(now, action)) return std::nullopt;
-    // Retransmissions are exhausted, so the sender's kernel times out.
-    if (peer.live)
-      schedule(now, action.connection, other(action.side), ActionKind::broken, ETIMEDOUT);
-    return std::nullopt;
-  }
+      action.what != ActionKind::accepted && action.what != ActionKind::keepalive &&
+      action.error_number != EHOSTUNREACH;
+  if (from_outside && !arrives(now, action, connection)) return std::nullopt;
   const auto failed = [&](int error_number) -> std::optional<StreamDelivery> {
     if (!self.live) return std::nullopt;
     const StreamDelivery delivery{self.node,
@@ -210,6 +232,8 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
     case ActionKind::connected:
       if (!self.live) return std::nullopt;
       report_.add(Count::streams_opened);
+      self.established = true;
+      release_early_fin(now, action, connection);
       return plain(StreamEvent::Kind::connected);
     case ActionKind::refused:
       report_.add(Count::streams_refused);
@@ -218,6 +242,9 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
     case ActionKind::broken:
       report_.add(Count::streams_reset);
       return failed(action.error_number);
+    case ActionKind::keepalive:
+      on_keepalive(now, action, connection);
+      return std::nullopt;
     case ActionKind::chunk:
       return on_chunk(now, action, connection);
     case ActionKind::written: {
@@ -232,6 +259,8 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
     }
     case ActionKind::fin: {
       if (!self.live) return std::nullopt;
+      self.fin_early = !self.established || !peer.flight.empty();
+      if (self.fin_early) return std::nullopt;
       const StreamDelivery delivery = plain(StreamEvent::Kind::closed);
       send_fin(now, action.connection, action.side);
       release(self);
@@ -253,7 +282,7 @@ void Streams::on_syn(Instant now, const Action& action, Connection& connection) 
     return;
   }
   acceptor.id = StreamId{stream_accepted_bit | (accepted_made_++ & 0x7fff'ffffU)};
-  acceptor.live = true;
+  acceptor.live = acceptor.established = true;
   acceptor.last_arrival = back;
   by_id_[{acceptor.node, acceptor.id}] = {action.connection, 1};
   schedule(now, action.connection, 1, ActionKind::accepted);
@@ -277,15 +306,56 @@ std::optional<StreamDelivery> Streams::on_chunk(Instant now, const Action& actio
     return std::nullopt;
   }
   if (sender.live) pump(now, action.connection, other(action.side));
+  release_early_fin(now, action, connection);
   return StreamDelivery{
       self.node,
       {StreamEvent::Kind::readable, self.id, links_.endpoint(sender.node), delivered_, 0}};
 }
 
+// A keepalive probe is answered with a reset by a REJECT rule, or by a peer that no longer has the
+// connection. The model never times out an idle connection.
+void Streams::on_keepalive(Instant now, const Action& action, const Connection& connection) {
+  const Side& self = connection.sides[action.side];
+  const Side& peer = connection.sides[other(action.side)];
+  if (!self.live) return;
+  schedule(now + keepalive_interval, action.connection, action.side, ActionKind::keepalive);
+  if (!links_.open(self.node, peer.node)) return;
+  const LinkAction link = links_.action(self.node, peer.node, LinkProtocol::tcp);
+  if (link == LinkAction::reject) {
+    schedule(now, action.connection, action.side, ActionKind::broken, ECONNRESET);
+  } else if (link == LinkAction::pass && !peer.live) {
+    schedule(now + latency(peer, self), action.connection, action.side, ActionKind::reset,
+             ECONNRESET);
+  }
+}
+
+// Delivers a FIN again once the segments before it have arrived.
+void Streams::release_early_fin(Instant now, const Action& action, Connection& connection) {
+  if (!connection.sides[other(action.side)].flight.empty()) return;
+  if (std::exchange(connection.sides[action.side].fin_early, false)) {
+    schedule(now, action.connection, action.side, ActionKind::fin);
+  }
+}
+
+// A running process reads at once, so only a paused one has unread data or an unaccepted stream.
+bool Streams::has_unread(std::uint64_t number, std::uint8_t side, NodeId node) const {
+  return std::ranges::any_of(held_[index_of(node)], [&](const Action& held) {
+    return held.connection == number && held.side == side &&
+           (held.what == ActionKind::chunk || held.what == ActionKind::accepted);
+  });
+}
+
+std::optional<NodeId> Streams::kept_peer(NodeId node) const {
+  for (const auto& [number, connection] : connections_) {
+    const Side& dialer = connection.sides[0];
+    if (dialer.node == node && dialer.live && dialer.kept) return connection.sides[1].node;
+  }
+  return std::nullopt;
+}
+
 void Streams::set_running(Instant now, NodeId node, bool running) {
   running_[index_of(node)] = running;
   if (running) return;
-  held_[index_of(node)].clear();
   paused_[index_of(node)] = false;
   std::vector<std::uint64_t> numbers;
   for (auto& [number, connection] : connections_) {
@@ -293,15 +363,19 @@ void Streams::set_running(Instant now, NodeId node, bool running) {
       Side& self = connection.sides[side];
       if (self.node != node || !self.live) continue;
       const Side& peer = connection.sides[other(side)];
-      const Duration travel = latency(self, peer);
-      // A powered-off machine sends no reset. Its peers rely on their own deadlines.
+      // A powered-off machine sends nothing. Its peers rely on their own deadlines.
       if (peer.live && !links_.dark(node)) {
-        schedule(now + travel, number, other(side), ActionKind::reset, ECONNRESET);
+        if (has_unread(number, side, node)) {
+          schedule(now + latency(self, peer), number, other(side), ActionKind::reset, ECONNRESET);
+        } else {
+          send_fin(now, number, side);
+        }
       }
       release(self);
       numbers.push_back(number);
     }
   }
+  held_[index_of(node)].clear();
   for (const std::uint64_t number : numbers) erase_if_over(number);
 }
 

@@ -49,18 +49,21 @@ class Streams {
   // Returns the next event due at or before `now`. Its bytes are valid until the next call.
   std::optional<StreamDelivery> pop_due(Instant now);
 
-  // Sets whether a process listens on `node`. When the process exits, the kernel resets its
-  // streams, unless the machine lost power.
+  // Sets whether a process listens on `node`. When the process exits, the kernel closes its
+  // streams with a FIN, and resets those with unread data. A machine without power sends neither.
   void set_running(Instant now, NodeId node, bool running);
   // Events for a paused process are queued in order.
   void set_paused(Instant now, NodeId node, bool paused);
   // Call when a partition begins. Each stream across it is either reset on both sides or stalls.
   void on_partition(Instant now);
 
+  // Returns the peer of a long-lived stream (StreamOp::Kind::keep) that `node` has dialed, if any.
+  std::optional<NodeId> kept_peer(NodeId node) const;
   std::size_t open_connections() const { return connections_.size(); }
 
  private:
-  // accepted, written and broken come from the local kernel. The others need an open link.
+  // accepted, written, broken and keepalive come from the local kernel. The others need an open
+  // link.
   enum class ActionKind : std::uint8_t {
     syn,
     accepted,
@@ -70,7 +73,8 @@ class Streams {
     written,
     fin,
     reset,
-    broken
+    broken,
+    keepalive
   };
   struct Action {
     Instant at;
@@ -88,7 +92,10 @@ class Streams {
     bool finishing = false;  // finish was requested during a write
     bool fin_sent = false;
     bool writing = false;
-    Bytes rest{};  // unsent bytes of the current write, in the shard's memory
+    bool established = false;  // the handshake has ended on this side
+    bool kept = false;
+    bool fin_early = false;  // the peer's FIN has overtaken a segment that is retransmitted
+    Bytes rest{};            // unsent bytes of the current write, in the shard's memory
     std::deque<std::vector<std::byte>> flight{};  // chunks in flight to the other side
     std::size_t flight_bytes = 0;
     Instant last_arrival{};
@@ -104,10 +111,14 @@ class Streams {
 
   void schedule(Instant at, std::uint64_t connection, std::uint8_t side, ActionKind what,
                 int error_number = 0, std::uint8_t attempts = 0);
+  bool arrives(Instant now, const Action& action, const Connection& connection);
   bool retry(Instant now, Action action);
   std::optional<StreamDelivery> apply(Instant now, const Action& action);
   void on_syn(Instant now, const Action& action, Connection& connection);
   std::optional<StreamDelivery> on_chunk(Instant now, const Action& action, Connection& connection);
+  void on_keepalive(Instant now, const Action& action, const Connection& connection);
+  void release_early_fin(Instant now, const Action& action, Connection& connection);
+  bool has_unread(std::uint64_t number, std::uint8_t side, NodeId node) const;
   void connect(Instant now, NodeId node, const StreamOp& op);
   void pump(Instant now, std::uint64_t number, std::uint8_t side);
   void send_fin(Instant now, std::uint64_t number, std::uint8_t side);

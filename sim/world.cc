@@ -4,8 +4,6 @@
 
 #include "core/base/rng.h"
 #include "sim/forger.h"
-#include "sim/frozen_labels.h"
-#include "wire/serf_messages.h"
 
 namespace starling::sim {
 
@@ -16,20 +14,6 @@ constexpr std::uint32_t polls_max = 1000;  // per instant; more means that a sha
 // Starts the clock well above zero, so that no code can mistake the start for "never".
 Instant start_time_of(std::uint64_t seed) {
   return Instant{std::chrono::hours(1) + std::chrono::milliseconds(seed % 1000)};
-}
-
-CapacityOptions small_capacity(std::size_t nodes, std::size_t hosted_members) {
-  CapacityOptions capacity;
-  const std::size_t members = nodes + hosted_members;
-  capacity.members_max = static_cast<std::uint32_t>(std::max<std::size_t>(2 * members, 64));
-  capacity.hosted_max = static_cast<std::uint32_t>(1 + hosted_members);
-  capacity.streams_max = 32;
-  capacity.relays_max = 256;
-  capacity.event_slab_bytes = 1u << 20;
-  capacity.queue_slab_bytes = 1u << 20;
-  capacity.command_ring_bytes = 1u << 16;
-  capacity.stream_compress_bytes_max = 1u << 17;
-  return capacity;
 }
 
 }  // namespace
@@ -46,9 +30,12 @@ World::World(const WorldOptions& options, TraceSink sink)
       keys_(*this, options.nodes, Random(options.seed).fork("key"), options.encrypted),
       hosted_members_(*this, options.nodes, options.hosted_members),
       records_(options.nodes),
-      checkers_(engine_options(NodeId{0}), options.nodes + options.hosted_members, report_),
-      trace_(start_, std::move(sink), engine_options(NodeId{0})) {
+      trace_(start_, std::move(sink), engine_options(NodeId{0})),
+      due_(options.nodes) {
   CHECK(options.nodes >= 1 && options.nodes + options.hosted_members <= nodes_max);
+  if (options.checked) {
+    checkers_.emplace(engine_options(NodeId{0}), options.nodes + options.hosted_members, report_);
+  }
   const std::size_t space = engine_options(NodeId{0}).tx_buffer_bytes();
   for (const NodeId node : all_nodes()) {
     machines_.push_back(std::make_unique<Machine>(node, space, static_cast<MachineOutput&>(*this),
@@ -90,33 +77,15 @@ EngineOptions World::engine_options(NodeId node) const {
   options.serf = options_.serf;
   if (is_serf_peer(options_, node)) options.swim.digests = false;
   options.swim.streams = !is_streamless(options_, node);
-  options.capacity = small_capacity(options_.nodes, options_.hosted_members);
-  options.capacity.event_ring_bytes = options_.event_ring_bytes;
+  options.capacity = small_capacity(options_);
   options.envelope_limits = {.inflated_bytes_max = 1u << 18, .nesting_max = 8, .parts_max = 1024};
+  if (options_.adjust_engine) options_.adjust_engine(node, options);
   return options;
 }
 
-bool is_serf_peer(const WorldOptions& options, NodeId node) {
-  return Random(options.seed).fork(serf_peer_label, index_of(node)).chance(options.serf_share);
-}
-
-bool is_streamless(const WorldOptions& options, NodeId node) {
-  return !is_serf_peer(options, node) &&
-         Random(options.seed).fork("streamless", index_of(node)).chance(options.streamless);
-}
-
-// Encodes the tags {"role": "sim", "v": version}, so that every change yields distinct metadata.
 std::string World::meta_of(NodeId node) const {
   const NodeRecord& of = records_[index_of(node)];
-  const std::string version = std::to_string(of.number) + "." + std::to_string(of.meta_version);
-  std::array<std::byte, meta_bytes_max> buffer;
-  Writer out(buffer);
-  // Fills the 512 bytes that metadata may have.
-  const std::string filler(493 - version.size(), 'm');
-  const std::array<Tag, 3> tags{Tag{"role", "sim"}, Tag{"v", version}, Tag{"m", filler}};
-  encode_meta(std::span(tags).first(options_.largest_meta ? 3 : 2), out);
-  CHECK(out.ok());
-  return std::string(as_text(out.written()));
+  return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version));
 }
 
 void World::start(NodeId node) {
@@ -125,9 +94,9 @@ void World::start(NodeId node) {
   NodeRecord& of = records_[index_of(node)];
   of = {.number = of.number + 1, .incarnation = of.incarnation};
   if (of.number > 1) report_.add(Count::restarts);
-  checkers_.on_start(node, meta_of(node));
+  if (checkers_) checkers_->on_start(node, meta_of(node));
   trace_.note(now_, "start " + name_of(node) + " life " + std::to_string(of.number));
-  machines_[index_of(node)]->start(engine_options(node), now_);
+  touch(node).start(engine_options(node), now_);
   streams_.set_running(now_, node, true);
   keys_.on_start(node);
   hosted_members_.on_start(node);
@@ -148,15 +117,15 @@ void World::stop(NodeId node, bool dark) {
   trace_.note(now_, (dark ? "power loss " : "crash ") + name_of(node));
   links_.set_powered_off(node, dark);
   streams_.set_running(now_, node, false);
-  machines_[index_of(node)]->stop();
+  touch(node).stop();
   hosted_members_.on_stop(node);
 }
 
 void World::move(NodeId node) {
   if (running(node)) return;
   links_.move(node);
-  checkers_.serf().on_address(node, links_.endpoint(node));
-  checkers_.on_claim(node);  // updates with its previous address may still circulate
+  checkers().serf().on_address(node, links_.endpoint(node));
+  checkers().on_claim(node);  // updates with its previous address may still circulate
   trace_.note(now_, name_of(node) + " moves");
   report_.add(Count::moves);
 }
@@ -164,9 +133,9 @@ void World::move(NodeId node) {
 void World::set_application_slow(NodeId node, bool slow) {
   if (!running(node) || machines_[index_of(node)]->application_slow() == slow) return;
   trace_.note(now_, "application of " + name_of(node) + (slow ? " is slow" : " has recovered"));
-  machines_[index_of(node)]->set_application_slow(slow);
+  touch(node).set_application_slow(slow);
   if (!slow) return;
-  checkers_.on_slow_application(node);
+  checkers().on_slow_application(node);
   report_.add(Count::slow_applications);
 }
 
@@ -186,10 +155,10 @@ void World::claim(NodeId node, NodeId to, NodeId subject) {
   // checker's copy of its table is current and that it reads the message at once.
   const Machine& reader = *machines_[index_of(to)];
   if (!reader.running() || reader.paused() || reader.stalled() || reader.application_slow()) return;
-  if (checkers_.serf().row(to, subject).status != MemberStatus::alive) return;
+  if (checkers().serf().row(to, subject).status != MemberStatus::alive) return;
   trace_.note(now_, name_of(node) + " claims to " + name_of(to) + " that " + name_of(subject) +
                         " has another address");
-  checkers_.on_claim(subject);
+  checkers().on_claim(subject);
   Forger forger(engine_options(node));
   const Bytes claim = forger.claim(name_of(subject), {IpAddress::v4(10, 250, 0, 1), 7946});
   trace_.sent(now_, node, links_.endpoint(to), claim,
@@ -205,45 +174,45 @@ void World::send_invalid_message(NodeId node, NodeId to, std::uint64_t choice) {
 }
 
 void World::pause(NodeId node) {
-  if (!machines_[index_of(node)]->pause()) return;
+  if (!touch(node).pause()) return;
   trace_.note(now_, "pause " + name_of(node));
   streams_.set_paused(now_, node, true);
 }
 
 void World::resume(NodeId node) {
-  if (!machines_[index_of(node)]->resume()) return;
+  if (!touch(node).resume()) return;
   trace_.note(now_, "resume " + name_of(node));
-  checkers_.swim().on_late(now_, node);
+  if (checkers_) checkers_->swim().on_late(now_, node);
   records_[index_of(node)].resumed = now_;
   streams_.set_paused(now_, node, stalled(node));
 }
 
 void World::stall(NodeId node) {
   if (!running(node)) return;
-  machines_[index_of(node)]->stall();
+  touch(node).stall();
   streams_.set_paused(now_, node, true);
 }
 
 void World::unstall(NodeId node) {
   if (!stalled(node)) return;
-  machines_[index_of(node)]->unstall();
+  touch(node).unstall();
   streams_.set_paused(now_, node, stalled(node) || paused(node));
 }
 
 bool World::command(NodeId node, const commands::Any& what) {
   const Command command{++request_ids_, what};
-  if (!machines_[index_of(node)]->send(command)) return false;
-  checkers_.api().on_command(node, command.request_id);
+  if (!touch(node).send(command)) return false;
+  if (checkers_) checkers_->api().on_command(node, command.request_id);
   return true;
 }
 
 bool World::leave(NodeId node) {
   if (!command(node, commands::Leave{})) return false;
   trace_.note(now_, "leave " + name_of(node));
-  checkers_.on_leave(node);
+  checkers().on_leave(node);
   for (std::size_t i = 0; i < hosted_members_.count(); ++i) {
     if (hosted_members_.home_of(hosted_members_.member(i)) == node)
-      checkers_.on_leave(hosted_members_.member(i));
+      checkers().on_leave(hosted_members_.member(i));
   }
   records_[index_of(node)].leaving = true;
   report_.add(Count::leaves);
@@ -264,7 +233,7 @@ bool World::set_meta(NodeId node) {
   const std::string meta = meta_of(node);
   if (!command(node, commands::SetMeta{.name = {}, .meta = as_bytes(meta)})) return false;
   trace_.note(now_, "set meta " + name_of(node));
-  checkers_.serf().on_meta(node, meta);
+  checkers().serf().on_meta(node, meta);
   return true;
 }
 
@@ -277,7 +246,7 @@ bool World::send_user_event(NodeId node, std::string_view name, std::string_view
   }
   trace_.note(now_,
               "user event " + name_of(node) + " " + std::string(name) + " " + to_text(gossip));
-  checkers_.serf().on_user_event_sent(name, payload);
+  checkers().serf().on_user_event_sent(name, payload);
   return true;
 }
 
@@ -316,7 +285,7 @@ void World::on_join_done(NodeId node, CommandResult result) {
 void World::on_members_changed(NodeId node) {
   const NodeRecord& of = records_[index_of(node)];
   if (!of.joined || of.leaving || !isolated(node)) return;
-  const bool some_failed = checkers_.serf().rows(node, MemberStatus::failed) > 0;
+  const bool some_failed = checkers().serf().rows(node, MemberStatus::failed) > 0;
   at_instant(now_ + (some_failed ? options_.isolated_timeout : options_.join_retry_delay),
              [this, node, node_generation = of.number] {
                NodeRecord& later = records_[index_of(node)];
@@ -327,7 +296,7 @@ void World::on_members_changed(NodeId node) {
 }
 
 bool World::isolated(NodeId node) const {
-  const SerfChecker& serf = checkers_.serf();
+  const SerfChecker& serf = checkers().serf();
   return serf.rows(node, MemberStatus::alive) <= 1 + hosted_members_.at(node) &&
          serf.rows(node, MemberStatus::leaving) == 0;
 }
@@ -337,7 +306,7 @@ bool World::isolated(NodeId node) const {
 // it knows no live member, as agents do (agent/cluster/auto_rejoin.h).
 void World::check_partition(NodeId node, std::uint32_t node_generation) {
   NodeRecord& of = records_[index_of(node)];
-  if (!running(node) || of.number != node_generation) return;
+  if (!checkers_ || !running(node) || of.number != node_generation) return;
   at_instant(now_ + options_.partition_check_interval,
              [this, node, node_generation] { check_partition(node, node_generation); });
   if (!of.joined || of.leaving) return;
@@ -353,7 +322,7 @@ void World::check_partition(NodeId node, std::uint32_t node_generation) {
 
 bool World::has_live_member_at(NodeId node, const Endpoint& address) const {
   return std::ranges::any_of(all_members(), [&](NodeId member) {
-    const MemberRow& row = checkers_.serf().row(node, member);
+    const MemberRow& row = checkers().serf().row(node, member);
     const bool is_live = row.status == MemberStatus::alive || row.status == MemberStatus::leaving;
     return is_live && row.endpoint == address;
   });
@@ -368,9 +337,10 @@ void World::request_stats(NodeId node, std::uint32_t node_generation) {
 }
 
 void World::on_packet(NodeId from, const Endpoint& to, Bytes bytes) {
-  checkers_.api().on_packet(now_, from, bytes.size());
+  if (checkers_) checkers_->api().on_packet(now_, from, bytes.size());
   if (packet_hook_) packet_hook_(from, to, bytes);
-  trace_.sent(now_, from, to, bytes, network_.send(now_, from, to, bytes));
+  const SendResult result = network_.send(now_, from, to, bytes);
+  if (checkers_) trace_.sent(now_, from, to, bytes, result);
 }
 
 void World::on_stream_ops(NodeId from, std::span<const StreamOp> ops) {
@@ -378,38 +348,38 @@ void World::on_stream_ops(NodeId from, std::span<const StreamOp> ops) {
 }
 
 void World::on_event(NodeId from, const Event& event) {
-  const std::size_t before = checkers_.violations().count();
-  trace_.event(now_, from, event);
-  checkers_.on_event(now_, from, event);
+  const std::size_t before = checkers_ ? checkers_->violations().count() : 0;
+  if (checkers_) check_event(from, event);
   NodeRecord& record = records_[index_of(from)];
   if (const auto* done = event.as<events::Done>()) {
     if (done->request_id == record.join_request_id) on_join_done(from, done->result);
     keys_.on_done(from, done->request_id, done->result);
     hosted_members_.on_done(from, done->request_id, done->result);
   }
-  if (const auto* trace = event.as<events::Trace>()) {
-    ++views_changed_;
-    // Compare with the event's time: a slow application may only now drain events from before the
-    // pause.
-    if (trace->kind == TraceKind::suspect_timed_out && record.resumed == event.at &&
-        machines_[index_of(from)]->unread() > 0) {
-      checkers_.violations().add(Rule::dead_with_unread_input, now_, from,
-                                 std::string(trace->name));
-    }
-  }
-  if (event.as<events::Member>()) {
-    ++views_changed_;
-    on_members_changed(from);
-  }
+  if (event.as<events::Trace>() || event.as<events::Member>()) ++views_changed_;
   if (const auto* stats = event.as<events::Stats>()) {
     record.incarnation = std::max(record.incarnation, stats->stats.incarnation_max);
   }
   if (hook_) hook_(now_, from, event);
   for (const EventHook& listener : listeners_) listener(now_, from, event);
-  const std::vector<Violation>& kept = checkers_.violations().kept();
+  if (!checkers_) return;
+  const std::vector<Violation>& kept = checkers_->violations().kept();
   for (std::size_t i = before; i < kept.size(); ++i) {
     trace_.note(now_, "VIOLATION " + std::string(to_text(kept[i].rule)) + " at " +
                           name_of(kept[i].observer) + ": " + kept[i].text);
+  }
+}
+
+void World::check_event(NodeId from, const Event& event) {
+  trace_.event(now_, from, event);
+  checkers_->on_event(now_, from, event);
+  if (event.as<events::Member>()) on_members_changed(from);
+  // Compare with the event's time: a slow application may only now drain events from before the
+  // pause.
+  const auto* const trace = event.as<events::Trace>();
+  if (trace != nullptr && trace->kind == TraceKind::suspect_timed_out &&
+      records_[index_of(from)].resumed == event.at && machines_[index_of(from)]->unread() > 0) {
+    checkers_->violations().add(Rule::dead_with_unread_input, now_, from, std::string(trace->name));
   }
 }
 
@@ -418,11 +388,21 @@ void World::at_instant(Instant when, std::function<void()> action) {
   std::push_heap(scheduled_.begin(), scheduled_.end(), later);
 }
 
-Instant World::next_due() const {
+Machine& World::touch(NodeId node) {
+  touched_.push_back(node);
+  return *machines_[index_of(node)];
+}
+
+void World::update_due() {
+  for (const NodeId node : touched_) due_.set(node, machines_[index_of(node)]->next_due());
+  touched_.clear();
+}
+
+Instant World::next_due() {
+  update_due();
   Instant due = std::min(network_.next_due(), streams_.next_due());
   if (!scheduled_.empty()) due = std::min(due, scheduled_.front().at);
-  for (const auto& host : machines_) due = std::min(due, host->next_due());
-  return due;
+  return std::min(due, due_.earliest());
 }
 
 bool World::run_until(Instant end, const std::function<bool()>& done) {
@@ -454,25 +434,23 @@ void World::run_due_actions() {
 
 void World::deliver() {
   while (std::optional<Datagram> datagram = network_.pop_due(now_)) {
-    trace_.delivered(*datagram);
-    machines_[index_of(datagram->to)]->put(std::move(*datagram), network_);
+    if (checkers_) trace_.delivered(*datagram);
+    if (delivery_hook_ && running(datagram->to)) delivery_hook_(datagram->to, datagram->bytes);
+    touch(datagram->to).put(std::move(*datagram), network_);
   }
   while (const std::optional<StreamDelivery> delivery = streams_.pop_due(now_)) {
-    trace_.stream(now_, delivery->node, delivery->event);
-    machines_[index_of(delivery->node)]->on_stream(now_, delivery->event);
+    if (checkers_) trace_.stream(now_, delivery->node, delivery->event);
+    touch(delivery->node).on_stream(now_, delivery->event);
   }
 }
 
 void World::poll_ready() {
-  ready_.clear();
-  for (std::size_t i = 0; i < machines_.size(); ++i) {
-    if (machines_[i]->ready(now_)) ready_.push_back(NodeId{static_cast<std::uint16_t>(i)});
-  }
+  update_due();
+  due_.collect(now_, ready_);
   polling_.shuffle(std::span(ready_));
   for (const NodeId node : ready_) {
-    const std::uint32_t polls =
-        machines_[index_of(node)]->poll(now_, polling_, network_, polls_max);
-    checkers_.api().on_polls(now_, node, polls);
+    const std::uint32_t polls = touch(node).poll(now_, polling_, network_, polls_max);
+    if (checkers_) checkers_->api().on_polls(now_, node, polls);
     // A shard that never idles would stop the clock forever.
     if (polls > polls_max) stop(node, false);
   }

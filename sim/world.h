@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "sim/checkers.h"
+#include "sim/due_queue.h"
 #include "sim/hosted_members.h"
 #include "sim/key_rotation.h"
 #include "sim/links.h"
@@ -19,48 +20,15 @@
 #include "sim/network.h"
 #include "sim/streams.h"
 #include "sim/trace.h"
+#include "sim/world_options.h"
 
 namespace starling::sim {
-
-struct WorldOptions {
-  std::uint64_t seed = 1;
-  std::size_t nodes = 5;
-  SwimOptions swim;
-  SerfOptions serf;
-  LatencyModel latency;
-  bool encrypted = false;
-  bool compress = true;
-  std::string label;
-  std::uint32_t shards = 1;        // shards per node
-  std::size_t hosted_members = 0;  // total number of hosted members
-  std::size_t event_ring_bytes = 1u << 20;
-  double short_polls = 0.05;  // share of polls with only a few tx buffers
-  bool largest_meta = false;  // every node has metadata of the maximum size
-  // Share of nodes that act as Serf peers, without digests or extension messages.
-  double serf_share = 0;
-  // Share of nodes that have no streams and join by datagrams.
-  double streamless = 0;
-  // Starts a restarted node with the incarnation from its previous process's last stats, like an
-  // agent with a snapshot.
-  bool remember_incarnations = false;
-  // A node joins through a contact, which is one of the first `contacts` nodes. It tries them in
-  // sequence until one responds.
-  std::size_t contacts = 3;
-  Duration join_retry_delay = std::chrono::seconds(1);
-  Duration isolated_timeout = std::chrono::seconds(30);
-  Duration partition_check_interval = std::chrono::minutes(5);
-  Duration stats_interval = std::chrono::seconds(2);  // zero: no stats requests
-};
-
-// Returns true if the node acts as a Serf peer. The seed determines the result.
-bool is_serf_peer(const WorldOptions& options, NodeId node);
-// Returns true if the node has no streams. Serf peers always have streams.
-bool is_streamless(const WorldOptions& options, NodeId node);
 
 class World : private MachineOutput {
  public:
   using EventHook = std::function<void(Instant now, NodeId node, const Event& event)>;
   using PacketHook = std::function<void(NodeId from, const Endpoint& to, Bytes bytes)>;
+  using DeliveryHook = std::function<void(NodeId to, Bytes bytes)>;
 
   explicit World(const WorldOptions& options, TraceSink sink = {});
   World(const World&) = delete;
@@ -74,7 +42,7 @@ class World : private MachineOutput {
 
   // Process control. A call has no effect if the node is not in a suitable state.
   void start(NodeId node);
-  void stop(NodeId node, bool dark);  // `dark`: power loss, so peers receive no resets
+  void stop(NodeId node, bool dark);  // `dark`: power loss, so its streams are not closed
   void pause(NodeId node);            // nests
   void resume(NodeId node);
   void move(NodeId node);  // gives a stopped node a new address for its next start
@@ -123,8 +91,9 @@ class World : private MachineOutput {
   SimHostedMembers& hosted_members() { return hosted_members_; }
   KeyRotation& keys() { return keys_; }
   void on_keys();  // call when the keyring has changed
-  Checkers& checkers() { return checkers_; }
-  const Checkers& checkers() const { return checkers_; }
+  // Require WorldOptions::checked.
+  Checkers& checkers() { return checkers_.value(); }
+  const Checkers& checkers() const { return checkers_.value(); }
   Report& report() { return report_; }
   Trace& trace() { return trace_; }
   void set_event_hook(EventHook hook) { hook_ = std::move(hook); }
@@ -132,6 +101,8 @@ class World : private MachineOutput {
   void add_listener(EventHook listener) { listeners_.push_back(std::move(listener)); }
   // The hook sees every datagram when it is sent, including those that are then lost.
   void set_packet_hook(PacketHook hook) { packet_hook_ = std::move(hook); }
+  // The hook sees every datagram that arrives at a running process.
+  void set_delivery_hook(DeliveryHook hook) { delivery_hook_ = std::move(hook); }
   // Increases whenever a node's view of a member may have changed, so callers can skip checks.
   std::uint64_t views_changed() const { return views_changed_; }
 
@@ -165,7 +136,11 @@ class World : private MachineOutput {
   EngineOptions engine_options(NodeId node) const;
   std::string meta_of(NodeId node) const;
   void forge(NodeId from, NodeId to, Bytes bytes);
-  Instant next_due() const;
+  // Returns the machine for a call that may change when it is due.
+  Machine& touch(NodeId node);
+  void update_due();
+  void check_event(NodeId from, const Event& event);
+  Instant next_due();
   void step();
   void run_due_actions();
   void deliver();
@@ -190,12 +165,15 @@ class World : private MachineOutput {
   KeyRotation keys_;
   SimHostedMembers hosted_members_;
   std::vector<NodeRecord> records_;
-  Checkers checkers_;
+  std::optional<Checkers> checkers_;
   Trace trace_;
   std::vector<std::unique_ptr<Machine>> machines_;
+  DueQueue due_;
+  std::vector<NodeId> touched_;  // machines whose entry in `due_` may be stale
   EventHook hook_;
   std::vector<EventHook> listeners_;
   PacketHook packet_hook_;
+  DeliveryHook delivery_hook_;
   std::uint64_t order_ = 0;
   std::uint64_t request_ids_ = 0;
   std::uint64_t views_changed_ = 0;

@@ -23,13 +23,13 @@ TEST(CommandLine, SelectsTaskFromArguments) {
   EXPECT_EQ(read({"5", "--help"})->task, Task::help);
 }
 
-TEST(CommandLine, ParsesWeakLinkOptions) {
-  const auto line = read({"--weak-links", "--nodes", "40", "--first", "7", "--within", "1s"});
+TEST(CommandLine, MatrixTakesItsOwnOptions) {
+  const auto line = read({"--sizes", "3,40", "--matrix", "--seeds", "7"});
   ASSERT_TRUE(line.has_value());
-  EXPECT_EQ(line->task, Task::weak_links);
-  EXPECT_EQ(line->weak_links.nodes, 40U);
-  EXPECT_EQ(line->weak_links.seed, 7U);
-  EXPECT_EQ(line->weak_links.within.within, std::chrono::seconds(1));
+  EXPECT_EQ(line->task, Task::matrix);
+  EXPECT_EQ(line->matrix.sizes, (std::vector<std::size_t>{3, 40}));
+  EXPECT_EQ(line->matrix.seeds, 7U);
+  EXPECT_EQ(read({"--matrix", "--help"})->task, Task::help);
 }
 
 TEST(CommandLine, ParsesDisabledFaultKinds) {

@@ -34,7 +34,6 @@ sim_test = executable('sim_test',
   'total_order_workload_test.cc',
   'trace_test.cc',
   'violation_test.cc',
-  'weak_links_test.cc',
   'world_test.cc',
   dependencies: [sim, order, gtest, json])
 test('sim', sim_test, timeout: 600)
