@@ -1,5 +1,6 @@
 #include "agent/agent_backend.h"
 
+#include <algorithm>
 #include <thread>
 
 #include <fmt/format.h>
@@ -13,11 +14,13 @@
 #include "agent/config/event_rules.h"
 #include "agent/config/services.h"
 #include "agent/config/tags_file.h"
+#include "agent/dns/addresses.h"
 #include "agent/members/explain.h"
 #include "agent/members/service_tag.h"
 #include "agent/members/tag_text.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/detect_time.h"
+#include "core/swim/scaling.h"
 
 namespace starling::agent {
 namespace {
@@ -71,6 +74,8 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
                 .own_advertise = options.advertise,
                 .protocol = options.versions.delegate_current},
                std::move(files.hosted)),
+      path_query_(parts_.engine, parts_.ordered_broadcast.dispatcher()),
+      swim_(options.swim),
       tags_(std::move(files.tags)),
       scripts_(std::move(scripts)) {
   parts_.ordered_broadcast.on_claim([this](std::uint64_t since) {
@@ -323,9 +328,11 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["streams"] = text(engine.streams);
   own["keys"] = text(keys_.keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);
+  own["paths_degraded"] = text(engine.paths_degraded);
+  own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
   parts_.add_stats(own);
   parts_.ordered_broadcast.add_stats(own);
-  // The next two sections appear only when non-empty, so that the output usually has the same
+  // The next three sections appear only when non-empty, so that the output usually has the same
   // sections as Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
     stats["suspicions"][std::string(name)] =
@@ -336,6 +343,12 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   for (const MemberHistory::HeartbeatGap& silence : parts_.history.silences(now)) {
     stats["missed_heartbeats"][silence.name] = fmt::format(
         "{:.0f} ms, {} s ago", in_seconds(silence.length) * 1000, age_text(now, silence.ended));
+  }
+  for (const DegradedPath& path : parts_.history.degraded_paths().list(now)) {
+    stats["degraded_paths"][path.member] =
+        fmt::format("state={} detection_in_effect_s={:.3f} since_s={}{}", to_text(path.state),
+                    in_seconds(path.detect_in_effect), age_text(now, path.since),
+                    path.relay.address.empty() ? "" : " relay=" + format_endpoint(path.relay));
   }
 #define COUNTER(name, help) own[#name] = text(engine.counters.name);
 #include "core/api/counters.def"
@@ -364,16 +377,59 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
             explanation->suspicion ? std::size_t{1} + explanation->confirmations : 0;
         const auto names =
             std::make_shared<NameSearch>(name, std::span(explanation->accusers).first(accusers));
-        const auto respond_now = [this, name, names, explanation = *explanation, done] {
+        const auto respond = [this, name, names, explanation = *explanation, done] {
           const auto name_of = [&](NameHash hash) { return names->name_of(hash); };
           const Stats explained = agent::explain(name, explanation, parts_.history.find(name),
                                                  name_of, names->observers());
-          if (!explained.empty()) return done(explained, "");
-          done({}, "unknown member " + go_quote(name));
+          if (explained.empty()) return done({}, "unknown member " + go_quote(name));
+          path_query_.ask(name, paths_of(explanation, names->observers()),
+                          [this, explained, done](std::vector<ObserverPath> paths) {
+                            respond_with_paths(explained, std::move(paths), done);
+                          });
         };
-        if (accusers == 0 && !explanation->detect) return respond_now();
-        search(names, respond_now);
+        if (accusers == 0 && !explanation->detect) return respond();
+        search(names, respond);
       });
+}
+
+std::vector<ObserverPath> AgentBackend::paths_of(const Explanation& explanation,
+                                                 const std::vector<std::string>& observers) const {
+  std::vector<ObserverPath> paths;
+  if (!explanation.detect || explanation.status != MemberStatus::alive) return paths;
+  const std::string& own_name = parts_.config.node_name;
+  // After a membership change, the engine may briefly observe other members than the ring implies.
+  if (explanation.observed || std::ranges::find(observers, own_name) != observers.end()) {
+    paths.push_back({.observer = own_name, .report = path_report_of(explanation)});
+  }
+  for (const std::string& observer : observers) {
+    if (observer != own_name) paths.push_back({.observer = observer});
+  }
+  return paths;
+}
+
+void AgentBackend::respond_with_paths(Stats explained, std::vector<ObserverPath> paths,
+                                      ExplainDone done) {
+  std::vector<Endpoint> relays;
+  for (const ObserverPath& path : paths) {
+    if (path.report && !path.report->relay.address.empty()) relays.push_back(path.report->relay);
+  }
+  // A probe reaches the member and fails within about two intervals. The suspicion then runs for
+  // its minimum time, because peers confirm it.
+  const Duration swim_time =
+      2 * swim_.probe_interval +
+      suspicion_timeout(swim_.suspicion_mult, static_cast<std::uint32_t>(parts_.members.living()),
+                        swim_.probe_interval);
+  const auto names = std::make_shared<NameSearch>("", std::span<const NameHash>(), relays);
+  auto respond = [names, swim_time, explained = std::move(explained), paths = std::move(paths),
+                  done = std::move(done)]() mutable {
+    for (ObserverPath& path : paths) {
+      if (path.report) path.relay_name = names->name_at(path.report->relay);
+    }
+    add_paths(explained, paths, swim_time);
+    done(explained, "");
+  };
+  if (relays.empty()) return respond();
+  search(names, std::move(respond));
 }
 
 void AgentBackend::search(const std::shared_ptr<NameSearch>& names, std::function<void()> then) {

@@ -20,6 +20,7 @@
 #include "agent/cluster/joiner.h"
 #include "agent/cluster/key_manager.h"
 #include "agent/cluster/name_conflict.h"
+#include "agent/cluster/path_query.h"
 #include "agent/cluster/query_manager.h"
 #include "agent/config/config.h"
 #include "agent/engine_settings.h"
@@ -111,12 +112,19 @@ class AgentBackend : public Backend {
   Tags tags_for_file(Tags tags) const;
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
   void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
+  // Returns the paths that `explain` shows. Only the local member's entry has a report.
+  std::vector<ObserverPath> paths_of(const Explanation& explanation,
+                                     const std::vector<std::string>& observers) const;
+  // Resolves the names of the relays, adds `paths` to `explained`, and calls `done` with it.
+  void respond_with_paths(Stats explained, std::vector<ObserverPath> paths, ExplainDone done);
 
   const Parts parts_;
   QueryManager query_manager_;
   NameConflictResolver conflict_resolver_;
   KeyManager keys_;
   Hosting hosting_;
+  PathQuery path_query_;
+  const SwimOptions swim_;
   Tags tags_;
   // Set after a reload's tag change was rejected: the configured tags from before that reload.
   std::optional<Tags> tags_before_rejection_;

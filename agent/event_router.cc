@@ -156,6 +156,7 @@ void EventRouter::take(Instant, const events::Member& event) {
   const auto line = member_line(event, was_failed);
   if (line) parts_.log.routine("member-event").write(line->level, line->text);
   parts_.members.apply(event);
+  if (!is_live_status(event.status)) path_log_.forget(event.name);
   parts_.ordered_broadcast.on_member(event);
   parts_.query_manager.on_member(event.name, was_live);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
@@ -200,6 +201,8 @@ Duration EventRouter::coalesce_delay(const events::Member& event, bool was_faile
 
 void EventRouter::take(Instant, const events::Trace& event) {
   if (event.kind == TraceKind::query_for_others) return count_query(event.name);
+  if (event.kind == TraceKind::path_degraded) return path_log_.on_degraded(event);
+  if (event.kind == TraceKind::path_recovered) return path_log_.on_recovered(event.name);
   const Log::Limited log = parts_.log.limited(to_text(event.kind), lines_per_second(event.kind));
   if (!log.admitted()) return;
   TraceLine line = trace_line(event, parts_.config.node_name);

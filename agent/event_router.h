@@ -14,6 +14,7 @@
 #include "agent/config/config.h"
 #include "agent/events/delayed_events.h"
 #include "agent/events/handlers.h"
+#include "agent/events/path_log.h"
 #include "agent/events/pipeline.h"
 #include "agent/log/log.h"
 #include "agent/members/history.h"
@@ -99,6 +100,7 @@ class EventRouter {
   EventHandlers handlers_;
   DelayedEvents delayed_;
   EventPipeline pipeline_;
+  PathLog path_log_{parts_.loop, parts_.log};
 };
 
 }  // namespace starling::agent

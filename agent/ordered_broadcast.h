@@ -43,6 +43,7 @@ class OrderedBroadcast {
   void publish(const PublishRequest& request, StopRule gossip, Backend::PublishDone done);
   Ordering& ordering() { return ordering_; }
   KvManager& map() { return map_; }
+  DirectDispatcher& dispatcher() { return dispatcher_; }
   void on_claim(TotalOrder::Claim claim) { total_order_.on_claim(std::move(claim)); }
   void add_stats(Tags& numbers) const;
   // Flushes the KV store to disk. Idempotent.

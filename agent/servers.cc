@@ -117,6 +117,7 @@ void Servers::add_metrics() {
                                              .members_max = static_cast<std::uint64_t>(
                                                  parts_.config.members_max),
                                              .memory_reserved = facts.memory_reserved}) +
+                               path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
                                propagation_.metrics() + discovery_->metrics() + process_metrics(),
                        .type = metrics_type});
                }});

@@ -2,7 +2,8 @@
 // engines only carry them, in datagrams that may be lost, duplicated or reordered
 // (wire/extension.h).
 //
-// The first byte of a direct message is its kind. The layout of each kind is defined in order/.
+// The first byte of a direct message is its kind. The layout of each kind is defined in order/,
+// except for the path kinds (agent/cluster/path_query.h).
 #pragma once
 
 #include <cstddef>
@@ -29,6 +30,9 @@ enum class DirectMessageKind : std::uint8_t {
   key_versions = 17,  // the key versions in a part of the store
   kv_entries = 18,    // key-value entries
   key_request = 19,   // requests entries
+  // Path states, for `explain`.
+  path_request = 32,  // asks an observer for the state of its path to a member
+  path_report = 33,
 };
 
 // Maximum size of a direct message. Leaves space in a packet for a label and encryption.

@@ -16,7 +16,9 @@ Help explain_help() {
       "  Shows why a member is in its current state, as observed by this agent: its\n"
       "  status, the last probe, any active suspicion with its accusers and deadline,\n"
       "  the member that declared it dead, leave intents, and recent history. Other\n"
-      "  agents may have observed different events.\n",
+      "  agents may have observed different events. For a live member with a detection\n"
+      "  time, the agent also asks the member's observers for the state of their paths\n"
+      "  to it, and waits up to one second for them.\n",
       options.flags());
 }
 
@@ -30,6 +32,7 @@ std::string value(const Stats& response, const std::string& section, const std::
 void print_member(const Stats& response, std::ostream& out) {
   const auto of = [&](const std::string& key) { return value(response, "member", key); };
   out << of("name") << " is " << of("status");
+  if (of("degraded") == "true") out << " but degraded";
   if (!of("gone_s").empty()) out << " for " << of("gone_s") << " s";
   out << ", status Lamport time " << (of("status_time").empty() ? "unknown" : of("status_time"))
       << "\n";
@@ -67,6 +70,21 @@ void print_detection(const Stats& response, std::ostream& out) {
   }
 }
 
+void print_paths(const std::string& name, const Stats& response, std::ostream& out) {
+  for (const auto& entry : response) {
+    if (!entry.first.starts_with("path_")) continue;
+    const auto of = [&](const std::string& key) { return value(response, entry.first, key); };
+    out << "  path         " << of("observer") << " -> " << name << ": " << of("state");
+    if (of("state") != "healthy") out << " (" << of("description") << ")";
+    out << "\n";
+    if (of("detection_in_effect").empty()) continue;
+    out << "               ";
+    if (!of("relay").empty()) out << "relay " << of("relay") << ", ";
+    out << "heartbeat loss " << of("heartbeat_loss_percent") << " %, RTT " << of("round_trip_ms")
+        << " ms, detection time in effect: " << of("detection_in_effect") << "\n";
+  }
+}
+
 void print_text(const std::string& name, const Stats& response, std::ostream& out) {
   if (response.contains("member")) {
     print_member(response, out);
@@ -87,6 +105,7 @@ void print_text(const std::string& name, const Stats& response, std::ostream& ou
         << of("confirmations_needed") << " confirmations\n";
   }
   if (response.contains("detection")) print_detection(response, out);
+  print_paths(name, response, out);
   if (response.contains("death")) {
     const std::string by = value(response, "death", "by");
     out << (by == name ? "  left         " : "  dead         ") << value(response, "death", "ago_s")

@@ -42,14 +42,13 @@ struct TopFlags {
 
 Help top_help() {
   TopFlags options;
-  return help_text(
-      "top [options]",
-      "  Shows live cluster statistics from one agent: members by status, probes,\n"
-      "  packets, traffic, queues, digest syncs and current suspicions. On a terminal\n"
-      "  the screen is refreshed in place; otherwise each sample prints one line.\n"
-      "  Rates cover the time since the previous sample and are zero in the first\n"
-      "  sample.\n",
-      options.flags());
+  return help_text("top [options]",
+                   "  Shows live cluster statistics from one agent: members by status, probes,\n"
+                   "  packets, traffic, queues, digest syncs, current suspicions and the agent's\n"
+                   "  degraded paths. On a terminal the screen is refreshed in place; otherwise\n"
+                   "  each sample prints one line. Rates cover the time since the previous sample\n"
+                   "  and are zero in the first sample.\n",
+                   options.flags());
 }
 
 // Switches to the terminal's alternate screen and hides the cursor. The destructor restores both.

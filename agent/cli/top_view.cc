@@ -1,11 +1,14 @@
 #include "agent/cli/top_view.h"
 
 #include <algorithm>
+#include <span>
 
 #include <fmt/format.h>
 
+#include "agent/base/durations.h"
 #include "agent/base/humanize.h"
 #include "agent/cli/color.h"
+#include "agent/members/degraded_paths.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -30,6 +33,20 @@ std::string queue(std::uint64_t waiting, std::string_view what, std::uint64_t ag
   std::string text = fmt::format("{} {}", grouped(waiting), what);
   if (waiting > 0) text += fmt::format(" ({:.1f} s)", static_cast<double>(age_ms) / 1000);
   return text;
+}
+
+// The remaining paths are only counted, so that the sections below them stay on the screen.
+constexpr std::size_t top_paths_shown_max = 5;
+
+std::span<const TopPath> top_paths_shown(const TopStats& top) {
+  return std::span(top.degraded_paths)
+      .first(std::min(top.degraded_paths.size(), top_paths_shown_max));
+}
+
+std::string top_path_text(const TopPath& path) {
+  return fmt::format("{}{} for {:.0f} s, detection time {}", path.state,
+                     path.relay.empty() ? "" : " via " + path.relay, in_seconds(path.age),
+                     detection_text(path.detect_in_effect));
 }
 
 }  // namespace
@@ -85,6 +102,17 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   for (const auto& [name, by] : top.suspected) {
     lines.push_back(fmt::format("   {} {}", fit_to_width(name, 24), by));
   }
+  if (top.paths_degraded > 0) {
+    const std::span<const TopPath> shown = top_paths_shown(top);
+    const std::uint64_t hidden = top.paths_degraded - shown.size();
+    lines.push_back(row(
+        "degraded", alarm(top.paths_degraded, top.paths_degraded == 1 ? "path" : "paths", colored) +
+                        " from this agent" +
+                        (hidden > 0 ? fmt::format(", {} not listed", grouped(hidden)) : "")));
+    for (const TopPath& path : shown) {
+      lines.push_back(fmt::format("   {} {}", fit_to_width(path.member, 24), top_path_text(path)));
+    }
+  }
   if (!top.missed_heartbeats.empty()) {
     lines.push_back(row("heartbeats", "longest gaps in the last 24 hours, by observed member"));
   }
@@ -109,6 +137,10 @@ std::string top_line(const TopStats& top) {
       bytes_text(top.bytes_out),
       top.membership_queue + top.intent_queue + top.event_queue + top.query_queue);
   for (const auto& [name, by] : top.suspected) line += fmt::format("; suspected: {} {}", name, by);
+  if (top.paths_degraded > 0) line += fmt::format("; degraded paths: {}", top.paths_degraded);
+  for (const TopPath& path : top_paths_shown(top)) {
+    line += fmt::format("; degraded: {} {}", path.member, top_path_text(path));
+  }
   return line;
 }
 

@@ -172,7 +172,9 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Detection time for members that this agent observes and\n"
       "that have no 'detect' tag, with the syntax of -detect.\n"
       "Intended for a few starling agents in a Serf cluster.\n"
-      "Default: off."}},
+      "Warning: it applies to members that did not ask for it,\n"
+      "and a pause of such a member can mark it as failed. Run\n"
+      "with ',dry-run' first and check the log. Default: off."}},
 
     // The network.
     {"bind",

@@ -4,6 +4,7 @@
 #include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 #include "agent/log/limiter.h"
+#include "agent/members/degraded_paths.h"
 #include "io/errno_text.h"
 #include "wire/aead.h"
 
@@ -69,6 +70,33 @@ std::string stream_error(const events::Trace& trace) {
   return std::string(trace.text) + (error.empty() ? "" : " (" + error + ")");
 }
 
+std::string_view path_advice(PathState state) {
+  switch (state) {
+    case PathState::lossy:
+      return "check both hosts and the network between them for packet loss";
+    case PathState::slow:
+      return "check the member for pauses and latency, or raise its -detect";
+    case PathState::indirect:
+      return "check the routes and firewall rules between the two hosts";
+    case PathState::tcp_only:
+      return "allow UDP on the gossip port between the two hosts";
+    case PathState::unreachable:
+      return "check for a network partition";
+    case PathState::healthy:
+      break;
+  }
+  return "run starling explain";
+}
+
+std::string degraded_path_text(const events::Trace& trace, const std::string& relay) {
+  const PathState state = path_state_from(trace.text).value_or(PathState::healthy);
+  const bool has_relay = state == PathState::indirect && !trace.endpoint.address.empty();
+  return fmt::format("memberlist: Path degraded: member={} state={} detection_time={}{}; {}",
+                     trace.name, trace.text,
+                     detection_text(Duration(static_cast<std::int64_t>(trace.number))),
+                     has_relay ? " relay=" + relay : "", path_advice(state));
+}
+
 bool is_rejected_input(TraceKind kind) {
   return kind == TraceKind::packet_dropped || kind == TraceKind::message_dropped ||
          kind == TraceKind::stream_failed || kind == TraceKind::alive_ignored ||
@@ -131,13 +159,10 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
               fmt::format("memberlist: Dry run: would mark {} as failed, no heartbeat ack for {}",
                           trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
-    case TraceKind::path_recovered:
-      return {debug, "memberlist: Path recovered"};
     case TraceKind::path_degraded:
-      return {warn,
-              fmt::format(
-                  "memberlist: Detection time of {} too short for RTT {}; falling back to SWIM",
-                  trace.name, format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
+      return {warn, degraded_path_text(trace, remote)};
+    case TraceKind::path_recovered:
+      return {info, fmt::format("memberlist: Path no longer degraded: member={}", trace.name)};
     case TraceKind::refuted:
       if (!trace.text.empty()) {
         return {warn, fmt::format("memberlist: Refuting a {} message (from: {})", trace.text,

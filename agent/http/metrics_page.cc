@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "agent/base/durations.h"
 #include "agent/base/go_text.h"
 
 namespace starling::agent {
@@ -131,6 +132,9 @@ void append_state(std::string& page, const starling::Stats& stats, const MemberC
                 "Current incarnation number of the local member.", stats.incarnation);
   append_scalar(page, "starling_suspicions", "gauge", "Number of members currently suspected.",
                 stats.suspicions);
+  append_scalar(page, "starling_paths_degraded", "gauge",
+                "Number of members that this agent observes over a degraded path.",
+                stats.paths_degraded);
   append_scalar(page, "starling_health_score", "gauge",
                 "Local health score as defined by memberlist. 0 is healthy; higher is worse.",
                 stats.health_score);
@@ -212,6 +216,34 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
                 "Virtual memory reserved by the engine. Untouched pages use no physical memory.",
                 static_cast<double>(facts.memory_reserved));
   append_counters(page, stats.counters);
+  return page;
+}
+
+std::string path_metrics(const DegradedPaths& paths, Instant now) {
+  const std::vector<DegradedPath> current = paths.list(now);
+  // Prometheus rejects the whole page if a label is not valid UTF-8.
+  const auto member_label = [](const DegradedPath& path) {
+    const std::string quoted = go_quote(path.member);
+    return label_value(std::string_view(quoted).substr(1, quoted.size() - 2));
+  };
+  std::string page;
+  append_series(page, "starling_path_degraded", "gauge",
+                "A degraded path from this agent, by member and state. The value is always 1.");
+  for (const DegradedPath& path : current) {
+    fmt::format_to(std::back_inserter(page),
+                   "starling_path_degraded{{member=\"{}\",state=\"{}\"}} 1\n", member_label(path),
+                   to_text(path.state));
+  }
+  Family times =
+      family(page, "starling_path_detection_seconds", "member", "gauge",
+             "Detection time in effect on a degraded path. Absent if only SWIM detects a failure.");
+  for (const DegradedPath& path : current) {
+    if (path.detect_in_effect == Duration::zero()) continue;
+    times.with(member_label(path), in_seconds(path.detect_in_effect));
+  }
+  append_scalar(page, "starling_path_reports_dropped_total", "counter",
+                "Reports of degraded paths not recorded because the table of paths was full.",
+                static_cast<double>(paths.reports_dropped()));
   return page;
 }
 

@@ -2,8 +2,8 @@
 //
 // Every line of core/api/counters.def becomes a series `starling_NAME_total` with that line's help
 // text, so a new counter needs no code here. Nanosecond sums become summaries in seconds, and probe
-// durations become a histogram. No label contains a member name. The page is built from the latest
-// reading, so a scrape puts no load on the shards. Pure functions.
+// durations become a histogram. Only path_metrics() puts member names in labels. The page is built
+// from the latest reading, so a scrape puts no load on the shards. Pure functions.
 #pragma once
 
 #include <array>
@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/members/degraded_paths.h"
 #include "agent/metrics/metrics.h"
 #include "core/api/counters.h"
 #include "core/serf/member_event.h"
@@ -32,6 +33,8 @@ struct MetricsProperties {
 
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
                          const MetricsProperties& facts);
+// Returns the series of each degraded path, for at most DegradedPaths::paths_max members.
+std::string path_metrics(const DegradedPaths& paths, Instant now);
 // Returns the standard process metrics: resident memory, CPU time, open files and start time.
 std::string process_metrics();
 // Returns the agent's statsd metrics under the names that the Prometheus statsd exporter would give

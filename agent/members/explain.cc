@@ -10,6 +10,7 @@
 
 #include "agent/base/durations.h"
 #include "agent/dns/addresses.h"
+#include "agent/members/degraded_paths.h"
 #include "core/base/hash.h"
 
 namespace starling::agent {
@@ -115,6 +116,35 @@ Tags detection_section(const Explanation& explanation, const std::vector<std::st
   return section;
 }
 
+Tags path_section(const ObserverPath& path, Duration swim_time) {
+  if (!path.report) {
+    return {{"observer", path.observer},
+            {"state", "no-response"},
+            {"description", "the observer did not respond; run explain on that agent"}};
+  }
+  const PathReport& report = *path.report;
+  if (!report.observed) {
+    return {{"observer", path.observer},
+            {"state", "not-observing"},
+            {"description", "that agent sends no heartbeats to the member"}};
+  }
+  Tags section{
+      {"observer", path.observer},
+      {"state", std::string(to_text(report.state))},
+      {"description", std::string(path_description(report.state))},
+      {"detection_in_effect", detection_text(report.detect_in_effect)},
+      {"detection_in_effect_s", fmt::format("{:.3f}", in_seconds(report.detect_in_effect))},
+      {"heartbeat_loss_percent", std::to_string(report.heartbeat_loss_percent)},
+      {"round_trip_ms", milliseconds_text(report.round_trip)}};
+  if (report.detect_in_effect == Duration::zero()) {
+    section["detection_in_effect"] += fmt::format(", about {:.0f} s", in_seconds(swim_time));
+  }
+  if (!report.relay.address.empty()) {
+    section["relay"] = path.relay_name.empty() ? format_endpoint(report.relay) : path.relay_name;
+  }
+  return section;
+}
+
 void add_history(Stats& result, Instant now, const MemberHistory::Member& history) {
   if (history.probe) {
     Tags& probe = result["probe"];
@@ -144,13 +174,13 @@ bool is_number(std::string_view key) {
       "voters_asked", "voters_responded", "incarnation",
       "status_time",  "health_score",     "confirmations_needed",
       "time",         "confirmations",    "dropped"};
-  return key.ends_with("_s") || key.ends_with("_ms") ||
+  return key.ends_with("_s") || key.ends_with("_ms") || key.ends_with("_percent") ||
          std::ranges::find(counts, key) != counts.end();
 }
 
 nlohmann::ordered_json json_value(std::string_view key, const std::string& text) {
   if (text == "true" || text == "false") {
-    if (key == "in_node_list" || key == "hosted" || key == "dry_run" ||
+    if (key == "in_node_list" || key == "hosted" || key == "dry_run" || key == "degraded" ||
         key == "supports_extensions")
       return text == "true";
   }
@@ -188,6 +218,29 @@ Stats explain(std::string_view name, const Explanation& explanation,
   return result;
 }
 
+PathReport path_report_of(const Explanation& explanation) {
+  if (!explanation.observed) return {};
+  return {.observed = true,
+          .state = explanation.path,
+          .detect_in_effect = explanation.detect_in_effect,
+          .round_trip = explanation.round_trip,
+          .heartbeat_loss_percent = explanation.heartbeat_loss_percent,
+          .relay = explanation.path == PathState::indirect ? explanation.relay : Endpoint{}};
+}
+
+void add_paths(Stats& result, const std::vector<ObserverPath>& paths, Duration swim_time) {
+  if (paths.empty()) return;
+  bool degraded = false;
+  std::size_t number = 0;
+  for (const ObserverPath& path : paths) {
+    result[fmt::format("path_{}", ++number)] = path_section(path, swim_time);
+    if (path.report && path.report->observed && path.report->state != PathState::healthy) {
+      degraded = true;
+    }
+  }
+  result["member"]["degraded"] = bool_text(degraded);
+}
+
 nlohmann::ordered_json explanation_json(const Stats& result) {
   nlohmann::ordered_json shown = nlohmann::ordered_json::object();
   for (const auto& [section, values] : result) {
@@ -200,8 +253,13 @@ nlohmann::ordered_json explanation_json(const Stats& result) {
       }
       continue;
     }
-    nlohmann::ordered_json& object = shown[section] = nlohmann::ordered_json::object();
+    nlohmann::ordered_json object = nlohmann::ordered_json::object();
     for (const auto& [key, text] : values) object[key] = json_value(key, text);
+    if (section.starts_with("path_")) {
+      shown["paths"].push_back(std::move(object));
+    } else {
+      shown[section] = std::move(object);
+    }
   }
   return shown;
 }

@@ -16,6 +16,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "agent/members/degraded_paths.h"
 #include "core/api/events.h"
 
 namespace starling::agent {
@@ -75,6 +76,8 @@ class MemberHistory {
   // and silences_max in total.
   std::vector<HeartbeatGap> silences(Instant now) const;
 
+  const DegradedPaths& degraded_paths() const { return degraded_paths_; }
+
  private:
   struct Entry {
     Member member;
@@ -95,6 +98,7 @@ class MemberHistory {
   Instant hour_{};                // start of the newest hour
   std::list<std::string> names_;  // LRU order, most recent first
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> members_;
+  DegradedPaths degraded_paths_;
 };
 
 }  // namespace starling::agent

@@ -5,10 +5,12 @@
 
 namespace starling::agent {
 
-NameSearch::NameSearch(std::string_view member, std::span<const NameHash> hashes)
+NameSearch::NameSearch(std::string_view member, std::span<const NameHash> hashes,
+                       std::span<const Endpoint> endpoints)
     : member_(member), ring_position_(to_number(hash_name(member))) {
   nearest_.fill({UINT64_MAX, ""});
   for (const NameHash hash : hashes) names_.emplace_back(hash, "");
+  for (const Endpoint& endpoint : endpoints) endpoint_names_.emplace_back(endpoint, "");
 }
 
 bool NameSearch::scan_more(const MembersMirror& members, std::size_t rows) {
@@ -17,6 +19,11 @@ bool NameSearch::scan_more(const MembersMirror& members, std::size_t rows) {
     const NameHash hash = hash_name(member.name);
     for (auto& [requested, name] : names_) {
       if (requested == hash) name = member.name;
+    }
+    for (auto& [requested, name] : endpoint_names_) {
+      if (name.empty() && requested == member.endpoint && is_live_status(member.status)) {
+        name = member.name;
+      }
     }
     const bool can_observe =
         (member.versions.abilities & ability_heartbeats) != 0 && is_live_status(member.status);
@@ -43,6 +50,13 @@ std::vector<std::string> NameSearch::observers() const {
 std::string NameSearch::name_of(NameHash hash) const {
   for (const auto& [requested, name] : names_) {
     if (requested == hash) return name;
+  }
+  return "";
+}
+
+std::string NameSearch::name_at(const Endpoint& endpoint) const {
+  for (const auto& [requested, name] : endpoint_names_) {
+    if (requested == endpoint) return name;
   }
   return "";
 }

@@ -1,5 +1,5 @@
 // Finds names that require a scan of all members: a member's observers (the nodes that send it
-// heartbeats), and the names that have given hashes.
+// heartbeats), and the names that have given hashes or endpoints.
 //
 // Used by `explain`. The scan runs in batches, so that a large cluster does not block the thread;
 // membership may change in between. Owned by the caller; control thread only.
@@ -20,8 +20,9 @@ namespace starling::agent {
 
 class NameSearch {
  public:
-  // `hashes` is a short list of name hashes to resolve.
-  NameSearch(std::string_view member, std::span<const NameHash> hashes);
+  // `hashes` and `endpoints` are short lists to resolve.
+  NameSearch(std::string_view member, std::span<const NameHash> hashes,
+             std::span<const Endpoint> endpoints = {});
 
   // Scans up to `rows` further rows. Returns false at the end.
   bool scan_more(const MembersMirror& members, std::size_t rows);
@@ -31,6 +32,8 @@ class NameSearch {
   std::vector<std::string> observers() const;
   // Returns an empty string if no member has this hash.
   std::string name_of(NameHash hash) const;
+  // Returns the first live member found at this endpoint, or an empty string.
+  std::string name_at(const Endpoint& endpoint) const;
 
  private:
   std::string member_;
@@ -39,6 +42,7 @@ class NameSearch {
   // The nearest predecessors, as (ring distance, name).
   std::array<std::pair<std::uint64_t, std::string>, observers_per_member> nearest_;
   std::vector<std::pair<NameHash, std::string>> names_;
+  std::vector<std::pair<Endpoint, std::string>> endpoint_names_;
 };
 
 }  // namespace starling::agent

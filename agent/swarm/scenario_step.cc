@@ -59,7 +59,7 @@ void await_reports(SwarmController& controller, StepResult& result, const StepTr
 // have started heartbeats.
 void announce_detection(SwarmController& controller, const std::vector<std::uint32_t>& members) {
   const auto tracker = controller.track(MemberEventKind::update, members);
-  const std::string value = format_duration(controller.plan().options.detect.within);
+  const std::string value = detect_tag_value(controller.plan().options.detect);
   std::array<Tag, 1> tags{Tag{.key = detect_tag, .value = value}};
   std::array<std::byte, meta_bytes_max> buffer;
   const auto meta = write_tags(tags, 5, buffer);
@@ -337,6 +337,10 @@ void dispatch_step(SwarmController& controller, StepResult& result) {
 }
 
 }  // namespace
+
+std::string detect_tag_value(const DetectTime& time) {
+  return format_duration(time.within) + (time.dry_run ? ",dry-run" : "");
+}
 
 StepResult run_step(SwarmController& controller, const ScenarioStep& step) {
   StepResult result{.step = step};

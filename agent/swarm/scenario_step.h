@@ -10,4 +10,7 @@ namespace starling::agent::swarm {
 
 StepResult run_step(SwarmController& controller, const ScenarioStep& step);
 
+// Returns the value of the `detect` tag that members announce before a kill step.
+std::string detect_tag_value(const DetectTime& time);
+
 }  // namespace starling::agent::swarm

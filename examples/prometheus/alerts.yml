@@ -61,3 +61,10 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} members failed and recovered within the last hour, as seen by {{ $labels.instance }}"
           action: Check for overloaded hosts and packet loss. Run starling explain NAME to see the history of a flapping member.
+
+      - alert: StarlingPathDegraded
+        expr: starling_paths_degraded > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} observes {{ $value }} members over degraded paths"
+          action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.

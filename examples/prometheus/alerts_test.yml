@@ -15,6 +15,7 @@ tests:
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0 0 1 1 1x56"}
       - {series: 'starling_packets_decrypt_failed_total{job="starling", instance="a"}', values: "7x60"}
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0 1 2 3x57"}
+      - {series: 'starling_paths_degraded{job="starling", instance="a"}', values: "0x47 1 1 1 0x10"}
       - {series: 'starling_members_refused_total{job="starling", instance="a"}', values: "0x60"}
     alert_rule_test:
       - {eval_time: 50m, alertname: StarlingGossipBacklog, exp_alerts: []}
@@ -25,6 +26,7 @@ tests:
       - {eval_time: 50m, alertname: StarlingKeysDiffer, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingTableIsFull, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingMembersFlap, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingPathDegraded, exp_alerts: []}
 
   - interval: 1m
     name: an unhealthy cluster fires every alert
@@ -39,6 +41,7 @@ tests:
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0+1x60"}
       - {series: 'starling_packets_decrypt_failed_total{job="starling", instance="a"}', values: "0+5x60"}
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0+2x60"}
+      - {series: 'starling_paths_degraded{job="starling", instance="a"}', values: "0x10 2x50"}
     alert_rule_test:
       - eval_time: 20m
         alertname: StarlingGossipBacklog
@@ -95,3 +98,10 @@ tests:
             exp_annotations:
               summary: 100 members failed and recovered within the last hour, as seen by a
               action: Check for overloaded hosts and packet loss. Run starling explain NAME to see the history of a flapping member.
+      - eval_time: 20m
+        alertname: StarlingPathDegraded
+        exp_alerts:
+          - exp_labels: {job: starling, instance: a}
+            exp_annotations:
+              summary: a observes 2 members over degraded paths
+              action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.

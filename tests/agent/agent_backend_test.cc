@@ -1,6 +1,7 @@
 #include "agent/agent_backend.h"
 
 #include "agent/config/tags_file.h"
+#include "tests/agent/path_trace.h"
 #include "tests/agent/service_fixture.h"
 #include "tests/support/temporary_directory.h"
 
@@ -141,6 +142,52 @@ TEST(AgentBackend, LeaveClusterDoesNotStopAgent) {
   f.service.leave_cluster([&](const std::string& error) { done = error.empty(); });
   EXPECT_TRUE(f.run_until([&] { return done; }));
   EXPECT_EQ(f.ends, 0);
+}
+
+TEST(AgentBackend, StatsListDegradedPaths) {
+  BackendFixture f("a");
+  f.history.apply({.at = EventLoop::now(),
+                   .what = degraded_trace("b", PathState::indirect, std::chrono::seconds(2))});
+  std::optional<Stats> stats;
+  f.service.stats([&](const Stats& result) { stats = result; });
+  ASSERT_TRUE(f.run_until([&] { return stats.has_value(); }));
+  const std::string path = (*stats)["degraded_paths"]["b"];
+  EXPECT_TRUE(path.starts_with("state=indirect detection_in_effect_s=2.000 since_s=")) << path;
+  EXPECT_TRUE(path.ends_with(" relay=127.0.0.3:7946")) << path;
+  EXPECT_EQ((*stats)["starling"]["paths_degraded"], "0") << "the engine's count";
+}
+
+TEST(AgentBackend, ExplainAsksObserversOnlyForMemberWithDetectionTime) {
+  BackendFixture a("a"), b("b");
+  const auto both_until = [&](auto done) {
+    return a.run_until([&] {
+      b.loop.run_once(std::chrono::milliseconds(5));
+      return done();
+    });
+  };
+  const auto explain_b = [&](BackendFixture& on) {
+    std::optional<Stats> result;
+    on.service.explain({.node = "b"}, [&](const Stats& got, const std::string&) { result = got; });
+    EXPECT_TRUE(both_until([&] { return result.has_value(); }));
+    return result.value_or(Stats{});
+  };
+  a.engine->send(commands::Join{.at = b.engine->transport().bound()}, [](const events::Done&) {});
+  ASSERT_TRUE(both_until([&] { return a.members.size() == 2 && b.members.size() == 2; }));
+  EXPECT_FALSE(explain_b(b).contains("path_1"));
+
+  b.service.change_tags({.tags = {{"detect", "10s"}}, .delete_tags = {}},
+                        [](const std::string&) {});
+  // The observer starts its heartbeats some time after it has received the tag.
+  for (BackendFixture* const on : {&a, &b}) {
+    Stats result;
+    ASSERT_TRUE(both_until([&] {
+      result = explain_b(*on);
+      return result["path_1"]["state"] == "healthy";
+    }));
+    EXPECT_EQ(result["path_1"]["observer"], "a");
+    EXPECT_EQ(result["member"]["degraded"], "false");
+    EXPECT_FALSE(result.contains("path_2"));
+  }
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "agent/event_router.h"
 
 #include "tests/agent/member_event.h"
+#include "tests/agent/path_trace.h"
 #include "tests/agent/service_fixture.h"
 #include "tests/support/temporary_directory.h"
 
@@ -186,6 +187,26 @@ TEST(EventRouter, TraceLogLinesAreRateLimited) {
   for (int i = 0; i < 200; ++i) f.router.on_event(trace);
   EXPECT_GT(f.log.ring().size(), before);
   EXPECT_LT(f.log.ring().size(), before + 100);
+}
+
+TEST(EventRouter, LogsDegradedPathOnceAndAgainAfterMemberHasFailed) {
+  EventRouterFixture f;
+  const auto warnings = [&] {
+    return std::ranges::count_if(f.log.ring(), [](const LogLine& line) {
+      return line.text.contains("[WARN] memberlist: Path degraded: member=b");
+    });
+  };
+  const Event degraded{.what = degraded_trace("b", PathState::lossy, 1s)};
+  f.router.on_event({.what = joined("b")});
+  f.router.on_event(degraded);
+  f.router.on_event(degraded);
+  EXPECT_EQ(warnings(), 1);
+  f.router.on_event({.what = events::Trace{.kind = TraceKind::path_recovered, .name = "b"}});
+  f.router.on_event({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
+  EXPECT_FALSE(f.logged("no longer degraded"));
+  f.router.on_event({.what = joined("b")});
+  f.router.on_event(degraded);
+  EXPECT_EQ(warnings(), 2);
 }
 
 }  // namespace

@@ -59,6 +59,7 @@ struct BackendFixture : EngineFixture {
       history.apply(event);
       if (const auto* member = event.as<events::Member>()) members.apply(*member);
       if (const auto* query = event.as<events::Query>()) service.query_manager().on_event(*query);
+      if (const auto* message = event.as<events::DirectMessage>()) ordered_broadcast.take(*message);
     };
     EXPECT_TRUE(run_until([&] { return members.size() == 1; }));
   }

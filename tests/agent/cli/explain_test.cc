@@ -1,3 +1,4 @@
+#include "agent/members/explain.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {
@@ -115,6 +116,32 @@ TEST(ExplainCommand, UnknownNameIsAnError) {
   EXPECT_EQ(strict.out, "");
   EXPECT_EQ(strict.err, "{\"error\":\"Error explaining x: no\"}\n");
   EXPECT_EQ(run_command(explain_command(), {}).status, 1);
+}
+
+TEST(ExplainCommand, PrintsDegradedMemberAndEachPath) {
+  using namespace std::chrono_literals;
+  Stats degraded{{"member", suspect.at("member")}};
+  const PathReport indirect{.observed = true,
+                            .state = PathState::indirect,
+                            .round_trip = 3ms,
+                            .heartbeat_loss_percent = 100,
+                            .relay = {IpAddress::v4(127, 0, 0, 3), 7946}};
+  add_paths(degraded,
+            {{.observer = "a", .report = indirect, .relay_name = "r"},
+             {.observer = "b", .report = PathReport{.observed = true, .detect_in_effect = 1s}},
+             {.observer = "c"}},
+            6s);
+  const std::string out = explained(degraded, "", {}).out;
+  EXPECT_TRUE(out.starts_with("x is alive but degraded, status Lamport time 4\n")) << out;
+  EXPECT_TRUE(out.ends_with(
+      "  path         a -> x: indirect (the member acks only pings that another member relays)\n"
+      "               relay r, heartbeat loss 100 %, RTT 3.000 ms, detection time in effect: "
+      "SWIM, about 6 s\n"
+      "  path         b -> x: healthy\n"
+      "               heartbeat loss 0 %, RTT 0.000 ms, detection time in effect: 1s\n"
+      "  path         c -> x: no-response (the observer did not respond; run explain on that "
+      "agent)\n"))
+      << out;
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/log/limiter.h"
+#include "tests/agent/path_trace.h"
 
 namespace starling::agent {
 namespace {
@@ -95,6 +96,15 @@ TEST(TraceLog, RejectedInputHasLowerRateLimit) {
   EXPECT_EQ(lines_per_second(TraceKind::packet_dropped), LogLimiter::refused_lines_max);
   EXPECT_EQ(lines_per_second(TraceKind::event_dropped), LogLimiter::refused_lines_max);
   EXPECT_EQ(lines_per_second(TraceKind::member_alive), LogLimiter::routine_lines_max);
+}
+
+TEST(TraceLog, DegradedPathLineHasStateDetectionTimeAndAdvice) {
+  EXPECT_EQ(trace_line(degraded_trace("b", PathState::indirect, 1500ms), "a").text,
+            "memberlist: Path degraded: member=b state=indirect detection_time=1.5s "
+            "relay=127.0.0.3:7946; check the routes and firewall rules between the two hosts");
+  EXPECT_EQ(trace_line(degraded_trace("b", PathState::tcp_only, 0s), "a").text,
+            "memberlist: Path degraded: member=b state=tcp-only detection_time=SWIM; allow UDP on "
+            "the gossip port between the two hosts");
 }
 
 }  // namespace

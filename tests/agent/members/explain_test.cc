@@ -127,5 +127,47 @@ TEST(ExplanationJson, KeyDeterminesValueType) {
             R"("member":{"in_node_list":false,"incarnation":3,"name":"17"}})");
 }
 
+TEST(Explain, DegradedReportMarksMemberAndEachObserverGetsAPath) {
+  Explanation observed{.now = now, .known = true, .observed = true};
+  observed.path = PathState::indirect;
+  observed.detect_in_effect = 1500ms;
+  observed.round_trip = 3ms;
+  observed.heartbeat_loss_percent = 25;
+  observed.relay = {IpAddress::v4(127, 0, 0, 3), 7946};
+  Stats result;
+  add_paths(
+      result,
+      {{.observer = "a", .report = path_report_of(observed), .relay_name = "r"},
+       {.observer = "b", .report = path_report_of(observed)},
+       {.observer = "c", .report = PathReport{.observed = true, .state = PathState::tcp_only}}},
+      6s);
+  const auto json = explanation_json(result);
+  EXPECT_EQ(json["member"]["degraded"], true);
+  ASSERT_EQ(json["paths"].size(), 3U);
+  EXPECT_EQ(json["paths"][0].dump(),
+            R"({"description":"the member acks only pings that another member relays",)"
+            R"("detection_in_effect":"1.5s","detection_in_effect_s":1.5,)"
+            R"("heartbeat_loss_percent":25,"observer":"a","relay":"r","round_trip_ms":3.0,)"
+            R"("state":"indirect"})");
+  EXPECT_EQ(json["paths"][1]["relay"], "127.0.0.3:7946");
+  EXPECT_EQ(json["paths"][2]["detection_in_effect"], "SWIM, about 6 s");
+  EXPECT_FALSE(json["paths"][2].contains("relay"));
+}
+
+TEST(Explain, MissingAndHealthyReportsDoNotMarkMemberAsDegraded) {
+  Stats result;
+  add_paths(result, {}, 6s);
+  EXPECT_TRUE(result.empty());
+  add_paths(result,
+            {{.observer = "a"},
+             {.observer = "b", .report = PathReport{}},
+             {.observer = "c", .report = PathReport{.observed = true}}},
+            6s);
+  EXPECT_EQ(result["member"]["degraded"], "false");
+  EXPECT_EQ(result["path_1"]["state"], "no-response");
+  EXPECT_EQ(result["path_2"]["state"], "not-observing");
+  EXPECT_EQ(result["path_3"]["state"], "healthy");
+}
+
 }  // namespace
 }  // namespace starling::agent

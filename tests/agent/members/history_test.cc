@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/agent/path_trace.h"
+
 namespace starling::agent {
 namespace {
 
@@ -106,6 +108,32 @@ TEST(MemberHistory, IsBounded) {
   // The more recently updated member survives eviction.
   EXPECT_NE(history.find("first"), nullptr);
   EXPECT_EQ(history.find("second"), nullptr);
+}
+
+TEST(MemberHistory, RecordsPathChangesButNotRepeatedReports) {
+  MemberHistory history;
+  history.apply({.what = degraded_trace("b", PathState::lossy, 1s)});
+  history.apply({.what = degraded_trace("b", PathState::lossy, 1s)});
+  history.apply({.what = degraded_trace("b", PathState::tcp_only, 0s)});
+  EXPECT_EQ(history.degraded_paths().list(Instant{}).size(), 1U);
+  history.apply(trace(TraceKind::path_recovered, "b"));
+  EXPECT_TRUE(history.degraded_paths().list(Instant{}).empty());
+  const auto& entries = history.find("b")->entries;
+  ASSERT_EQ(entries.size(), 3U);
+  EXPECT_EQ(entries[0].text, "path from this agent degraded: lossy, detection time 1s");
+  EXPECT_EQ(entries[1].text, "path from this agent degraded: tcp-only, detection time SWIM");
+  EXPECT_EQ(entries[2].text, "path from this agent recovered, or is no longer observed");
+}
+
+TEST(MemberHistory, FailureRemovesDegradedPathWithoutRecoveryEntry) {
+  MemberHistory history;
+  history.apply({.what = degraded_trace("b", PathState::unreachable, 0s)});
+  history.apply(
+      {.what = events::Member{
+           .change = MemberEventKind::failed, .status = MemberStatus::failed, .name = "b"}});
+  EXPECT_TRUE(history.degraded_paths().list(Instant{}).empty());
+  history.apply(trace(TraceKind::path_recovered, "b"));
+  EXPECT_EQ(history.find("b")->entries.back().text, "failed");
 }
 
 }  // namespace

@@ -36,5 +36,22 @@ TEST(NameSearch, ObserversAreStarlingPredecessorsOnRing) {
   EXPECT_EQ(search.name_of(hash_name("n8")), "") << "this hash was not requested";
 }
 
+TEST(NameSearch, EndpointResolvesToLiveMember) {
+  const std::array<Endpoint, 2> endpoints{
+      {{IpAddress::v4(127, 0, 0, 3), 7946}, {IpAddress::v4(127, 0, 0, 3), 7947}}};
+  MembersMirror members;
+  for (const bool live : {false, true}) {
+    events::Member member{.change = MemberEventKind::join,
+                          .status = live ? MemberStatus::alive : MemberStatus::failed,
+                          .name = live ? "new" : "old"};
+    member.endpoint = endpoints[0];
+    members.apply(member);
+  }
+  NameSearch search("x", {}, endpoints);
+  EXPECT_FALSE(search.scan_more(members, 10));
+  EXPECT_EQ(search.name_at(endpoints[0]), "new");
+  EXPECT_EQ(search.name_at(endpoints[1]), "");
+}
+
 }  // namespace
 }  // namespace starling::agent

@@ -144,5 +144,10 @@ TEST_F(ScenarioStepTest, InterruptedStepFails) {
   EXPECT_EQ(result.verdict, "interrupted");
 }
 
+TEST(ScenarioStep, AnnouncedDetectionTimeKeepsDryRunSuffix) {
+  EXPECT_EQ(detect_tag_value(*detect_time_from("1s,dry-run")), "1s,dry-run");
+  EXPECT_EQ(detect_tag_value(*detect_time_from("500ms")), "500ms");
+}
+
 }  // namespace
 }  // namespace starling::agent::swarm
