@@ -31,7 +31,7 @@ class Cluster {
   const Options& options() const { return options_; }
   std::size_t size() const { return nodes_.size(); }
   Instant now() const { return world_.now(); }
-  Random& random() { return random_; }
+  Random& randomness() { return random_; }
   // Returns a node to which `rank` has a liveness connection, or the next rank if there is none.
   Rank observed_by(Rank rank);
 

@@ -52,7 +52,8 @@ class Outages {
  public:
   bool active(Cluster& cluster, Duration mean_gap) {
     const auto sample = [&](Duration mean) {
-      return std::chrono::duration_cast<Duration>(mean * -std::log(1 - cluster.random().unit()));
+      return std::chrono::duration_cast<Duration>(mean *
+                                                  -std::log(1 - cluster.randomness().unit()));
     };
     // The process is memoryless, so a link that was idle for long needs only its recent history.
     end_ = std::max(end_, cluster.now() - 5 * mean_gap);
@@ -91,7 +92,7 @@ void add_losses(Scenarios& all) {
   for (const int percent : {0, 10, 20, 30, 50}) {
     const auto play = [=](Cluster& cluster) {
       cluster.filter([&](Rank, Rank, LinkProtocol) {
-        return drop_if(cluster.random().chance(percent / 100.0));
+        return drop_if(cluster.randomness().chance(percent / 100.0));
       });
       run_then_power_off(cluster, loss_length(cluster));
     };
@@ -117,7 +118,7 @@ void add_losses(Scenarios& all) {
   all.push_back({"burst-host", 2, burst_host});
   const auto lossy_member = [](Cluster& cluster) {
     cluster.filter([&](Rank, Rank to, LinkProtocol) {
-      return drop_if(to == 0 && cluster.random().chance(0.8));
+      return drop_if(to == 0 && cluster.randomness().chance(0.8));
     });
     cluster.set_paths([](Rank reporter, Rank) { return reporter != 0; });
     run_then_power_off(cluster, seconds(60));

@@ -5,6 +5,7 @@ sim_test = executable('sim_test',
   'checkers_test.cc',
   'command_line_test.cc',
   'convergence_test.cc',
+  'due_queue_test.cc',
   'event_gossip_test.cc',
   'event_order_test.cc',
   'faults_test.cc',
@@ -34,6 +35,7 @@ sim_test = executable('sim_test',
   'total_order_workload_test.cc',
   'trace_test.cc',
   'violation_test.cc',
+  'world_options_test.cc',
   'world_test.cc',
   dependencies: [sim, order, gtest, json])
 test('sim', sim_test, timeout: 600)
@@ -54,6 +56,18 @@ lab_model_test = executable('lab_model_test',
   'lab/wire_sizes_test.cc',
   dependencies: [sim, gtest])
 test('lab_model', lab_model_test, timeout: 120)
+
+# A separate executable for the separate directory sim/matrix.
+matrix_test = executable('matrix_test',
+  'matrix/cluster_test.cc',
+  'matrix/goals_test.cc',
+  'matrix/options_test.cc',
+  'matrix/output_test.cc',
+  'matrix/runner_test.cc',
+  'matrix/scenarios_test.cc',
+  'matrix/traffic_test.cc',
+  dependencies: [sim, gtest, json])
+test('matrix', matrix_test, timeout: 600)
 
 # A fixed campaign in which every kind of fault and behavior must occur. Builds with sanitizers run only its first
 # seeds.

@@ -160,13 +160,13 @@ TEST_F(StreamsTest, CloseCancelsPendingConnect) {
   EXPECT_EQ(streams_.open_connections(), 0U);
 }
 
-TEST_F(StreamsTest, CrashResetsPeerAndFreesStreamId) {
+TEST_F(StreamsTest, CrashClosesIdleStreamAndFreesStreamId) {
   connect(a, b);
   run(milliseconds(50));
   streams_.set_running(now_, b, false);
   run(milliseconds(50));
-  ASSERT_NE(first(a, Kind::failed), nullptr);
-  EXPECT_EQ(first(a, Kind::failed)->error_number, ECONNRESET);
+  EXPECT_EQ(count(a, Kind::closed), 1U);
+  EXPECT_EQ(count(a, Kind::failed), 0U);
   EXPECT_EQ(streams_.open_connections(), 0U);
   streams_.set_running(now_, b, true);
   connect(a, b);
@@ -256,6 +256,54 @@ TEST_F(StreamsTest, PartitionResetsSomeStreamsAndStallsOthers) {
   EXPECT_GT(reset, 5U);
   EXPECT_GT(stalled, 5U);
   EXPECT_EQ(streams_.open_connections(), 0U);
+}
+
+TEST_F(StreamsTest, CrashResetsStreamWithUnreadData) {
+  connect(a, b);
+  run(milliseconds(50));
+  streams_.set_paused(now_, b, true);
+  write(a, dialed, "unread");
+  run(milliseconds(50));
+  streams_.set_running(now_, b, false);
+  run(milliseconds(50));
+  ASSERT_NE(first(a, Kind::failed), nullptr);
+  EXPECT_EQ(first(a, Kind::failed)->error_number, ECONNRESET);
+}
+
+TEST_F(StreamsTest, RejectRuleRefusesConnectAndResetsAtNextSegmentOrKeepalive) {
+  connect(a, b);
+  connect(c, b);
+  run(milliseconds(50));
+  op(c, {StreamOp::Kind::keep, dialed, {}, {}});
+  EXPECT_EQ(streams_.kept_peer(c), b);
+  links_.add_rule(1, {.action = [](NodeId, NodeId, LinkProtocol) { return LinkAction::reject; }});
+  write(a, dialed, "x");
+  connect(b, a);
+  run(seconds(59));
+  ASSERT_TRUE(first(a, Kind::failed) && first(b, Kind::failed));
+  EXPECT_EQ(first(a, Kind::failed)->error_number, ECONNRESET);
+  EXPECT_EQ(first(b, Kind::failed)->error_number, ECONNREFUSED);
+  EXPECT_EQ(count(c, Kind::failed), 0U);
+  run(seconds(2));
+  ASSERT_NE(first(c, Kind::failed), nullptr);
+  EXPECT_EQ(first(c, Kind::failed)->error_number, ECONNRESET);
+}
+
+TEST_F(StreamsTest, FinWaitsForRetransmittedData) {
+  connect(a, b);
+  run(milliseconds(50));
+  int segments = 0;
+  links_.add_rule(1, {.action = [&](NodeId, NodeId, LinkProtocol) {
+                    return segments++ == 0 ? LinkAction::drop : LinkAction::pass;
+                  }});
+  write(a, dialed, "x");
+  run(milliseconds(50));
+  close(a, dialed);
+  run(milliseconds(50));
+  EXPECT_EQ(count(b, Kind::closed), 0U);
+  run(seconds(1));
+  EXPECT_EQ(read_[1], "x");
+  EXPECT_EQ(count(b, Kind::closed), 1U);
 }
 
 }  // namespace
