@@ -342,6 +342,13 @@ WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
   world.encrypted = random.chance(0.4);
   world.compress = random.chance(0.7);
   world.label = random.chance(0.3) ? "cluster-a" : "";
+  // A run's cost grows with the square of its size, so large clusters are rare, and the smaller of
+  // them are the more frequent.
+  Random large = Random(seed).fork("large cluster");
+  if (large.chance(0.05) || options.large) {
+    const std::uint64_t most = large.between(32, 64);
+    world.nodes = large.between(17, most);
+  }
   if (options.nodes) world.nodes = *options.nodes;
   world.shards = options.shards;
   world.hosted_members = random.chance(0.5) ? random.between(1, 3) : 0;

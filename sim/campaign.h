@@ -21,6 +21,7 @@ struct RunOptions {
   std::optional<std::size_t> nodes;  // overrides the count that the seed selects
   std::uint32_t shards = 1;          // shards per node
   bool everything = false;           // enables all features and kinds of fault
+  bool large = false;                // selects 17 to 64 nodes in every seed, not only in a few
 };
 
 struct RunResult {

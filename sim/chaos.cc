@@ -47,6 +47,29 @@ namespace {
 std::uint64_t choice_of(const Fault& fault) {
   return static_cast<std::uint64_t>(fault.amount * 1000);
 }
+
+// Returns the rule for a fault of kind zone_cut, latency_step, reject or udp_blocked.
+LinkRule link_rule_of(const Fault& fault) {
+  const auto group = [groups = fault.group_of_node](NodeId node) { return groups[index_of(node)]; };
+  LinkRule rule;
+  if (fault.kind == FaultKind::latency_step) {
+    const auto one_way =
+        std::chrono::duration_cast<Duration>(std::chrono::duration<double>(fault.amount / 2));
+    rule.delay = [=](NodeId from, NodeId to) {
+      return group(from) != group(to) ? one_way : Duration::zero();
+    };
+  } else if (fault.kind == FaultKind::udp_blocked) {
+    rule.action = [=](NodeId, NodeId to, LinkProtocol protocol) {
+      return group(to) == 1 && protocol == LinkProtocol::udp ? LinkAction::drop : LinkAction::pass;
+    };
+  } else {
+    const LinkAction cut = fault.kind == FaultKind::reject ? LinkAction::reject : LinkAction::drop;
+    rule.action = [=](NodeId from, NodeId to, LinkProtocol) {
+      return group(from) + group(to) == 1 ? cut : LinkAction::pass;
+    };
+  }
+  return rule;
+}
 }  // namespace
 
 Chaos::Chaos(World& world, QueryWorkload& queries, FaultPlan plan)
@@ -76,6 +99,21 @@ void Chaos::begin(std::uint32_t number) {
       report.add(Count::partitions);
       world_.links().split(number, fault.group_of_node);
       world_.streams().on_partition(world_.now());
+      break;
+    case FaultKind::zone_cut:
+    case FaultKind::latency_step:
+    case FaultKind::reject:
+    case FaultKind::udp_blocked:
+      if (fault.kind == FaultKind::zone_cut) report.add(Count::zone_cuts);
+      if (fault.kind == FaultKind::latency_step) report.add(Count::latency_steps);
+      if (fault.kind == FaultKind::udp_blocked) report.add(Count::udp_blocks);
+      world_.links().add_rule(number, link_rule_of(fault));
+      break;
+    case FaultKind::mass_failure:
+      report.add(Count::mass_failures);
+      for (const NodeId node : world_.all_nodes()) {
+        if (fault.group_of_node[index_of(node)] == 1) world_.stop(node, fault.amount >= 0.5);
+      }
       break;
     case FaultKind::crash:
       if (world_.running(fault.node)) report.add(Count::crashes);
@@ -160,7 +198,16 @@ void Chaos::end(std::uint32_t number) {
       world_.links().open_again(fault.node, fault.other);
       break;
     case FaultKind::partition:
+    case FaultKind::zone_cut:
+    case FaultKind::latency_step:
+    case FaultKind::reject:
+    case FaultKind::udp_blocked:
       world_.links().heal(number);
+      break;
+    case FaultKind::mass_failure:
+      for (const NodeId node : world_.all_nodes()) {
+        if (fault.group_of_node[index_of(node)] == 1) world_.start(node);
+      }
       break;
     case FaultKind::crash:
     case FaultKind::power_loss:

@@ -51,6 +51,8 @@ std::string_view usage() {
          "                   partition crash power_loss pause stall slow_streams stream_loss\n"
          "                   leave set_meta user_event force_leave query move host\n"
          "                   rotate_keys name_conflict invalid_message slow_application\n"
+         "                   zone_cut latency_step reject udp_blocked mass_failure\n"
+         "  --large          Use 17 to 64 nodes in each seed, not only in one seed of 20.\n"
          "  --everything     Enable every feature and kind of fault in each seed.\n"
          "  --nodes N        Number of nodes (default: set by the seed; 64 for --detect and\n"
          "                   --disseminate).\n"
@@ -101,6 +103,10 @@ std::expected<CommandLine, std::string> read_command_line(
     }
     if (argument == "--everything") {
       line.run.everything = true;
+      continue;
+    }
+    if (argument == "--large") {
+      line.run.large = true;
       continue;
     }
     if (argument == "--demand-all") {

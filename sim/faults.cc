@@ -8,11 +8,34 @@ namespace starling::sim {
 
 namespace {
 
-constexpr std::array<std::string_view, fault_kinds> fault_names = {
-    "loss",  "duplicate",   "reorder",       "corrupt",         "one_way",         "partition",
-    "crash", "power_loss",  "pause",         "stall",           "slow_streams",    "stream_loss",
-    "leave", "set_meta",    "user_event",    "force_leave",     "query",           "move",
-    "host",  "rotate_keys", "name_conflict", "invalid_message", "slow_application"};
+constexpr std::array<std::string_view, fault_kinds> fault_names = {"loss",
+                                                                   "duplicate",
+                                                                   "reorder",
+                                                                   "corrupt",
+                                                                   "one_way",
+                                                                   "partition",
+                                                                   "crash",
+                                                                   "power_loss",
+                                                                   "pause",
+                                                                   "stall",
+                                                                   "slow_streams",
+                                                                   "stream_loss",
+                                                                   "leave",
+                                                                   "set_meta",
+                                                                   "user_event",
+                                                                   "force_leave",
+                                                                   "query",
+                                                                   "move",
+                                                                   "host",
+                                                                   "rotate_keys",
+                                                                   "name_conflict",
+                                                                   "invalid_message",
+                                                                   "slow_application",
+                                                                   "zone_cut",
+                                                                   "latency_step",
+                                                                   "reject",
+                                                                   "udp_blocked",
+                                                                   "mass_failure"};
 
 // Returns the label that seeds the random stream of a kind. Changing it changes every seed's plan.
 constexpr std::string_view seed_label(FaultKind kind) {
@@ -52,6 +75,8 @@ constexpr std::size_t episodes_max(FaultKind kind) {
     case FaultKind::stall:
     case FaultKind::one_way:
       return 5;
+    case FaultKind::mass_failure:
+      return 1;
     default:
       return 3;
   }
@@ -67,6 +92,8 @@ double scale_amount(FaultKind kind, double unit) {
       return 0.3 * unit;
     case FaultKind::stream_loss:
       return 0.2 * unit;
+    case FaultKind::latency_step:
+      return 4 * unit * unit;
     case FaultKind::slow_streams:
       return 500.0 + 20'000.0 * unit;
     default:
@@ -86,11 +113,12 @@ Fault sample_fault(FaultKind kind, Random& random, std::size_t nodes, Duration l
   fault.other = NodeId{
       static_cast<std::uint16_t>((index_of(fault.node) + 1 + random.below(nodes - 1)) % nodes)};
   fault.amount = scale_amount(kind, random.unit());
-  const std::uint64_t groups = random.between(2, 3);
-  const bool isolated = random.chance(0.3);
+  const std::uint64_t groups = random.between(kind == FaultKind::zone_cut ? 3 : 2, 3);
+  const bool isolated =
+      random.chance(0.3) && kind != FaultKind::zone_cut && kind != FaultKind::mass_failure;
   for (std::size_t i = 0; i < nodes; ++i) {
     const auto group = static_cast<std::uint8_t>(random.below(groups));
-    if (kind != FaultKind::partition) continue;
+    if (!has_groups(kind)) continue;
     fault.group_of_node.push_back(isolated ? (i == index_of(fault.node) ? 1 : 0) : group);
   }
   return fault;
@@ -100,6 +128,12 @@ Fault sample_fault(FaultKind kind, Random& random, std::size_t nodes, Duration l
 
 std::string_view to_text(FaultKind kind) {
   return fault_names[static_cast<std::size_t>(kind)];
+}
+
+bool has_groups(FaultKind kind) {
+  return kind == FaultKind::partition || kind == FaultKind::zone_cut ||
+         kind == FaultKind::latency_step || kind == FaultKind::reject ||
+         kind == FaultKind::udp_blocked || kind == FaultKind::mass_failure;
 }
 
 std::optional<FaultKind> fault_kind_from(std::string_view text) {
@@ -115,6 +149,8 @@ std::string to_text(const Fault& fault) {
     return std::string(text);
   };
   std::string text(to_text(fault.kind));
+  if (has_groups(fault.kind)) text += " ";
+  for (const std::uint8_t group : fault.group_of_node) text += std::to_string(group);
   switch (fault.kind) {
     case FaultKind::one_way:
     case FaultKind::force_leave:
@@ -123,9 +159,12 @@ std::string to_text(const Fault& fault) {
       text += " " + name_of(fault.node) + ">" + name_of(fault.other);
       break;
     case FaultKind::partition:
-      text += " ";
-      for (const std::uint8_t group : fault.group_of_node) text += std::to_string(group);
+    case FaultKind::zone_cut:
+    case FaultKind::reject:
+    case FaultKind::udp_blocked:
       break;
+    case FaultKind::latency_step:
+    case FaultKind::mass_failure:
     case FaultKind::loss:
     case FaultKind::duplicate:
     case FaultKind::reorder:

@@ -26,7 +26,7 @@ enum class FaultKind : std::uint8_t {
   corrupt,           // `amount`: probability per datagram
   one_way,           // traffic from `node` to `other` is dropped
   partition,         // splits the nodes by `group_of_node`
-  crash,             // the process of `node` dies; its kernel resets its streams
+  crash,             // the process of `node` dies; its kernel closes its streams
   power_loss,        // the machine of `node` loses power and sends nothing
   pause,             // the process of `node` is suspended, then resumed
   stall,             // messages to and from `node` wait while its timers run, as in Lifeguard
@@ -43,11 +43,17 @@ enum class FaultKind : std::uint8_t {
   name_conflict,     // `node` sends `other` a forged address for one of the two; no end
   invalid_message,   // `other` receives the invalid message that `amount` selects; no end
   slow_application,  // the application of `node` stops draining events
+  zone_cut,          // groups 0 and 1 cannot reach each other, but both reach group 2
+  latency_step,      // `amount`: seconds added to the round trip between different groups
+  reject,            // a firewall rejects the traffic between groups 0 and 1
+  udp_blocked,       // datagrams to group 1 are dropped, while TCP works
+  mass_failure,      // group 1 crashes at once, or loses power if `amount` is at least 0.5
 };
-inline constexpr std::size_t fault_kinds =
-    static_cast<std::size_t>(FaultKind::slow_application) + 1;
+inline constexpr std::size_t fault_kinds = static_cast<std::size_t>(FaultKind::mass_failure) + 1;
 using FaultMask = std::bitset<fault_kinds>;
 std::string_view to_text(FaultKind kind);
+// Returns true if faults of this kind have a `group_of_node`.
+bool has_groups(FaultKind kind);
 std::optional<FaultKind> fault_kind_from(std::string_view text);
 
 struct Fault {

@@ -29,6 +29,10 @@ enum class Count : std::uint8_t {
   streams_slowed,
   streams_rejected,  // segments that a LinkRule rejected
   partitions,
+  zone_cuts,
+  latency_steps,
+  udp_blocks,
+  mass_failures,
   crashes,
   power_losses,
   restarts,

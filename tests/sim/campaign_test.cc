@@ -37,10 +37,22 @@ TEST(Campaign, SeedsSelectDifferentClusters) {
     sizes.insert(options.nodes);
     encrypted.insert(options.encrypted);
     EXPECT_GE(options.nodes, 3U);
-    EXPECT_LE(options.nodes, 16U);
+    EXPECT_LE(options.nodes, 64U);
   }
   EXPECT_GT(sizes.size(), 8U);
   EXPECT_EQ(encrypted.size(), 2U);
+}
+
+TEST(Campaign, FewSeedsSelectLargeClustersUnlessForced) {
+  std::size_t large = 0;
+  for (std::uint64_t seed = 1; seed <= 1000; ++seed) {
+    large += sample_world(seed, {}).nodes > 16;
+    const std::size_t forced = sample_world(seed, {.large = true}).nodes;
+    EXPECT_GE(forced, 17U);
+    EXPECT_LE(forced, 64U);
+  }
+  EXPECT_GT(large, 25U);
+  EXPECT_LT(large, 75U);
 }
 
 }  // namespace

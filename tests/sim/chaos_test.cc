@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "tests/sim/nodes.h"
+
 namespace starling::sim {
 namespace {
 
@@ -59,6 +61,45 @@ TEST_F(ChaosTest, CrashEndsWithRestart) {
   EXPECT_EQ(world_.generation(NodeId{1}), 2U);
   EXPECT_EQ(world_.report()[Count::crashes], 1U);
   EXPECT_EQ(world_.report()[Count::restarts], 1U);
+}
+
+TEST_F(ChaosTest, LinkFaultsAffectOnlyTheirGroupsUntilTheyEnd) {
+  FaultPlan plan;
+  for (const FaultKind kind :
+       {FaultKind::zone_cut, FaultKind::reject, FaultKind::udp_blocked, FaultKind::latency_step}) {
+    const Duration begin = seconds(plan.faults.size());
+    plan.faults.push_back(fault(kind, begin, begin + milliseconds(900)));
+    plan.faults.back().group_of_node = {0, 1, 2};
+    plan.faults.back().amount = 2;
+  }
+  Chaos chaos(world_, workload_, plan);
+  const Links& links = world_.links();
+  Random random(1);
+  run(milliseconds(500));
+  EXPECT_EQ(links.action(b, a, LinkProtocol::tcp), LinkAction::drop);
+  EXPECT_EQ(links.action(b, c, LinkProtocol::tcp), LinkAction::pass);
+  EXPECT_EQ(links.action(c, a, LinkProtocol::udp), LinkAction::pass);
+  run(seconds(1));
+  EXPECT_EQ(links.action(a, b, LinkProtocol::tcp), LinkAction::reject);
+  run(seconds(1));
+  EXPECT_EQ(links.action(a, b, LinkProtocol::udp), LinkAction::drop);
+  EXPECT_EQ(links.action(a, b, LinkProtocol::tcp), LinkAction::pass);
+  run(seconds(1));
+  EXPECT_GT(links.latency(a, b, random), seconds(1));
+  run(seconds(1));
+  EXPECT_LT(links.latency(a, b, random), milliseconds(2));
+}
+
+TEST_F(ChaosTest, MassFailureStopsAndRestartsItsGroup) {
+  FaultPlan plan;
+  plan.faults.push_back(fault(FaultKind::mass_failure, seconds(1), seconds(3)));
+  plan.faults[0].group_of_node = {1, 0, 1};
+  Chaos chaos(world_, workload_, plan);
+  run(seconds(2));
+  EXPECT_FALSE(world_.running(a) || world_.running(c));
+  EXPECT_TRUE(world_.running(b));
+  run(seconds(2));
+  EXPECT_TRUE(world_.running(a) && world_.running(c));
 }
 
 TEST_F(ChaosTest, EndFaultsRestoresNetworkAndNodes) {

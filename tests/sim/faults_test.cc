@@ -48,7 +48,7 @@ TEST(FaultPlan, StaysInBoundsAndVariesKindsBySeed) {
       EXPECT_LE(fault.end, seconds(60));
       EXPECT_LT(index_of(fault.node), 5U);
       EXPECT_NE(fault.node, fault.other);
-      EXPECT_EQ(fault.group_of_node.size(), fault.kind == FaultKind::partition ? 5U : 0U);
+      EXPECT_EQ(fault.group_of_node.size(), has_groups(fault.kind) ? 5U : 0U);
     }
     seen.insert(here.begin(), here.end());
     sizes.insert(here.size());
