@@ -40,9 +40,6 @@ SendResult Network::send(Instant now, NodeId from, const Endpoint& to, Bytes byt
   samples.second_latency = links_.latency(from, receiver, random_);
   samples.held_back = random_.between(Duration::zero(), conditions_.reorder_delay_max);
   samples.bits = random_.next();
-  if (const auto weak = loss_to_.find(receiver); weak != loss_to_.end()) {
-    samples.lost = random_.chance(weak->second) || samples.lost;
-  }
 
   if (!target) return SendResult::misaddressed;
   if (links_.partitioned(from, receiver)) {

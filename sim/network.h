@@ -12,8 +12,6 @@
 #include <optional>
 #include <vector>
 
-#include <map>
-
 #include "core/base/time.h"
 #include "sim/links.h"
 #include "sim/node_id.h"
@@ -51,8 +49,6 @@ class Network {
           std::size_t in_flight_max = 1u << 20);
 
   NetworkConditions& conditions() { return conditions_; }
-  // Sets an additional loss probability for datagrams to `node`.
-  void set_loss_to(NodeId node, double loss) { loss_to_[node] = loss; }
 
   SendResult send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
   // Delivers at the current instant if the link is open, ignoring the network conditions.
@@ -81,7 +77,6 @@ class Network {
   Report& report_;
   std::size_t in_flight_max_;
   NetworkConditions conditions_;
-  std::map<NodeId, double> loss_to_;
   std::uint64_t order_ = 0;
   std::vector<Datagram> heap_;
   std::vector<std::vector<std::byte>> spare_;
