@@ -76,13 +76,17 @@ class World {
   explicit World(std::uint32_t members_max) : options_(options_for(members_max)) {
     resident_before_ = resident_bytes();
     const std::size_t ring = ring_footprint(options_.capacity.event_ring_bytes);
-    auto memory = io::MappedMemory::map({.bytes = ShardState::footprint(options_) + ring + 4096});
+    const std::uint32_t timers = Detector::timer_count(options_.capacity);
+    auto memory = io::MappedMemory::map({.bytes = ShardState::footprint(options_, timers) +
+                                                  Detector::footprint(options_) + ring + 4096});
     CHECK(memory.has_value());
     memory_ = std::move(*memory);
     arena_.emplace(memory_.bytes());
     auto [writer, reader] = make_ring(*arena_, options_.capacity.event_ring_bytes);
     reader_ = std::make_unique<EventReader>(std::move(reader));
-    node_ = std::make_unique<ShardState>(*arena_, options_, now, EventWriter(std::move(writer)));
+    node_ = std::make_unique<ShardState>(*arena_, options_, now, EventWriter(std::move(writer)),
+                                         ShardPlacement{}, timers);
+    detector_ = std::make_unique<Detector>(*arena_, *node_, node_->timers.components);
     buffers_.resize(tx_buffers_.size() * options_.tx_buffer_bytes());
     for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
       tx_buffers_[i].buffer = MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(),
@@ -141,6 +145,7 @@ class World {
   std::optional<Arena> arena_;
   std::unique_ptr<EventReader> reader_;
   std::unique_ptr<ShardState> node_;
+  std::unique_ptr<Detector> detector_;
   std::vector<std::byte> buffers_;
   std::array<TxPacket, 128> tx_buffers_;
 };

@@ -9,6 +9,7 @@ subdir('node')
 subdir('members')
 subdir('exchange')
 subdir('rounds')
+subdir('detector')
 subdir('shard')
 subdir('engine')
 core_lib = static_library('starling_core', core_sources, include_directories: root,

@@ -79,6 +79,7 @@ std::string_view usage() {
          "  --member-hours H     Length of each loss and burst scenario (default 1).\n"
          "  --json FILE          Write all runs to FILE.\n"
          "  --summary            Print a Markdown table by size range and mode.\n"
+         "  --trace              Print the events of the failure detector.\n"
          "  --quiet              Do not print a line for each run.\n";
 }
 

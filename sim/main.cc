@@ -155,7 +155,12 @@ int measure_stalls(const CommandLine& line) {
   return sum.at_healthy == 0 ? 0 : 1;
 }
 
-int measure_matrix(const matrix::Options& options) {
+int measure_matrix(matrix::Options options) {
+  // A scenario runs in a child process, which exits without flushing.
+  options.on_trace = [](std::string_view line) {
+    std::puts(std::string(line).c_str());
+    std::fflush(stdout);
+  };
   const auto results = matrix::run(options, [&](const matrix::Result& result) {
     if (!options.quiet) std::puts(matrix::to_line(result).c_str());
     std::fflush(stdout);

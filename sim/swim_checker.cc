@@ -137,7 +137,8 @@ void SwimChecker::on_suspect(Instant now, NodeId observer, NodeId subject,
   if (observer == subject) {
     fault(Rule::self_not_alive, now, observer, subject, "suspects itself");
   }
-  if (!known.listed || known.state != MemberState::alive) {
+  const bool refuted = known.state == MemberState::suspect && incarnation > known.incarnation;
+  if (!known.listed || (known.state != MemberState::alive && !refuted)) {
     fault(Rule::impossible_state, now, observer, subject, "suspect but was not alive");
   }
   rises(now, observer, subject, incarnation);

@@ -1,7 +1,7 @@
 // LivenessHello: the only message on a liveness connection, an idle TCP connection whose closing
 // signals that a process has exited.
 //
-// An observer dials the member that it monitors (core/rounds/liveness_dial.h) and sends this
+// An observer dials the member that it monitors (core/detector/liveness_dial.h) and sends this
 // message. The connection then stays idle until one process exits and its kernel closes the socket.
 // Go peers do not know the message type, so it is sent only to members that announce starling's
 // extensions (core/swim/versions.h). Integers are big-endian. After the type byte:

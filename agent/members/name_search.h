@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "agent/members/mirror.h"
-#include "core/rounds/heartbeat.h"
+#include "core/api/detection.h"
 
 namespace starling::agent {
 

@@ -7,7 +7,6 @@
 #include "agent/swarm/event_tally.h"
 #include "core/base/rng.h"
 #include "core/engine/engine.h"
-#include "core/swim/heartbeat_table.h"
 
 namespace starling::agent::swarm {
 namespace {
@@ -66,7 +65,8 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   capacity.streams_per_source_max = 16;  // all engines connect from one machine
   // The few engines are spread unevenly over the hash ring, so one engine can be the observer of
   // half of all members.
-  capacity.heartbeat_targets_max = std::min(options.members + slack, HeartbeatTable::rows_max_max);
+  capacity.heartbeat_targets_max =
+      std::min(options.members + slack, CapacityOptions::heartbeat_targets_upper);
   capacity.queue_slab_bytes = queue_bytes(options);
   capacity.event_slab_bytes = 1u << 20;
   capacity.event_ring_bytes = 1u << 20;

@@ -9,12 +9,15 @@
 
 namespace starling {
 
+// The number of starling peers that send heartbeats to a member with a detection time.
+inline constexpr std::uint32_t observers_per_member = 3;
+
 // The result of a quorum probe.
 enum class QuorumResult : std::uint8_t {
   alive,         // the target acked: directly, through a voter, or over TCP
   gone,          // the target did not ack, and the observer has the evidence for a verdict
   no_majority,   // the target did not ack, and the voters that replied are not a majority
-  inconclusive,  // the target did not ack, and no voter replied in time
+  inconclusive,  // the target did not ack, and too few replies arrived in time for a result
   deferred,      // the probe did not run to its end: the node was overloaded or at its rate limit
 };
 

@@ -56,7 +56,7 @@ struct Explanation {
   PathState path = PathState::healthy;
   Duration detect_in_effect{};  // at least detect.within; zero if only SWIM detects a failure now
   std::uint32_t heartbeat_loss_percent = 0;  // share of the last 32 heartbeats that needed a retry
-  Endpoint relay;  // if the path is indirect, the member that last relayed an ack
+  Endpoint relay;        // if the path is indirect, the member that last relayed an ack
   Instant decided_at{};  // when this node concluded that the member had failed; zero if it has not
   // voters asked, and responding, in the quorum probe for that conclusion
   std::uint32_t voters = 0, voters_responded = 0;

@@ -111,7 +111,8 @@ std::optional<std::string> validate(const EngineOptions& options) {
     return "digests must be enabled when streams are disabled";
   }
   if (capacity.heartbeat_targets_max < 1) return "heartbeat_targets_max is 0";
-  if (auto error = at_most("heartbeat_targets_max", capacity.heartbeat_targets_max, 1u << 20))
+  if (auto error = at_most("heartbeat_targets_max", capacity.heartbeat_targets_max,
+                           CapacityOptions::heartbeat_targets_upper))
     return error;
   if (capacity.open_queries_max < 1) return "open_queries_max is 0";
   if (auto error = at_most("open_queries_max", capacity.open_queries_max, 1u << 16)) {

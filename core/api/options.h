@@ -70,8 +70,8 @@ struct SwimOptions {
   // members; the node learns of those by gossip.
   bool streams = true;
 
-  // Detection time applied to members that do not set their own (core/detector/heartbeat.h). If unset,
-  // only SWIM probes detect their failure.
+  // Detection time applied to members that do not set their own (core/detector/heartbeat.h). If
+  // unset, only SWIM probes detect their failure.
   DetectTime detect_others;
 
   // Time after which a dead member's name may be claimed from another address. Zero disables this.
@@ -134,9 +134,10 @@ struct CapacityOptions {
   // Network coordinates cached for the most recently probed peers. Each takes 160 bytes, more than
   // a member's row. 0 selects members_max, up to 16384.
   std::uint32_t coordinates_max = 0;
-  // Maximum members to which one shard sends heartbeats; see core/detector/successors.h. If all members
-  // are starling peers, a node sends heartbeats to only three.
+  // Maximum members to which one shard sends heartbeats; see core/detector/successors.h. If all
+  // members are starling peers, a node sends heartbeats to only three.
   std::uint32_t heartbeat_targets_max = 4'096;
+  static constexpr std::uint32_t heartbeat_targets_upper = 1u << 20;
   std::uint32_t open_queries_max = 256;          // queries started here that have not expired
   std::uint32_t answerable_queries_max = 1'024;  // received queries; the oldest is evicted first
   std::size_t name_bytes_max = 255;              // length of a member name, at most 1024

@@ -1,5 +1,6 @@
 #include "core/engine/memory_budget.h"
 
+#include "core/detector/detector.h"
 #include "core/engine/engine.h"
 #include "core/node/shard_state.h"
 
@@ -43,7 +44,9 @@ MemoryBudget budget_of(const EngineOptions& options) {
       {"probe order", PeerList::footprint(members), sizeof(Slot)},
       {"Serf member state", SerfMembers::footprint(members), SerfMembers::alive_row_bytes},
       {"suspicions", Suspicions::footprint(members), 0},
-      {"timers", TimerWheel::footprint(TimerRanges(capacity).end), 0},
+      {"timers",
+       TimerWheel::footprint(TimerRanges(capacity).components + Detector::timer_count(capacity)),
+       0},
       {"pending member events", reports.total(), 0},
       {"stream sessions", Sessions::footprint(options), 0},
       {"rings",

@@ -15,5 +15,4 @@ core_sources += files(
   'stream_sessions.cc',
   'digest_sync.cc',
   'digest_shards.cc',
-  'liveness_accept.cc',
 )

@@ -79,6 +79,11 @@ Session* eviction_victim(ShardState& shard, Instant now, const IpAddress& source
   return now - accepted_at(shard, *oldest) >= short_stream_timeout(shard) ? oldest : nullptr;
 }
 
+Session* ping_eviction_victim(ShardState& shard) {
+  if (shard.sessions.used() < shard.options.capacity.streams_max) return nullptr;
+  return first_by(shard, nullptr, &Session::last_progress);
+}
+
 Instant next_admission_check(const ShardState& shard, Instant now, const Session& session) {
   if (beyond_share(shard, session)) return std::min(now + idle_timeout(shard), session.due);
   const Instant early = accepted_at(shard, session) + short_stream_timeout(shard);

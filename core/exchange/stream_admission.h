@@ -22,6 +22,9 @@ namespace starling {
 // Returns the session to evict before accepting a stream from `source`, or nullptr if there is
 // none.
 Session* eviction_victim(ShardState& shard, Instant now, const IpAddress& source);
+// Returns the session to evict before dialing a ping, or nullptr if one is free or none is waiting
+// for its request. A verdict needs that ping, so idle streams must not be able to prevent it.
+Session* ping_eviction_victim(ShardState& shard);
 // Returns when to recheck a stream that is waiting for the rest of its request.
 Instant next_admission_check(const ShardState& shard, Instant now, const Session& session);
 // Returns true if such a waiting stream must be closed before its deadline.

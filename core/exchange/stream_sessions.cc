@@ -5,13 +5,11 @@
 
 #include "core/base/source.h"
 #include "core/exchange/digest_sync.h"
-#include "core/exchange/liveness_accept.h"
 #include "core/exchange/local_state.h"
 #include "core/exchange/local_state_gather.h"
 #include "core/exchange/merge.h"
 #include "core/exchange/stream_admission.h"
 #include "core/members/status.h"
-#include "core/node/probe_index.h"
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
 #include "core/swim/scaling.h"
@@ -217,7 +215,7 @@ void report_refused_merge(ShardState& shard, Instant now, const Session& session
 void serve(ShardState& shard, Instant now, Session& session) {
   begin_response(shard, session);
   if (session.message == Session::Message::liveness) {
-    const bool taken = accept_liveness(shard, session);
+    const bool taken = shard.listener->on_liveness_hello(session);
     return end(shard, session, taken ? std::nullopt : std::optional(StreamOp::Kind::close));
   }
   Bytes answer;
@@ -239,14 +237,8 @@ void serve(ShardState& shard, Instant now, Session& session) {
 // Handles the peer's complete response to this node's request.
 void conclude(ShardState& shard, Instant now, Session& session) {
   if (session.kind == Session::Kind::ping) {
-    if (session.message == Session::Message::ack) {
-      const ShardId owner = owner_of(shard, session.ping_sequence);
-      if (owner == shard.id) {
-        stream_ping_acked(shard, session.ping_sequence);
-      } else {
-        post(shard, owner, shard_messages::StreamPingAcked{.probe = session.ping_sequence});
-      }
-    }
+    if (session.message == Session::Message::ack)
+      shard.listener->on_stream_ping_acked(now, session.ping_sequence);
     return end(shard, session, StreamOp::Kind::close);
   }
   if (session.message == Session::Message::error) {
@@ -376,7 +368,7 @@ Session* dial(ShardState& shard, Session::Kind kind, const Endpoint& peer) {
 void apply_stream_event(ShardState& shard, Instant now, const StreamEvent& event) {
   if (event.kind == StreamEvent::Kind::accepted) return accept(shard, now, event);
   Session* session = shard.sessions.find(event.stream);
-  if (session == nullptr) return apply_inbound_liveness_event(shard, event);
+  if (session == nullptr) return;
   switch (event.kind) {
     case StreamEvent::Kind::accepted:
       return;
@@ -433,16 +425,18 @@ void dial_push_pull(ShardState& shard, Instant now, const Endpoint& peer,
   arm_deadline(shard, *session, now + shard.options.swim.stream_timeout);
 }
 
-void dial_ping(ShardState& shard, Instant now, const Endpoint& target, const StreamPing& ping) {
-  if (!shard.options.swim.streams) return;
-  if (ping.deadline <= now || ping.message.size() > sizeof(Session::ping_text)) return;
+bool dial_ping(ShardState& shard, Instant now, const Endpoint& target, const StreamPing& ping) {
+  if (!shard.options.swim.streams) return false;
+  if (ping.deadline <= now || ping.message.size() > sizeof(Session::ping_text)) return false;
+  if (Session* victim = ping_eviction_victim(shard)) end_overdue(shard, now, *victim);
   Session* session = dial(shard, Session::Kind::ping, target);
-  if (session == nullptr) return;
+  if (session == nullptr) return false;
   ++shard.counters.stream_pings_sent;
   session->ping_sequence = ping.sequence;
   session->ping_bytes = ping.message.size();
   std::ranges::copy(ping.message, session->ping_text.begin());
   arm_deadline(shard, *session, ping.deadline);
+  return true;
 }
 
 void state_gathered(ShardState& shard, Instant now) {

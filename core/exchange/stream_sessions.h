@@ -15,13 +15,15 @@ void session_due(ShardState& shard, Instant now, std::uint32_t index);
 // Starts a push/pull with `peer`.
 void dial_push_pull(ShardState& shard, Instant now, const Endpoint& peer,
                     const DialOptions& options);
-// A fallback ping for dial_ping(). An ack before the deadline is reported with stream_ping_acked().
+// A fallback ping for dial_ping(). The ShardListener receives an ack before the
+// deadline.
 struct StreamPing {
   SequenceNumber sequence;
   Instant deadline;
   Bytes message;  // the encoded ping
 };
-void dial_ping(ShardState& shard, Instant now, const Endpoint& target, const StreamPing& ping);
+// Returns false if the ping was not started, for example because no session is free.
+bool dial_ping(ShardState& shard, Instant now, const Endpoint& target, const StreamPing& ping);
 // Called when all shards have delivered their parts. Writes the state to the waiting sessions.
 void state_gathered(ShardState& shard, Instant now);
 // Picks a random live member. Returns nullopt if there is none, or if the choice was delegated to

@@ -5,6 +5,7 @@
 #include "core/base/endpoint.h"
 #include "core/base/short_bytes.h"
 #include "core/members/status.h"
+#include "core/members/suspect.h"
 #include "core/node/broadcast.h"
 #include "core/node/live_row.h"
 #include "core/node/local_health.h"
@@ -147,14 +148,14 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   }
   if (before != MemberState::alive) {
     shard.members.set_state_changed(slot, now);
-    shard.addresses.record(at, slot);
     shard.report.trace(now, TraceKind::member_alive,
                        {.name = alive.node, .endpoint = at, .number = to_number(alive.incarnation)},
                        shard.counters);
   }
   ++shard.counters.alive_messages_applied;
-  if (meta_changed || !is_exposed(before)) queue_successor_check(shard, slot, !is_exposed(before));
-  if (rejoins) resume_heartbeats(shard, now, slot);
+  if (meta_changed || !is_exposed(before))
+    shard.listener->on_member_alive(now, slot,
+                                    {.joined = !is_exposed(before), .returned = rejoins});
   switch (change_after_alive(before, meta_changed)) {
     case StatusChange::join:
       return serf_joined(shard, now, slot);
@@ -294,11 +295,7 @@ void apply_alive(ShardState& shard, Instant now, const Alive& alive, const Alive
     slot = row;
   }
   if (facts.is_self) shard.hosted.settle(*self, *slot);
-  // Checks first, to avoid touching the timer memory of a member that was never suspected.
-  if (facts.exists && shard.suspicions.running(*slot)) {
-    shard.suspicions.forget(*slot);
-    shard.wheel.cancel(shard.suspicion_timer(*slot));
-  }
+  if (facts.exists) end_suspicion(shard, now, *slot);
   carry_out(shard, now, *slot, hash, alive, versions, at, origin);
   update_known_alives(shard, hash, facts, origin);
 }

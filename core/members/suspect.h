@@ -7,11 +7,9 @@
 namespace starling {
 
 void apply_suspect(ShardState& shard, Instant now, const Suspect& suspect);
-// Starts or restarts the suspicion of a member and arms its timer.
+// Starts the suspicion of a member that has none.
 void start_suspicion(ShardState& shard, Instant now, Slot slot, NameHash accuser);
-
-// Returns the duration of the quorum probe (rounds/quorum_probe.h) that runs during the last part
-// of a suspicion.
-Duration quorum_probe_duration(const ShardState& shard);
+// Forgets the suspicion of a member. Does nothing if none is running.
+void end_suspicion(ShardState& shard, Instant now, Slot slot);
 
 }  // namespace starling

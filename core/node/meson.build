@@ -9,7 +9,6 @@ core_sources += files(
   'shard_queues.cc',
   'member_announce.cc',
   'shard_state.cc',
-  'probe_index.cc',
   'reporter.cc',
   'shard_requests.cc',
   'route.cc',

@@ -32,7 +32,7 @@ struct alignas(cache_line_bytes) ShardView {
   std::atomic<std::uint64_t> member_time{0};     // the shard's member Lamport clock
   std::atomic<std::uint32_t> events{0};          // checksum of the recent events; shard 0 only
   // Hash ring distances from this node to the nearest starling peers among the shard's successors;
-  // see rounds/successors.h.
+  // see detector/successors.h.
   static constexpr std::size_t observers_shown = 4;
   std::array<std::atomic<std::uint64_t>, observers_shown> next_observers{UINT64_MAX, UINT64_MAX,
                                                                          UINT64_MAX, UINT64_MAX};

@@ -17,6 +17,10 @@
 
 namespace starling {
 
+// The maximum number of streams that a shard dials outside its sessions. Their operations need
+// space in the outbox too.
+inline constexpr std::uint32_t liveness_connections_max = 64;
+
 class Outbox {
  public:
   Outbox(Arena& arena, std::size_t stream_ops_max) : ops_(arena.make<StreamOp>(stream_ops_max)) {}

@@ -27,25 +27,6 @@ namespace starling {
 
 struct ShardState;
 
-// An indirect ping that this node relays for a peer.
-struct ProbeRelay {
-  bool used = false;
-  bool nack = false;
-  SequenceNumber ours{};
-  SequenceNumber theirs{};
-  Endpoint requester;
-  std::size_t gossip_bytes_max = 0;  // limit on gossip piggybacked on the packets of this relay
-};
-// Probe scheduling. Used by rounds/probe and node/probe_index.
-struct Probing {
-  std::uint32_t next = 0;  // index of the hosted member that ticks next
-  Instant tick_due{};
-  // Maps the low bits of a sequence number to the hosted member that waits for the ack. Holds the
-  // member's index + 1, or 0 if the entry is free.
-  std::span<std::uint32_t> prober_of;
-  std::span<ProbeRelay> relays;
-};
-
 // Gossip scheduling. Used by rounds/gossip and node/send.
 struct Gossiping {
   TokenBucket allowance;           // budget for gossip beyond memberlist's fixed rounds
@@ -69,7 +50,7 @@ struct Gossiping {
   std::uint64_t refutations = 0;  // the refutation counter at the last piggyback decision
 };
 
-// Urgent updates. Used by node/urgent_queue and rounds/urgent.
+// Urgent updates. Used by node/urgent_queue and detector/urgent.
 struct Urgency {
   static constexpr std::uint32_t urgent_updates_max = 2'048;
   std::span<Subject> updates;  // not yet sent to the ring successors, oldest first
@@ -79,8 +60,6 @@ struct Urgency {
   std::uint32_t rounds = 0;    // urgent gossip rounds remaining
   bool immediate = false;      // a round starts in this poll
   std::uint64_t queued = 0;    // total messages queued as of the last notify_lone_successors()
-  // when a suspect message about a dead member was last answered; see members/suspect.cc
-  Instant last_dead_reply{};
   // Rate limit: how often a subject was urgent recently.
   struct RecentSubject {
     Subject subject{};
@@ -88,65 +67,6 @@ struct Urgency {
     std::uint32_t times = 0;
   };
   std::array<RecentSubject, 256> recent_subjects{};
-};
-
-// State kept between refreshes of the ring successors. Used by rounds/successors.
-struct SuccessorState {
-  // refreshes left before the next full scan; always 0 if the successor list is short
-  std::uint32_t scans_to_skip = 0;
-  std::uint64_t reach = 0;     // hash distance from the local member at which the last scan ended
-  Duration min_detect_time{};  // shorter detection times are raised to this minimum
-  // Members with a detection time that joined since the last refresh. Members that do not fit wait
-  // for the next full scan.
-  std::array<Slot, 64> newcomers{};
-  std::uint32_t count = 0;  // entries in use
-};
-
-// An address at which a member has failed, so that other members there may have failed too. Used by
-// rounds/host_failure.
-struct HostFailure {
-  enum class Phase : std::uint8_t {
-    none,
-    scanning,  // scanning the table for other members at this address
-    asked,     // a quorum probe of the witness is running
-    gone,      // nothing responds at this address
-  };
-  Phase phase = Phase::none;
-  Endpoint at;
-  Instant since{};  // no response from this address since then
-  Duration step{};  // step length of the quorum probe; zero if none is needed
-  Slot witness{};   // the member to probe: the live one at this address with the shortest timeout
-  Duration timeout{};              // time without a response after which the witness has failed
-  std::uint32_t inconclusive = 0;  // number of inconclusive quorum probes
-};
-struct HostFailures {
-  std::array<HostFailure, 16> entries;
-  Slot next{};        // where the table scan resumes
-  Endpoint redialed;  // the address last dialed because a member there rejoined
-  Instant redialed_at{};
-};
-
-// Flap damping state of the node's first hosted member, used once it is declared dead repeatedly.
-// Used by rounds/flap_damping and members/dead.
-struct FlapDamping {
-  bool checking = false;     // a reachability check (quorum probe) is running or scheduled
-  bool unreachable = false;  // the last check found this node barely reachable
-  bool deferred = false;     // the refutation is deferred until this node is reachable
-  std::uint32_t failed_attempts = 0;
-  Incarnation accused{};  // the highest incarnation declared dead
-  Instant refuted{};      // time of the last refuted death; zero if none
-};
-
-// Members declared dead locally without a quorum. Many of them suggest that this node is isolated.
-// Used by members/dead.
-struct UnconfirmedDeaths {
-  struct Death {
-    Slot slot = no_slot;
-    Endpoint at;
-    Instant since{};  // the row's state_changed time
-  };
-  std::array<Death, 16> last;  // one per address; as many as a quorum probe has voters
-  Instant newest{};
 };
 
 // Overload detection. Used by node/overload.

@@ -40,6 +40,22 @@ void send_message(ShardState& shard, const Endpoint& to, const Message& message,
   if (out.ok()) send_with_gossip(shard, to, out.written(), gossip_bytes_max, starling_peers);
 }
 
+// Sends two messages in one datagram. Adds no gossip, which would spend retransmissions on a member
+// that may be dead.
+template <class First, class Second>
+void send_together(ShardState& shard, const Endpoint& to, const First& first, const Second& second,
+                   bool with_crc = false) {
+  std::array<std::byte, 4096> first_buffer, second_buffer;
+  Writer first_out(first_buffer), second_out(second_buffer);
+  encode(first, first_out);
+  encode(second, second_out);
+  CompoundBuilder builder(shard.packet_scratch);
+  if (first_out.ok() && second_out.ok() && builder.add(first_out.written()) &&
+      builder.add(second_out.written())) {
+    send_datagram(shard, to, builder.finish(), with_crc);
+  }
+}
+
 // Sends a Serf message, which starts with its type byte, directly to a member.
 void send_user_message(ShardState& shard, const Endpoint& to, Bytes message);
 

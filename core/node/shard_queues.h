@@ -25,7 +25,6 @@
 #include "core/node/bucket_map.h"
 #include "core/node/hosted.h"
 #include "core/swim/known_alives.h"
-#include "core/swim/quorum_rules.h"
 #include "wire/base/types.h"
 #include "wire/sync.h"
 
@@ -81,13 +80,6 @@ struct Gossip {
   static constexpr auto views = std::tuple(&Gossip::body);
   static constexpr bool low_priority = true;
 };
-// A datagram body for the ring successors that the receiving shard owns; see rounds/urgent.h.
-struct Urgent {
-  bool lone = false;  // send only to lone successors; see notify_lone_successors()
-  Bytes body;
-  static constexpr auto views = std::tuple(&Urgent::body);
-  static constexpr bool low_priority = true;
-};
 // One packet of an event gossip round. The receiving shard picks `members` starling peers once per
 // round, and sends `body` to the one at index `member`.
 struct Extension {
@@ -114,38 +106,6 @@ struct TracePeer {
   Endpoint at;
   static constexpr bool low_priority = true;
 };
-// An indirect ping to send to `members` random members of the receiving shard.
-struct RelayRequest {
-  SequenceNumber probe{};
-  std::uint32_t members = 0;
-  Bytes ping;
-  static constexpr auto views = std::tuple(&RelayRequest::ping);
-  static constexpr bool low_priority = true;
-};
-// Confirms that one indirect ping of a RelayRequest was sent.
-struct RelaySent {
-  SequenceNumber probe{};
-  bool nack = false;  // the relay may send a nack
-};
-// A member at this address has failed. The receiving shard checks its own members at that address.
-struct HostSuspected {
-  Endpoint at;
-  Instant since{};  // no response from this address since then
-  Duration step{};  // step length of the quorum probe; zero if the machine refused a connection
-};
-// Requests voters for a quorum probe. Voters must not share the target's address.
-struct VotersRequest {
-  SequenceNumber quorum_probe{};
-  std::uint32_t members = 0;
-  Endpoint accused;
-};
-// The response to VotersRequest. It may contain fewer voters than requested.
-struct Voters {
-  SequenceNumber quorum_probe{};
-  std::uint32_t requested = 0;
-  std::uint32_t found = 0;
-  std::array<Endpoint, voters_max> at;
-};
 // A Serf message to relay through `members` random members of the receiving shard.
 struct ResponseRelays {
   std::uint32_t members = 0;
@@ -167,33 +127,24 @@ struct Peer {
   static constexpr auto views = std::tuple(&Peer::name);
 };
 
+// ---- the failure detector -----------------------------------------------------------------------
+
+// A record that only the detector can read; see core/detector/messages.h.
+struct Detector {
+  Bytes record;
+  static constexpr auto views = std::tuple(&Detector::record);
+};
+struct DetectorBulk {
+  Bytes record;
+  static constexpr auto views = std::tuple(&DetectorBulk::record);
+  static constexpr bool low_priority = true;
+};
+
 // ---- streams, which shard 0 handles -------------------------------------------------------------
 
 // Requests a join with the node at this address, for example to reconnect a failed member.
 struct Dial {
   Endpoint at;
-};
-// Requests a TCP fallback ping for a probe.
-struct StreamPing {
-  SequenceNumber probe{};
-  Instant until{};
-  Endpoint to;
-  Bytes ping;
-  static constexpr auto views = std::tuple(&StreamPing::ping);
-};
-struct StreamPingAcked {
-  SequenceNumber probe{};
-};
-// The members to which the sender requests liveness connections, as an array of LivenessTarget. See
-// rounds/liveness_dial.h.
-struct LivenessRequest {
-  Bytes targets;
-  static constexpr auto views = std::tuple(&LivenessRequest::targets);
-};
-// A liveness connection that the receiving shard requested has closed.
-struct LivenessClosed {
-  NameHash member{};
-  bool refused = false;  // the machine also refuses new connections
 };
 // Requests the receiving shard's part of the local state; see exchange/local_state_gather.h.
 struct LocalStateRequest {
@@ -331,14 +282,13 @@ struct KeysApplied {
   std::uint64_t request = 0;
 };
 
-using Any = std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Urgent, Extension,
-                         PeerEventChecksum, TracePeersRequest, TracePeer, RelayRequest, RelaySent,
-                         HostSuspected, VotersRequest, Voters, ResponseRelays, PeerRequest, Peer,
-                         Dial, StreamPing, StreamPingAcked, LivenessRequest, LivenessClosed,
-                         LocalStateRequest, LocalState, Measured, OwnCoordinate, ForgetCoordinate,
-                         SyncPart, SyncUnseen, SyncFailed, SyncBarrier, SyncBarrierAck,
-                         CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest, LeaveBegun,
-                         Leaving, Announce, Health, StatsRequest, StatsPart, Keys, KeysApplied>;
+using Any =
+    std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Extension,
+                 PeerEventChecksum, TracePeersRequest, TracePeer, Detector, DetectorBulk,
+                 ResponseRelays, PeerRequest, Peer, Dial, LocalStateRequest, LocalState, Measured,
+                 OwnCoordinate, ForgetCoordinate, SyncPart, SyncUnseen, SyncFailed, SyncBarrier,
+                 SyncBarrierAck, CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest,
+                 LeaveBegun, Leaving, Announce, Health, StatsRequest, StatsPart, Keys, KeysApplied>;
 
 }  // namespace shard_messages
 

@@ -21,11 +21,6 @@ std::uint32_t subjects_of(const EngineOptions& options) {
   return options.capacity.members_max + options.capacity.hosted_max;
 }
 
-// At least twice the number of concurrent probes, so that a free entry is quick to find.
-std::size_t prober_index_size(const CapacityOptions& capacity) {
-  return std::bit_ceil(std::size_t{capacity.hosted_max} * 2 + 14);
-}
-
 EnvelopePolicy policy_of(const EngineOptions& options) {
   return {.label = {.label = options.label, .skip_inbound_check = options.skip_inbound_label_check},
           .verify_incoming = options.verify_incoming,
@@ -111,7 +106,7 @@ TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
 
 std::size_t stream_ops_max(const CapacityOptions& capacity) {
   // See Outbox::accepts_stream_events. A liveness connection can be closed and redialed.
-  return std::size_t{capacity.streams_max} * 8 + LivenessConnections::outbound_max * 8 + 64;
+  return std::size_t{capacity.streams_max} * 8 + liveness_connections_max * 8 + 64;
 }
 
 // Returns the options that the shard keeps: abilities are filled in and secrets are removed. The
@@ -179,11 +174,11 @@ HashKey known_alives_key(const EngineOptions& given) {
   return derive_hash_key(given, purpose_known);
 }
 
-std::size_t ShardState::footprint(const EngineOptions& options) {
+std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t component_timers) {
   const CapacityOptions& capacity = options.capacity;
   const std::uint32_t members = capacity.members_max;
   Footprint need;
-  need.add(TimerWheel::footprint(TimerRanges(capacity).end));
+  need.add(TimerWheel::footprint(TimerRanges(capacity).components + component_timers));
   need.make<StreamOp>(stream_ops_max(capacity));
   need.add(Reporter::footprint(report_limits(capacity)));
   need.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits));
@@ -193,13 +188,9 @@ std::size_t ShardState::footprint(const EngineOptions& options) {
   need.add(MemberTable::footprint(members, capacity.slab_bytes()));
   need.add(PeerList::footprint(members));
   need.add(Suspicions::footprint(members));
-  need.add(QuorumProbes::footprint());
-  need.add(HeartbeatTable::footprint(capacity.heartbeat_targets_max, members));
   need.make_zeroed<Subject>(Urgency::urgent_updates_max);
   need.add(Dissemination::footprint(membership_limits(options)));
-  need.make<ProbeRelay>(capacity.relays_max);
   need.add(HostedMembers::footprint(capacity.hosted_max, members));
-  need.make<std::uint32_t>(prober_index_size(capacity));
   need.add(SerfMembers::footprint(members));
   need.add(RecentIntents::footprint(recent_intents_max));
   need.add(EventBuffer::footprint(event_limits(options)));
@@ -215,7 +206,6 @@ std::size_t ShardState::footprint(const EngineOptions& options) {
     need.add(Dissemination::footprint(serf_limits(options, prefix)));
   }
   need.add(Sessions::footprint(options));
-  need.add(LivenessConnections::footprint());
   if (SyncState::possible(options)) need.add(SyncState::footprint(options));
   if (options.serf.coordinates) need.add(CoordinateCache::footprint(options.coordinates_max()));
   need.make<std::uint32_t>(members);  // merging.left
@@ -229,7 +219,8 @@ std::size_t ShardState::footprint(const EngineOptions& options) {
 }
 
 ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
-                       EventWriter event_writer, ShardPlacement placement)
+                       EventWriter event_writer, ShardPlacement placement,
+                       std::uint32_t component_timers)
     : options(runtime_options(given)),
       policy(policy_of(options)),
       timers(options.capacity),
@@ -239,7 +230,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       nonces(given.entropy, purpose_nonces, static_cast<std::uint32_t>(placement.id)),
       cookie_key(cookie_key_of(given)),
       buckets(buckets_of(options, placement.shards, rng)),
-      wheel(arena, timers.end, start),
+      wheel(arena, timers.components + component_timers, start),
       pause_guard(start),
       out(arena, stream_ops_max(options.capacity)),
       view(view_of(arena, given, placement.view, own_view)),
@@ -259,16 +250,11 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
               derive_hash_key(given, purpose_hash_keys, placement.id)),
       peers(arena, options.capacity.members_max),
       suspicions(arena, options.capacity.members_max),
-      quorum_probes(arena),
-      heartbeats(arena, options.capacity.heartbeat_targets_max, options.capacity.members_max,
-                 options.seed),
       urgency{.updates = arena.make_zeroed<Subject>(Urgency::urgent_updates_max)},
       hosted(arena, options.capacity.hosted_max, options.capacity.members_max),
       broadcasts(arena, membership_limits(given)),
       gossiping{.allowance = TokenBucket(gossip_rate(options.swim), start)},
       admission(allow_list_of(options)),
-      probing{.prober_of = arena.make<std::uint32_t>(prober_index_size(options.capacity)),
-              .relays = arena.make<ProbeRelay>(options.capacity.relays_max)},
       serf(arena, options.capacity.members_max, options.serf.flap_timeout),
       recent_intents(arena, recent_intents_max,
                      derive_hash_key(given, purpose_hash_keys, placement.id)),
@@ -288,8 +274,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       event_queue(arena, serf_limits(given, 1)),
       query_queue(arena, serf_limits(given, 0)),
       sessions(arena, options, policy, cipher),
-      merging{.left = arena.make<std::uint32_t>(options.capacity.members_max)},
-      liveness_connections(arena) {
+      merging{.left = arena.make<std::uint32_t>(options.capacity.members_max)} {
   if (placement.shards > 1)
     local_state_gather.part_buffer = arena.bytes(Sessions::local_state_bytes_max(options));
   // As in Serf, a node that starts without keys cannot be given any later.
@@ -368,9 +353,7 @@ void ShardState::publish_hosted() {
 }
 
 SequenceNumber ShardState::next_sequence() {
-  // The top 8 bits identify the shard that waits for the ack. The next two bits are reserved for
-  // quorum probes and heartbeats.
-  sequence = (sequence + 1) & (HeartbeatTable::sequence_bit - 1);
+  sequence = (sequence + 1) & (heartbeat_sequence_bit - 1);
   if (sequence == 0) sequence = 1;
   return SequenceNumber{static_cast<std::uint32_t>(id) << 24 | sequence};
 }

@@ -19,13 +19,13 @@
 #include "core/node/broadcast_waiters.h"
 #include "core/node/bucket_map.h"
 #include "core/node/hosted.h"
-#include "core/node/liveness_state.h"
+#include "core/node/listener.h"
 #include "core/node/node_view.h"
 #include "core/node/outbox.h"
 #include "core/node/parts.h"
 #include "core/node/pause_guard.h"
-#include "core/node/quorum_state.h"
 #include "core/node/reporter.h"
+#include "core/node/sequence.h"
 #include "core/node/session_pool.h"
 #include "core/node/shard_queues.h"
 #include "core/node/sync_state.h"
@@ -38,10 +38,8 @@
 #include "core/serf/query_buffer.h"
 #include "core/serf/serf_members.h"
 #include "core/serf/want_list.h"
-#include "core/swim/addresses.h"
 #include "core/swim/admission.h"
 #include "core/swim/dissemination.h"
-#include "core/swim/heartbeat_table.h"
 #include "core/swim/member_table.h"
 #include "core/swim/peer_list.h"
 #include "core/swim/suspicion.h"
@@ -52,7 +50,6 @@ namespace starling {
 // Timer ids in the wheel: first these fixed timers, then one range per kind (TimerRanges).
 enum class FixedTimer : std::uint32_t {
   gossip,
-  probe_tick,
   push_pull,
   sync,
   sync_request,
@@ -71,31 +68,19 @@ enum class FixedTimer : std::uint32_t {
   provisional_events,  // stops waiting for the stamps of events from a push/pull
   event_trace,         // sends or resends trace requests
   coded_symbols,       // builds the digest's coded symbols, or resumes an exchange that needs them
-  successors,          // refreshes the ring successors
-  urgent,              // starts the next round of urgent gossip
-  urgent_more,         // sends urgent updates to the remaining ring successors
-  flap_damping,        // checks whether peers can reach this node
-  host_failures,       // scans the table for members at the address of a failed member
-  liveness_connections,  // dials a liveness connection, or times out a dial
-  refusals,              // pings a member again whose machine refuses connections
   count,
 };
 
 struct TimerRanges {
-  std::uint32_t waiters, prunes, quorum_probes, sessions, relays, queries, probes, leaves,
-      heartbeats, suspicions, end;
+  // The ids from `components` on belong to the protocol components, such as the failure detector.
+  std::uint32_t waiters, prunes, sessions, queries, leaves, components;
   explicit TimerRanges(const CapacityOptions& capacity)
       : waiters(static_cast<std::uint32_t>(FixedTimer::count)),
         prunes(waiters + Waiters::waiters_max),
-        quorum_probes(prunes + Reaping::prunes_max),
-        sessions(quorum_probes + QuorumProbes::quorum_probes_max),
-        relays(sessions + capacity.streams_max),
-        queries(relays + capacity.relays_max),
-        probes(queries + capacity.open_queries_max),
-        leaves(probes + capacity.hosted_max),
-        heartbeats(leaves + capacity.hosted_max),
-        suspicions(heartbeats + capacity.heartbeat_targets_max),
-        end(suspicions + capacity.members_max) {}
+        sessions(prunes + Reaping::prunes_max),
+        queries(sessions + capacity.streams_max),
+        leaves(queries + capacity.open_queries_max),
+        components(leaves + capacity.hosted_max) {}
 };
 constexpr TimerId timer(FixedTimer fixed) {
   return TimerId{static_cast<std::uint32_t>(fixed)};
@@ -128,27 +113,19 @@ struct ShardPlacement {
 HashKey known_alives_key(const EngineOptions& given);
 
 struct ShardState {
+  // The wheel gets `component_timers` ids beyond those of TimerRanges.
   ShardState(Arena& arena, const EngineOptions& options, Instant start, EventWriter events,
-             ShardPlacement placement = {});
+             ShardPlacement placement = {}, std::uint32_t component_timers = 0);
 
   // Returns the number of bytes that one ShardState allocates from its arena.
-  static std::size_t footprint(const EngineOptions& options);
+  static std::size_t footprint(const EngineOptions& options, std::uint32_t component_timers = 0);
 
   TimerId waiter_timer(std::uint32_t i) const { return TimerId{timers.waiters + i}; }
   TimerId prune_timer(std::uint32_t i) const { return TimerId{timers.prunes + i}; }
-  TimerId quorum_probe_timer(std::uint32_t i) const { return TimerId{timers.quorum_probes + i}; }
   TimerId session_timer(std::uint32_t i) const { return TimerId{timers.sessions + i}; }
-  TimerId relay_timer(std::uint32_t i) const { return TimerId{timers.relays + i}; }
   TimerId query_timer(std::uint32_t i) const { return TimerId{timers.queries + i}; }
-  TimerId probe_timer(const Hosted& member) const {
-    return TimerId{timers.probes + to_number(member.id)};
-  }
   TimerId leave_timer(const Hosted& member) const {
     return TimerId{timers.leaves + to_number(member.id)};
-  }
-  TimerId heartbeat_timer(std::uint32_t i) const { return TimerId{timers.heartbeats + i}; }
-  TimerId suspicion_timer(Slot slot) const {
-    return TimerId{timers.suspicions + static_cast<std::uint32_t>(slot)};
   }
 
   // Whether this node hosts the member. Corresponds to memberlist's local node.
@@ -211,6 +188,7 @@ struct ShardState {
   ShardQueues queues;
   Counters counters;
   Reporter report;
+  ShardListener* listener = nullptr;  // must be set before the first member is added
 
   // Packet encoding and decoding.
   Keyring keyring;       // the keys that `cipher` uses
@@ -227,14 +205,7 @@ struct ShardState {
   MemberTable members;
   PeerList peers;
   Suspicions suspicions;
-  QuorumProbes quorum_probes;
-  HeartbeatTable heartbeats;
-  SuccessorState successor_state;
   Urgency urgency;
-  Addresses addresses;
-  UnconfirmedDeaths unconfirmed_deaths;
-  FlapDamping flap_damping;
-  HostFailures host_failures;
   HostedMembers hosted;
   Dissemination broadcasts;
   Gossiping gossiping;
@@ -242,12 +213,12 @@ struct ShardState {
   bool announcements_queued = false;
   OverloadState overload;
   AllowList admission;
-  Probing probing;
   Reaping reaping;
   std::uint32_t sequence = 0;
   // Alive or suspect members that other nodes host, and the starling peers among them. Maintained
   // by node/live_row.h.
   std::uint32_t live_others = 0, live_starling_peers = 0;
+  std::uint32_t paths_degraded = 0;  // for Stats; maintained by the failure detector
   // Set after "table full" or "no space for metadata" was reported. Cleared when a row is freed.
   bool table_full_reported = false, metadata_full_reported = false;
 
@@ -285,7 +256,6 @@ struct ShardState {
   Sessions sessions;
   Merging merging;
   LocalStateGather local_state_gather;
-  LivenessConnections liveness_connections;
 
   // Coordination with the other shards.
   std::array<Request, static_cast<std::size_t>(Purpose::count)> requests{};

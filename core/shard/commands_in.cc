@@ -221,6 +221,7 @@ void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
 
 // Visitor that dispatches each command type.
 struct CommandVisitor {
+  const Detector& detector;
   ShardState& shard;
   Instant now;
   std::uint64_t request_id;
@@ -250,7 +251,7 @@ struct CommandVisitor {
     handle_coordinate_request(shard, now, request_id, command);
   }
   void operator()(const commands::Explain& command) {
-    report_explanation(shard, now, request_id, command);
+    report_explanation(shard, detector, now, request_id, command);
   }
   void operator()(const commands::ChangeKeys& command) {
     change_keys(shard, now, request_id, command);
@@ -288,9 +289,9 @@ void complete_host_command(ShardState& shard, Instant now, std::uint64_t request
   }
 }
 
-void apply_command(ShardState& shard, Instant now, const Command& command) {
+void apply_command(ShardState& shard, Detector& detector, Instant now, const Command& command) {
   ++shard.counters.commands;
-  std::visit(CommandVisitor{shard, now, command.request_id}, command.what);
+  std::visit(CommandVisitor{detector, shard, now, command.request_id}, command.what);
 }
 
 }  // namespace starling

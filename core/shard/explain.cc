@@ -2,14 +2,14 @@
 
 #include <algorithm>
 
-#include "core/node/urgent_queue.h"
 #include "core/swim/versions.h"
 
 namespace starling {
 
 namespace {
 
-void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
+void explain_row(const ShardState& shard, const Detector& detector, Slot slot,
+                 Explanation& explanation) {
   explanation.known = true;
   explanation.listed = shard.members.listed(slot);
   explanation.state = shard.members.state(slot);
@@ -25,16 +25,7 @@ void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
     explanation.health = shard.health(*member);
     explanation.leave = member->leave;
   }
-  explanation.detect = detect_time(shard, slot);
-  if (const HeartbeatTarget* const row = shard.heartbeats.find(slot); row != nullptr && row->time) {
-    explanation.observed = true;
-    explanation.last_ack = row->last_ack;
-    explanation.round_trip = row->round_trip;
-    explanation.longest_heartbeat_gap = row->longest;
-    explanation.decided_at = row->decided_at;
-    explanation.voters = row->voters;
-    explanation.voters_responded = row->there;
-  }
+  detector.explain(slot, explanation);
   if (!shard.suspicions.running(slot)) return;
   explanation.suspicion = true;
   explanation.suspicion_started = shard.suspicions.started(slot);
@@ -46,14 +37,14 @@ void explain_row(const ShardState& shard, Slot slot, Explanation& explanation) {
 
 }  // namespace
 
-void report_explanation(ShardState& shard, Instant now, std::uint64_t request_id,
-                        const commands::Explain& command) {
+void report_explanation(ShardState& shard, const Detector& detector, Instant now,
+                        std::uint64_t request_id, const commands::Explain& command) {
   if (request_id == 0) return;
   const NameHash hash = hash_name(command.name);
   Explanation explanation;
   explanation.now = now;
   if (const std::optional<Slot> slot = shard.members.find(hash, command.name)) {
-    explain_row(shard, *slot, explanation);
+    explain_row(shard, detector, *slot, explanation);
   }
   if (const std::optional<RecentIntent> intent = shard.recent_intents.find(hash)) {
     explanation.has_intent = true;

@@ -5,11 +5,12 @@
 
 #include "core/api/commands.h"
 #include "core/api/explanation.h"
+#include "core/detector/detector.h"
 #include "core/node/shard_state.h"
 
 namespace starling {
 
-void report_explanation(ShardState& shard, Instant now, std::uint64_t request_id,
-                        const commands::Explain& command);
+void report_explanation(ShardState& shard, const Detector& detector, Instant now,
+                        std::uint64_t request_id, const commands::Explain& command);
 
 }  // namespace starling

@@ -5,7 +5,6 @@
 #include "core/members/dead.h"
 #include "core/members/status.h"
 #include "core/node/live_row.h"
-#include "core/node/probe_index.h"
 #include "core/node/route.h"
 #include "core/swim/rules.h"
 
@@ -104,7 +103,7 @@ HostError host_at(ShardState& shard, Instant now, HostedId id, const HostedView&
 }
 
 void abandon(ShardState& shard, Hosted& member) {
-  end_probe(shard, member);
+  shard.listener->on_unhost(member);
   shard.wheel.cancel(shard.leave_timer(member));
   const Slot slot = member.slot;
   if (!shard.alone()) {

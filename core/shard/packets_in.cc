@@ -11,7 +11,6 @@
 #include "core/members/suspect.h"
 #include "core/node/broadcast.h"
 #include "core/node/route.h"
-#include "core/rounds/probe.h"
 #include "core/shard/user_messages.h"
 
 namespace starling {
@@ -79,7 +78,7 @@ void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& ro
 
 }  // namespace
 
-void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
+void apply_message(ShardState& shard, Detector& detector, Instant now, const RoutedMessage& routed,
                    const Endpoint& from) {
   const Bytes message = routed.message;
   if (message.empty()) return;
@@ -93,19 +92,19 @@ void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
   switch (static_cast<MessageType>(message.front())) {
     case MessageType::ping:
       return apply_decoded(shard, now, from, decode_ping(body, scratch), [&](const Ping& ping) {
-        apply_ping(shard, now, ping, {from, message.size()});
+        detector.on_ping(now, ping, {from, message.size()});
       });
     case MessageType::indirect_ping:
       return apply_decoded(shard, now, from, decode_indirect_ping(body, scratch),
                            [&](const IndirectPing& ping) {
-                             apply_indirect_ping(shard, now, ping, {from, message.size()});
+                             detector.on_indirect_ping(now, ping, {from, message.size()});
                            });
     case MessageType::ack:
       return apply_decoded(shard, now, from, decode_ack(body, scratch),
-                           [&](const Ack& ack) { apply_ack(shard, now, ack); });
+                           [&](const Ack& ack) { detector.on_ack(now, ack, from); });
     case MessageType::nack:
       return apply_decoded(shard, now, from, decode_nack(body),
-                           [&](const Nack& nack) { apply_nack(shard, nack); });
+                           [&](const Nack& nack) { detector.on_nack(nack); });
     case MessageType::suspect:
       return apply_decoded(shard, now, from, decode_suspect(body, scratch),
                            [&](const Suspect& suspect) { apply_suspect(shard, now, suspect); });
@@ -226,8 +225,8 @@ void route_ping_with_accusation(ShardState& shard, std::span<const RoutedMessage
 
 // Applies each message that this shard owns, and forwards the others to their owners in batches.
 // Order is preserved per shard, but not across shards.
-void route_to_owners(ShardState& shard, Instant now, std::span<const RoutedMessage> messages,
-                     const Endpoint& from) {
+void route_to_owners(ShardState& shard, Detector& detector, Instant now,
+                     std::span<const RoutedMessage> messages, const Endpoint& from) {
   std::array<Route, prefetch_batch_size> routes;
   std::uint32_t owners = 0;
   for (std::size_t i = 0; i < messages.size(); ++i) {
@@ -247,17 +246,17 @@ void route_to_owners(ShardState& shard, Instant now, std::span<const RoutedMessa
     }
     const std::span<RoutedMessage> share = std::span(routed_messages).first(count);
     if (owner == shard.id) {
-      apply_routed_messages(shard, now, from, share);
+      apply_routed_messages(shard, detector, now, from, share);
     } else {
       post_batch(shard, owner, from, share);
     }
   }
 }
 
-void dispatch_messages(ShardState& shard, Instant now, std::span<RoutedMessage> messages,
-                       const Endpoint& from) {
-  if (shard.alone()) return apply_routed_messages(shard, now, from, messages);
-  route_to_owners(shard, now, messages, from);
+void dispatch_messages(ShardState& shard, Detector& detector, Instant now,
+                       std::span<RoutedMessage> messages, const Endpoint& from) {
+  if (shard.alone()) return apply_routed_messages(shard, detector, now, from, messages);
+  route_to_owners(shard, detector, now, messages, from);
 }
 
 // Direct messages are exempt from the limit on extension bytes. Their requests are zero-padded to
@@ -301,7 +300,8 @@ void prefetch_datagram(Bytes datagram) {
   }
 }
 
-void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool updates_likely) {
+void apply_packet(ShardState& shard, Detector& detector, Instant now, const RxPacket& packet,
+                  bool updates_likely) {
   ++shard.counters.packets_in;
   shard.counters.bytes_in += packet.bytes.size();
   shard.envelope_decoder.reset();
@@ -322,13 +322,13 @@ void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool u
   std::span<const Bytes> parts = shard.parts.first(allowed);
   if (parts.size() == 1) {
     RoutedMessage routed{.message = parts.front()};
-    return dispatch_messages(shard, now, std::span(&routed, 1), packet.from);
+    return dispatch_messages(shard, detector, now, std::span(&routed, 1), packet.from);
   }
   while (!parts.empty()) {
     const std::size_t count = std::min(parts.size(), prefetch_batch_size);
     std::array<RoutedMessage, prefetch_batch_size> routed_messages;
     dispatch_messages(
-        shard, now,
+        shard, detector, now,
         std::span(routed_messages)
             .first(drop_known_alives(shard, parts.first(count), routed_messages, updates_likely)),
         packet.from);
@@ -338,15 +338,16 @@ void apply_packet(ShardState& shard, Instant now, const RxPacket& packet, bool u
 
 }  // namespace
 
-void apply_routed_messages(ShardState& shard, Instant now, const Endpoint& from,
+void apply_routed_messages(ShardState& shard, Detector& detector, Instant now, const Endpoint& from,
                            std::span<RoutedMessage> routed_messages) {
   prefetch_rows(shard, routed_messages);
   order_queries(shard, routed_messages);
-  for (const RoutedMessage& routed : routed_messages) apply_message(shard, now, routed, from);
+  for (const RoutedMessage& routed : routed_messages)
+    apply_message(shard, detector, now, routed, from);
 }
 
-std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPacket> packets,
-                          const Budget& budget) {
+std::size_t apply_packets(ShardState& shard, Detector& detector, Instant now,
+                          std::span<const RxPacket> packets, const Budget& budget) {
   std::size_t taken = 0;
   std::uint64_t applied = shard.counters.alive_messages_applied;
   for (const RxPacket& packet : packets) {
@@ -354,7 +355,7 @@ std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPack
     if (++taken < packets.size()) prefetch_datagram(packets[taken].bytes);
     // Updates arrive in bursts: if the last packet had one, this packet probably does too.
     const std::uint64_t before = std::exchange(applied, shard.counters.alive_messages_applied);
-    apply_packet(shard, now, packet, shard.alone() && applied > before);
+    apply_packet(shard, detector, now, packet, shard.alone() && applied > before);
     if (budget.spent()) break;
   }
   return taken;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "core/api/budget.h"
+#include "core/detector/detector.h"
 #include "core/node/shard_queues.h"
 #include "core/node/shard_state.h"
 
@@ -12,17 +13,17 @@ namespace starling {
 
 // Applies one message that this shard owns. The message starts with its type byte, and `from` is
 // the datagram's source.
-void apply_message(ShardState& shard, Instant now, const RoutedMessage& routed,
+void apply_message(ShardState& shard, Detector& detector, Instant now, const RoutedMessage& routed,
                    const Endpoint& from);
 
 // Applies the messages of one datagram that this shard owns, whichever shard received it. Reorders
 // the queries in `routed_messages`.
-void apply_routed_messages(ShardState& shard, Instant now, const Endpoint& from,
+void apply_routed_messages(ShardState& shard, Detector& detector, Instant now, const Endpoint& from,
                            std::span<RoutedMessage> routed_messages);
 
 // Processes packets from the front of `packets` while tx buffers remain for replies and `budget` is
 // not spent. Returns the number processed.
-std::size_t apply_packets(ShardState& shard, Instant now, std::span<const RxPacket> packets,
-                          const Budget& budget);
+std::size_t apply_packets(ShardState& shard, Detector& detector, Instant now,
+                          std::span<const RxPacket> packets, const Budget& budget);
 
 }  // namespace starling

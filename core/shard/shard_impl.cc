@@ -15,17 +15,8 @@
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
 #include "core/rounds/event_gossip.h"
-#include "core/rounds/flap_damping.h"
 #include "core/rounds/gossip.h"
-#include "core/rounds/heartbeat.h"
-#include "core/rounds/host_failure.h"
-#include "core/rounds/liveness_dial.h"
-#include "core/rounds/probe.h"
-#include "core/rounds/quorum_probe.h"
 #include "core/rounds/reap.h"
-#include "core/rounds/successors.h"
-#include "core/rounds/suspicion_timeout.h"
-#include "core/rounds/urgent.h"
 #include "core/shard/hosting.h"
 #include "core/shard/leave.h"
 #include "core/shard/packets_in.h"
@@ -48,11 +39,6 @@ constexpr Duration timer_yield_max = std::chrono::milliseconds(1);
 // have read their input after a pause.
 constexpr Duration backlog_recheck_interval = std::chrono::milliseconds(10);
 
-// Returns the maximum number of tx buffers that one timer can fill.
-std::size_t packets_of_timer(const ShardState& shard) {
-  return std::max(gossip_packets_max(shard), probe_packets_max(shard));
-}
-
 // Sets the enqueue time for messages queued during this poll.
 void set_queue_times(ShardState& shard, Instant now) {
   for (Dissemination* queue :
@@ -64,12 +50,15 @@ void set_queue_times(ShardState& shard, Instant now) {
 }  // namespace
 
 std::size_t ShardImpl::footprint(const EngineOptions& options) {
-  return ShardState::footprint(options);
+  return ShardState::footprint(options, Detector::timer_count(options.capacity)) +
+         Detector::footprint(options);
 }
 
 ShardImpl::ShardImpl(Arena& arena, const EngineOptions& options, Instant start_at,
                      EventWriter events, RingReader commands, ShardPlacement placement)
-    : shard_(arena, options, start_at, std::move(events), std::move(placement)),
+    : shard_(arena, options, start_at, std::move(events), std::move(placement),
+             Detector::timer_count(options.capacity)),
+      detector_(arena, shard_, shard_.timers.components),
       commands_(std::move(commands)) {
   start(start_at);
 }
@@ -87,8 +76,7 @@ void ShardImpl::start(Instant now) {
     if (after.count() > 0) shard_.wheel.arm(timer(id), now + after);
   };
   gossip_tick_ = now;
-  shard_.probing.tick_due = now + swim.probe_interval;
-  arm(FixedTimer::probe_tick, swim.probe_interval);
+  detector_.start(now);
   if (swim.push_pull_interval.count() > 0 && shard_.id == shard_zero) {
     // A random offset keeps nodes that started together from synchronizing their push/pulls.
     const auto spread = static_cast<std::uint64_t>(swim.push_pull_interval.count());
@@ -98,7 +86,6 @@ void ShardImpl::start(Instant now) {
   arm(FixedTimer::reap, serf.reap_interval);
   arm(FixedTimer::reconnect, serf.reconnect_interval);
   arm(FixedTimer::queue_check, serf.queue_check_interval);
-  arm(FixedTimer::successors, std::min<Duration>(swim.probe_interval, std::chrono::seconds(1)));
   shard_.publish();
 }
 
@@ -119,8 +106,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
 
   const Commands commands = take_commands(now, budget);
   shard_.overload.full_polls = rx.size() >= rx_burst_size ? shard_.overload.full_polls + 1 : 0;
-  const bool more_shard_messages = apply_shard_messages(shard_, now, budget);
-  const std::size_t taken = apply_packets(shard_, now, rx, budget);
+  const bool more_shard_messages = apply_shard_messages(shard_, detector_, now, budget);
+  const std::size_t taken = apply_packets(shard_, detector_, now, rx, budget);
   const bool all_read = rx.empty() && !more_shard_messages;
   if (all_read && others_caught_up) shard_.pause_guard.caught_up();
   shard_.out.begin_timers();
@@ -131,8 +118,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
   event_gossip_tick(shard_, now);
-  urgent_tick(shard_, now);
-  notify_lone_successors(shard_, now);
+  detector_.end_poll(now);
   deliver_user_events(shard_, now);
   finish_broadcasts(shard_, now);
   report_pending_stats(shard_, now);
@@ -167,7 +153,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
 // may be accepted after that.
 ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) {
   Commands commands;
-  const auto take = [&](Bytes record) { route_command(shard_, now, record); };
+  const auto take = [&](Bytes record) { route_command(shard_, detector_, now, record); };
   while (!commands.more) {
     if (!accepts_commands(shard_)) {
       commands.waiting = !commands_.empty();
@@ -182,7 +168,7 @@ ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) 
 bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
   shard_.out.drop_taken_ops();
   if (!shard_.out.accepts_stream_events()) return false;
-  if (!apply_liveness_event(shard_, now, event)) apply_stream_event(shard_, now, event);
+  if (!detector_.on_stream(now, event)) apply_stream_event(shard_, now, event);
   return true;
 }
 
@@ -212,7 +198,8 @@ bool ShardImpl::fire_timers(Instant now, const Budget& budget) {
 }
 
 bool ShardImpl::fire(Instant now, TimerId id) {
-  if (shard_.out.packets_left() < packets_of_timer(shard_)) {
+  if (shard_.out.packets_left() <
+      std::max(gossip_packets_max(shard_), detector_.packets_per_timer())) {
     shard_.wheel.arm(id, now);
     return false;
   }
@@ -222,24 +209,16 @@ bool ShardImpl::fire(Instant now, TimerId id) {
     fire_fixed(now, static_cast<FixedTimer>(number));
   } else if (number < ranges.prunes) {
     wait_due(shard_, now, number - ranges.waiters);
-  } else if (number < ranges.quorum_probes) {
-    prune_due(shard_, now, number - ranges.prunes);
   } else if (number < ranges.sessions) {
-    quorum_probe_due(shard_, now, number - ranges.quorum_probes);
-  } else if (number < ranges.relays) {
-    session_due(shard_, now, number - ranges.sessions);
+    prune_due(shard_, now, number - ranges.prunes);
   } else if (number < ranges.queries) {
-    relay_due(shard_, number - ranges.relays);
-  } else if (number < ranges.probes) {
-    query_due(shard_, now, number - ranges.queries);
+    session_due(shard_, now, number - ranges.sessions);
   } else if (number < ranges.leaves) {
-    probe_stage_due(shard_, now, shard_.hosted.at(number - ranges.probes));
-  } else if (number < ranges.heartbeats) {
+    query_due(shard_, now, number - ranges.queries);
+  } else if (number < ranges.components) {
     leave_due(shard_, now, shard_.hosted.at(number - ranges.leaves));
-  } else if (number < ranges.suspicions) {
-    heartbeat_due(shard_, now, number - ranges.heartbeats);
   } else {
-    suspicion_due(shard_, now, Slot{number - ranges.suspicions});
+    detector_.on_timer(now, id);
   }
   return true;
 }
@@ -250,8 +229,6 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
       gossip_tick_ = now;
       shard_.announcements_queued = false;
       return gossip_tick(shard_, now);
-    case FixedTimer::probe_tick:
-      return probe_ticks(shard_, now);
     case FixedTimer::push_pull:
       return shard_.sync ? sync_tick(shard_, now) : push_pull_tick(shard_, now);
     case FixedTimer::sync:
@@ -294,21 +271,6 @@ void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
       return rekey_digest_more(shard_, now);
     case FixedTimer::coded_symbols:
       return coded_symbols_due(shard_, now);
-    case FixedTimer::successors:
-      if (refresh_successors(shard_, now)) choose_liveness_targets(shard_, now);
-      return;
-    case FixedTimer::host_failures:
-      return host_failure_due(shard_, now);
-    case FixedTimer::flap_damping:
-      return flap_damping_due(shard_, now);
-    case FixedTimer::urgent_more:
-      return;  // poll() continues the work in urgent_tick()
-    case FixedTimer::urgent:
-      return urgent_due(shard_, now);
-    case FixedTimer::liveness_connections:
-      return liveness_due(shard_, now);
-    case FixedTimer::refusals:
-      return refusals_due(shard_, now);
     case FixedTimer::count:
       return;
   }

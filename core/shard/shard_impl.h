@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/api/budget.h"
+#include "core/detector/detector.h"
 #include "core/node/shard_state.h"
 
 namespace starling {
@@ -46,6 +47,7 @@ class ShardImpl {
   void arm_gossip(Instant now);
 
   ShardState shard_;
+  Detector detector_;
   RingReader commands_;
   Instant gossip_tick_{};          // last tick, or the start; later ticks follow at whole intervals
   Instant last_announce_round_{};  // last extra round for announcements by id

@@ -17,16 +17,10 @@
 #include "core/node/coded_symbols.h"
 #include "core/node/coordinate_update.h"
 #include "core/node/local_health.h"
-#include "core/node/probe_index.h"
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
 #include "core/rounds/event_gossip.h"
 #include "core/rounds/gossip.h"
-#include "core/rounds/host_failure.h"
-#include "core/rounds/liveness_dial.h"
-#include "core/rounds/probe.h"
-#include "core/rounds/quorum_probe.h"
-#include "core/rounds/urgent.h"
 #include "core/shard/commands_in.h"
 #include "core/shard/hosting.h"
 #include "core/shard/leave.h"
@@ -74,6 +68,7 @@ Hosted* hosted_at(ShardState& shard, HostedId id, std::uint32_t generation) {
 // Visitor that dispatches each shard message type.
 struct ShardMessageVisitor {
   ShardState& shard;
+  Detector& detector;
   Instant now;
   ShardId from;
 
@@ -82,7 +77,8 @@ struct ShardMessageVisitor {
   void operator()(const shard_messages::MessageBatch& incoming) {
     std::array<RoutedMessage, batch_messages_max> routed_messages;
     const std::size_t count = read_batch(incoming.routed_messages, routed_messages);
-    apply_routed_messages(shard, now, incoming.from, std::span(routed_messages).first(count));
+    apply_routed_messages(shard, detector, now, incoming.from,
+                          std::span(routed_messages).first(count));
   }
   void operator()(const shard_messages::Merged& incoming) {
     apply_merged(shard, now, incoming.message);
@@ -100,12 +96,6 @@ struct ShardMessageVisitor {
   void operator()(const shard_messages::Gossip& incoming) {
     forward_shard_gossip(shard, now, from, incoming);
   }
-  void operator()(const shard_messages::HostSuspected& incoming) {
-    check_host_failure(shard, now, incoming);
-  }
-  void operator()(const shard_messages::Urgent& incoming) {
-    notify_successors_for(shard, incoming);
-  }
   void operator()(const shard_messages::Extension& incoming) {
     forward_extension(shard, from, incoming);
   }
@@ -118,14 +108,6 @@ struct ShardMessageVisitor {
   void operator()(const shard_messages::TracePeer& incoming) {
     on_trace_peer(shard, now, incoming);
   }
-  void operator()(const shard_messages::RelayRequest& incoming) {
-    relay_for(shard, from, incoming);
-  }
-  void operator()(const shard_messages::RelaySent& incoming) { relay_sent(shard, incoming); }
-  void operator()(const shard_messages::VotersRequest& incoming) {
-    select_voters(shard, from, incoming);
-  }
-  void operator()(const shard_messages::Voters& incoming) { apply_voters(shard, incoming); }
   void operator()(const shard_messages::ResponseRelays& incoming) {
     send_reply_relays(shard, incoming);
   }
@@ -141,22 +123,19 @@ struct ShardMessageVisitor {
     dial_push_pull(shard, now, incoming.at, {});
   }
 
+  // ---- the failure detector
+
+  void operator()(const shard_messages::Detector& incoming) {
+    detector.on_shard_message(now, from, incoming.record);
+  }
+  void operator()(const shard_messages::DetectorBulk& incoming) {
+    detector.on_shard_message(now, from, incoming.record);
+  }
+
   // ---- streams
 
   void operator()(const shard_messages::Dial& incoming) {
     dial_join(shard, now, incoming.at, {.join = true});
-  }
-  void operator()(const shard_messages::StreamPing& incoming) {
-    dial_ping(shard, now, incoming.to, {incoming.probe, incoming.until, incoming.ping});
-  }
-  void operator()(const shard_messages::StreamPingAcked& incoming) {
-    stream_ping_acked(shard, incoming.probe);
-  }
-  void operator()(const shard_messages::LivenessRequest& incoming) {
-    request_liveness(shard, now, from, incoming.targets);
-  }
-  void operator()(const shard_messages::LivenessClosed& incoming) {
-    liveness_closed(shard, now, incoming);
   }
   void operator()(const shard_messages::LocalStateRequest& incoming) {
     send_local_state_part(shard, from, incoming);
@@ -200,7 +179,7 @@ struct ShardMessageVisitor {
 
   void operator()(const shard_messages::Command& incoming) {
     ++shard.commands.taken;
-    apply_command(shard, now, decode_command(incoming.record));
+    apply_command(shard, detector, now, decode_command(incoming.record));
   }
   // The owner shard decides whether to host the member; the others only record its name.
   void operator()(const shard_messages::Host& incoming) {
@@ -218,7 +197,7 @@ struct ShardMessageVisitor {
   void operator()(const shard_messages::Unhosted& incoming) {
     Hosted* const member = hosted_at(shard, incoming.id, incoming.generation);
     if (member == nullptr) return;
-    end_probe(shard, *member);
+    shard.listener->on_unhost(*member);
     shard.hosted.remove(*member);
   }
   void operator()(const shard_messages::LeaveRequest& incoming) {
@@ -287,14 +266,15 @@ struct CommandOwner {
 
 }  // namespace
 
-bool apply_shard_messages(ShardState& shard, Instant now, const Budget& budget) {
+bool apply_shard_messages(ShardState& shard, Detector& detector, Instant now,
+                          const Budget& budget) {
   if (shard.alone()) return false;
   for (int batch = 0; batch < shard_batches_per_poll; ++batch) {
     // Handlers may send packets, so messages stay queued while tx buffers are short.
     if (shard.out.packets_left() <= shard.out.packets_reserved()) return true;
     const bool more = shard.queues.drain(
         shard_messages_per_batch, [&](ShardId from, const ShardMessage& incoming) {
-          std::visit(ShardMessageVisitor{shard, now, from}, incoming);
+          std::visit(ShardMessageVisitor{shard, detector, now, from}, incoming);
         });
     if (!more) return false;
     if (budget.spent()) break;
@@ -316,10 +296,10 @@ bool accepts_commands(const ShardState& shard) {
   return true;
 }
 
-void route_command(ShardState& shard, Instant now, Bytes record) {
+void route_command(ShardState& shard, Detector& detector, Instant now, Bytes record) {
   const Command command = decode_command(record);
   const ShardId owner = shard.alone() ? shard.id : std::visit(CommandOwner{shard}, command.what);
-  if (owner == shard.id) return apply_command(shard, now, command);
+  if (owner == shard.id) return apply_command(shard, detector, now, command);
   if (post(shard, owner, shard_messages::Command{.record = record})) {
     ++shard.commands.sent[static_cast<std::size_t>(owner)];
     return;

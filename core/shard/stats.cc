@@ -100,6 +100,7 @@ Stats stats_of(const ShardState& shard) {
   stats.broadcasts_dropped = shard.broadcasts.dropped() + shard.intent_queue.dropped() +
                              shard.event_queue.dropped() + shard.query_queue.dropped();
   stats.suspicions = shard.suspicions.size();
+  stats.paths_degraded = shard.paths_degraded;
   stats.streams = shard.sessions.used();
   stats.encrypted = shard.cipher.enabled();
   if (shard.sync) {

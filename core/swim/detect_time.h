@@ -2,8 +2,8 @@
 //
 // A member sets it in its own `detect` tag, for example "1s" or "500ms". With the suffix
 // ",dry-run", heartbeat failures are only counted and logged. Without the tag, only memberlist's
-// probes detect the failure. This file has the value type and its parsers; rounds/heartbeat.h acts
-// on the value.
+// probes detect the failure. This file has the value type and its parsers; detector/heartbeat.h
+// acts on the value.
 #pragma once
 
 #include <optional>

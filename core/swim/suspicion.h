@@ -18,14 +18,14 @@
 
 namespace starling {
 
-// The progress of an expiring suspicion, maintained by rounds/suspicion_timeout.h. All zero when a
-// suspicion starts.
+// The progress of an expiring suspicion, maintained by detector/suspicion_timeout.h. All zero when
+// a suspicion starts.
 struct ExpiryProgress {
-  bool probing = false;   // a quorum probe is running
-  bool waited = false;    // the timeout was extended once to await an accuser's dead message
-  bool notified = false;  // the suspect was notified directly because no quorum probe could start
-  bool reached = false;   // the last quorum probe reached the suspect and restarted the suspicion
-  std::uint8_t inconclusive = 0;  // number of inconclusive quorum probes
+  Instant not_before{};       // earliest start of the quorum probe, after a late ack
+  Instant notified{};         // when the suspect was sent a ping with the suspect message
+  Instant probe_requested{};  // when the running quorum probe was requested
+  bool no_majority = false;   // the member is marked failed locally when the timer fires next
+  bool reached = false;  // the suspect acked after it was notified, and the suspicion restarted
 };
 
 struct SuspicionTiming {

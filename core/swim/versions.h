@@ -20,7 +20,7 @@ constexpr std::size_t versions_bytes = 6;
 // memberlist ignores this byte and forwards it in gossip, but drops it in a push/pull. A member
 // without it is treated as a Serf peer until its abilities are learned.
 inline constexpr std::uint8_t ability_extensions = 1;  // supports wire/extension.h
-// Sends heartbeats to its ring successors, see rounds/successors.h.
+// Sends heartbeats to its ring successors, see detector/successors.h.
 inline constexpr std::uint8_t ability_heartbeats = 2;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;

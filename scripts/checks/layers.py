@@ -3,6 +3,7 @@
 
 A file belongs to the layer whose directory is the longest prefix of its path. It may include files of its own layer and of
 layers earlier in LAYERS. It may include a sibling layer, one on the same line, only if the pair is in SIBLINGS_ALLOWED.
+Of a layer in PUBLIC_HEADERS, other layers may include only the listed header. Tests may include any header.
 
     scripts/checks/layers.py [ROOT]     prints one line per violation and exits with status 1
 """
@@ -21,6 +22,7 @@ LAYERS = [
     "core/members",
     "core/exchange",
     "core/rounds",
+    "core/detector",
     "core/shard",
     "core core/engine",
     "capi",
@@ -64,6 +66,8 @@ UPWARD_INCLUDES_ALLOWED = {
     ("io/open.cc", "io/dpdk"): "selects the transport to open",
     ("io/open.cc", "io/memory"): "selects the transport to open",
 }
+# Layers whose other headers are private.
+PUBLIC_HEADERS = {"core/detector": "core/detector/detector.h"}
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
 
@@ -73,7 +77,7 @@ def layer_of(path):
 
 
 def violations(root):
-    """Yields (file, line, message) for each include of a higher or sibling layer."""
+    """Yields (file, line, message) for each include of a higher or sibling layer, or of a private header."""
     for directory in sorted({name.split("/")[0] for name in RANK}):
         for file in sorted((root / directory).rglob("*")):
             if file.suffix not in {".h", ".cc", ".def"}:
@@ -100,6 +104,8 @@ def violations(root):
                       and (here, there) not in SIBLINGS_ALLOWED
                       and RANK[here] != len(LAYERS) - 1):
                     yield name, number, f"{here} must not include {target}: it is in a sibling layer"
+                elif here not in (there, "tests") and target != PUBLIC_HEADERS.get(there, target):
+                    yield name, number, f"{here} must not include {target}: it is private; include {PUBLIC_HEADERS[there]}"
 
 
 def main():

@@ -42,9 +42,8 @@ UNTESTED = {
 
 # Fields of ShardState that only the listed files, and ShardState itself, may access.
 PRIVATE_FIELDS = {
-    "probing": ["core/node/probe_index", "core/rounds/probe", "core/shard/shard_impl"],
     "gossiping": ["core/node/send", "core/rounds/gossip"],
-    "overload": ["core/node/overload", "core/node/send", "core/rounds/probe", "core/shard/shard_impl"],
+    "overload": ["core/node/overload", "core/node/send", "core/detector/probe", "core/shard/shard_impl"],
     "reaping": ["core/node/remove", "core/rounds/reap"],
     "merging": ["core/exchange/merge"],
     "local_state_gather": ["core/exchange/local_state_gather", "core/exchange/local_state"],
@@ -60,8 +59,6 @@ PRIVATE_FIELDS = {
     "stats": ["core/shard/stats"],
     "commands": ["core/shard/commands_in", "core/shard/shard_messages_in"],
     "keyring": ["core/shard/rekey"],
-    "quorum_probes": ["core/rounds/quorum_probe", "core/rounds/suspicion_timeout"],
-    "liveness_connections": ["core/exchange/liveness_accept", "core/rounds/liveness_dial"],
     "event_wants": ["core/exchange/event_fetch", "core/members/user_events"],
     "member_wants": ["core/exchange/member_fetch", "core/members/alive"],
     "open_queries": ["core/shard/queries"],

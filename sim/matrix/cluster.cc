@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iomanip>
 #include <limits>
+#include <sstream>
 
 namespace starling::sim::matrix {
 
@@ -36,8 +38,8 @@ WorldOptions matrix_world(const Options& options, const Setup& setup, std::size_
   world.contacts = 1;
   world.stats_interval = Duration::zero();
   world.event_ring_bytes = (256u << 10) / std::min(setup.shards, 4u);
-  world.adjust_engine = [world](NodeId node, EngineOptions& engine) {
-    engine.traces = 0;
+  world.adjust_engine = [world, trace = options.trace](NodeId node, EngineOptions& engine) {
+    engine.traces = trace ? ~(trace_bit(TraceKind::probe) | trace_bit(TraceKind::probe_acked)) : 0;
     // These two limits affect detection, so they have their production values.
     engine.capacity.streams_max = CapacityOptions{}.streams_max;
     engine.capacity.relays_max = CapacityOptions{}.relays_max;
@@ -63,6 +65,7 @@ Cluster::Cluster(const Options& options, const Setup& setup, std::size_t hosted_
   for (std::size_t i = 0; i < hosted_members; ++i) hosted.move(hosted.member(i), nodes_[0]);
   world_.set_event_hook([this](Instant, NodeId reporter, const Event& event) {
     if (const auto* member = event.as<events::Member>()) on_member(reporter, *member);
+    if (const auto* trace = event.as<events::Trace>()) print_trace(reporter, *trace);
   });
 }
 
@@ -78,11 +81,14 @@ bool Cluster::warm_up() {
   run(random_.between(Duration(seconds(10)), Duration(seconds(11))));
   for (View& view : views_) view.false_failures = 0;
   began_ = now();
-  world_.set_packet_hook([this](NodeId from, const Endpoint&, Bytes bytes) {
-    traffic_.add(now(), from, Direction::sent, bytes);
-  });
+  // The traffic goals are per member, so they do not apply to the node that hosts many.
+  const auto count = [this](NodeId node, Direction direction, Bytes bytes) {
+    if (ranks_.size() == size() || node != nodes_[0]) traffic_.add(now(), node, direction, bytes);
+  };
+  world_.set_packet_hook(
+      [count](NodeId from, const Endpoint&, Bytes bytes) { count(from, Direction::sent, bytes); });
   world_.set_delivery_hook(
-      [this](NodeId to, Bytes bytes) { traffic_.add(now(), to, Direction::received, bytes); });
+      [count](NodeId to, Bytes bytes) { count(to, Direction::received, bytes); });
   return converged();
 }
 
@@ -153,6 +159,16 @@ void Cluster::on_member(NodeId reporter, const events::Member& event) {
   }
   if (event.change != MemberEventKind::failed || !runs(member)) return;
   view.false_failures += !has_path_ || has_path_(ranks_[index_of(reporter)], ranks_[member]);
+}
+
+void Cluster::print_trace(NodeId reporter, const events::Trace& trace) const {
+  if (began_ == Instant{} || !options_.on_trace) return;
+  std::ostringstream line;
+  line << std::fixed << std::setprecision(3) << in_seconds(now() - began_) << ' '
+       << name_of(reporter) << " rank=" << ranks_[index_of(reporter)] << ' ' << to_text(trace.kind)
+       << ' ' << trace.name << " from=" << trace.from << " number=" << trace.number << ' '
+       << trace.text;
+  options_.on_trace(line.view());
 }
 
 Measures Cluster::measures() const {

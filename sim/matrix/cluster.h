@@ -61,6 +61,7 @@ class Cluster {
   };
   void stop(Ranks victims, bool power_loss);
   void on_member(NodeId reporter, const events::Member& event);
+  void print_trace(NodeId reporter, const events::Trace& trace) const;
   bool is_awaited(std::size_t reporter, std::size_t member) const;
   bool runs(std::size_t member) const { return world_.running(nodes_[ranks_[member]]); }
 

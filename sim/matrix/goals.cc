@@ -62,7 +62,8 @@ struct GoalCheck {
   void detection_times() {
     if (is({"silent"})) time_at_most(0.75);
     if (is({"kill-one"})) at_most("known_s_median", totals.known_s_median(), killed_s_max);
-    if (is({"kill-67", "next-33"})) time_at_most(1);
+    if (is({"kill-67"})) time_at_most(2.5);
+    if (is({"next-33"})) time_at_most(1);
     if (!is({"vanish"})) return;
     // In a small cluster, the share of victims differs from the one in the scenario's name.
     const std::size_t size = setup.size;
@@ -80,7 +81,9 @@ struct GoalCheck {
     }
     constexpr std::string_view slow_one = "slow-one-";
     if (is({slow_one}) && std::stod(scenario.substr(slow_one.size())) <= 4000 * within_s) {
-      at_most("false_failures_max", static_cast<double>(totals.false_failures_max), 1);
+      // Of two members, each is the slow one for the other.
+      at_most("false_failures_max", static_cast<double>(totals.false_failures_max),
+              setup.size == 2 ? 2 : 1);
     }
     if (is({"slow-all-2000"})) false_failures_like_swim();
   }

@@ -78,6 +78,8 @@ std::expected<Options, std::string> read_options(std::span<const std::string_vie
     const std::string_view name = arguments[i];
     if (name == "--summary") {
       options.summary = true;
+    } else if (name == "--trace") {
+      options.trace = true;
     } else if (name == "--quiet") {
       options.quiet = true;
     } else if (name != "--matrix" &&

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <expected>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -25,7 +26,9 @@ struct Options {
   double member_hours = 1;  // length of a loss or burst scenario, which lasts at least 30 s
   std::string json;         // output file; empty: none
   bool summary = false;     // prints the Markdown table
+  bool trace = false;       // prints the events of the failure detector during each scenario
   bool quiet = false;       // suppresses the line for each run
+  std::function<void(std::string_view line)> on_trace;  // receives the lines that `trace` asks for
 };
 
 // Returns the options, or a message for the user.

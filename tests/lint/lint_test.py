@@ -53,6 +53,13 @@ class Layers(unittest.TestCase):
         self.check({"core/swim/rules.h": '#include "core/serf/tags.h"\n'}, "sibling layer")
         self.check({"io/uring/transport.h": '#include "io/sockets/transport.h"\n'}, "sibling layer")
 
+    def test_private_detector_header_is_reported_outside_the_detector_and_tests(self):
+        private = '#include "core/detector/state.h"\n'
+        self.check({"core/shard/explain.h": private}, "core/shard/explain.h:1: core/shard must not include core/detector/state.h")
+        self.check({"bench/scale_bench.cc": private}, "it is private; include core/detector/detector.h")
+        self.check({"core/shard/explain.h": '#include "core/detector/detector.h"\n'}, "")
+        self.check({"core/detector/probe.h": private, "tests/core/detector/state_test.cc": private}, "")
+
     def test_tests_are_the_top_layer(self):
         self.check({"agent/agent.h": '#include "tests/support/pair.h"\n'}, "higher layer")
         self.check({"tests/wire/word_test.cc": '#include "agent/agent.h"\n'}, "")
@@ -128,7 +135,7 @@ class Tidy(unittest.TestCase):
                    "core/rounds/reap.h:1: shard.gossiping belongs to core/node/send and core/rounds/gossip")
 
     def test_private_field_that_no_longer_exists_is_reported(self):
-        self.check({"core/node/shard_state.h": "struct ShardState { int probing; };\n"}, "no field gossiping")
+        self.check({"core/node/shard_state.h": "struct ShardState { int overload; };\n"}, "no field gossiping")
 
 
 class Headers(unittest.TestCase):

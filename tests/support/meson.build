@@ -5,7 +5,8 @@ test_support_lib = static_library('starling_test_support',
 test_support = declare_dependency(link_with: test_support_lib, dependencies: [wire, json])
 
 # Complete engines without a network.
-node_support_lib = static_library('starling_node_support', files('hand_node.cc', 'lone_node.cc', 'sharded_node.cc'),
+node_support_lib = static_library('starling_node_support',
+  files('hand_node.cc', 'lone_node.cc', 'scripted_cluster.cc', 'sharded_node.cc'),
   include_directories: root, dependencies: [core, test_support], cpp_args: test_arguments,
   override_options: simulated_options)
 node_support = declare_dependency(link_with: node_support_lib, dependencies: [core, test_support])

@@ -9,7 +9,7 @@
 #include "core/members/user_events.h"
 #include "core/serf/serf_members.h"
 #include "core/shard/hosting.h"
-#include "tests/support/arena_block.h"
+#include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
 #include "wire/serf_state.h"
@@ -48,9 +48,8 @@ struct NodeSink {
 
 TEST(PushPullLocalState, ContainsAllNodesAndSerfState) {
   EngineOptions options = LoneNode::options_named("me");
-  ArenaBlock memory(ShardState::footprint(options) + (1 << 20));
-  auto [writer, reader] = make_ring(memory.arena(), 1 << 16);
-  ShardState node(memory.arena(), options, Instant{}, EventWriter(std::move(writer)));
+  BareShard shard(options);
+  ShardState& node = shard.state();
   const Instant now{};
   ASSERT_EQ(host(node, now, {"me", options.advertise, {}}), HostError::none);
   apply_alive(node, now, Peer{.name = "a", .host = 2}.alive(3), {});

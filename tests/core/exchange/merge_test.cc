@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/shard/hosting.h"
-#include "tests/support/arena_block.h"
+#include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
 
@@ -15,9 +15,8 @@ class Merging : public testing::Test {
  protected:
   Merging()
       : options_(LoneNode::options_named("me")),
-        memory_(ShardState::footprint(options_) + (1 << 20)),
-        ring_(make_ring(memory_.arena(), 1 << 16)),
-        node_(memory_.arena(), options_, Instant{}, EventWriter(std::move(ring_.first))),
+        shard_(options_),
+        node_(shard_.state()),
         session_(*node_.sessions.acquire(Session::Kind::inbound)) {
     host(node_, Instant{}, {options_.name, options_.advertise, {}});
   }
@@ -37,9 +36,8 @@ class Merging : public testing::Test {
   }
 
   EngineOptions options_;
-  ArenaBlock memory_;
-  std::pair<RingWriter, RingReader> ring_;
-  ShardState node_;
+  BareShard shard_;
+  ShardState& node_;
   Session& session_;
 };
 

@@ -16,7 +16,6 @@ core_exchange_test = executable('core_exchange_test',
     'stream_sessions_test.cc',
     'digest_shards_test.cc',
     'digest_sync_test.cc',
-    'liveness_accept_test.cc',
   ),
   dependencies: [core, node_support, gtest, json], cpp_args: test_arguments)
 test('core_exchange', core_exchange_test, timeout: 120)

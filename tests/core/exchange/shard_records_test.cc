@@ -7,7 +7,7 @@
 #include "core/members/status.h"
 #include "core/node/row_digest.h"
 #include "core/shard/shard_messages_in.h"
-#include "tests/support/arena_block.h"
+#include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
 
@@ -26,20 +26,19 @@ class ShardRecordsTest : public testing::Test {
  protected:
   static constexpr std::size_t ring_bytes = 1 << 20;
   const EngineOptions options = two_shards();
-  ArenaBlock memory{2 * ShardState::footprint(options) +
-                    NodeView::footprint(2, options.capacity.hosted_max) +
-                    shard_queues_footprint(2, ring_bytes) + 2 * ring_footprint(ring_bytes) + 4096};
+  ArenaBlock memory{NodeView::footprint(2, options.capacity.hosted_max) +
+                    shard_queues_footprint(2, ring_bytes) + 4096};
   NodeView view{memory.arena(), 2, options.capacity.hosted_max};
   std::vector<ShardQueues> shard_queues = make_shard_queues(memory.arena(), 2, ring_bytes);
-  std::array<std::pair<RingWriter, RingReader>, 2> rings{make_ring(memory.arena(), ring_bytes),
-                                                         make_ring(memory.arena(), ring_bytes)};
-  ShardState front = shard(0), back = shard(1);
+  BareShard front_shard = shard(0), back_shard = shard(1);
+  ShardState& front = front_shard.state();
+  ShardState& back = back_shard.state();
   const Endpoint peer{IpAddress::v4(127, 0, 0, 9), 7946};
   const Instant now{std::chrono::seconds(5)};
 
-  ShardState shard(std::uint8_t id) {
-    return ShardState(
-        memory.arena(), options, Instant{}, EventWriter(std::move(rings[id].first)),
+  BareShard shard(std::uint8_t id) {
+    return BareShard(
+        options,
         {.id = ShardId{id}, .shards = 2, .view = &view, .queues = std::move(shard_queues[id])});
   }
   // Applies a record on the shard that owns it.
@@ -164,12 +163,12 @@ TEST_F(ShardRecordsTest, HoldsFinishedMessageUntilOtherShardsAcknowledge) {
     std::vector<std::byte> other_buffer(2048);
     for (TxPacket& tx_buffer : others) tx_buffer.buffer = other_buffer;
     back.out.lend(others);
-    apply_shard_messages(back, now);
+    apply_shard_messages(back, back_shard.detector(), now);
     std::array<TxPacket, 64> more;
     std::copy(tx_buffers.begin(), tx_buffers.end(), more.begin());
     for (std::size_t i = 8; i < more.size(); ++i) more[i].buffer = other_buffer;
     front.out.lend(more);
-    apply_shard_messages(front, now);
+    apply_shard_messages(front, front_shard.detector(), now);
   }
   EXPECT_EQ(front.out.filled(), 1u);
 }

@@ -41,28 +41,5 @@ TEST(SwimSuspect, StartsSuspicionAndCountsEachConfirmerOnce) {
   EXPECT_EQ(traces_about(node, "c"), std::vector{TraceKind::suspect_confirmed});
 }
 
-// The accuser has missed the dead message and would otherwise wait out the whole suspicion.
-TEST(SwimSuspect, RepliesWithDeadMessageWhenDeadMemberIsSuspected) {
-  EngineOptions options = LoneNode::options_named("me");
-  options.swim.detect_others = {.within = 1s};
-  LoneNode node(options);
-  const Peer victim{.name = "victim", .host = 2}, late{.name = "late", .host = 3};
-  node.receive_message(victim.alive(1));
-  node.receive_message(late.alive(1));
-  node.receive_message(dead("victim", 1, "other"));
-  node.advance(10s);  // the dead message reaches its transmit limit
-  node.receive_message(late.alive(2));
-  node.take_packets();
-  for (int i = 0; i < 3; ++i) node.receive_message(suspect("victim", 1, "late"));
-  const auto replies = node.take_packets();
-  ASSERT_EQ(replies.size(), 1U);
-  EXPECT_EQ(replies[0].to, late.endpoint());
-  Scratch scratch;
-  const auto reply = decode_dead(body_of(replies[0].messages.at(0)), scratch);
-  EXPECT_EQ(reply->node, "victim");
-  node.receive_message(suspect("victim", 2, "late"));
-  EXPECT_TRUE(node.take_packets().empty()) << "no reply for an unknown incarnation";
-}
-
 }  // namespace
 }  // namespace starling::test

@@ -27,10 +27,10 @@ TEST(Overload, HealthyNodeSuspectsAfterFailedProbe) {
 
 TEST(Overload, LatePollsSuppressSuspicions) {
   LoneNode node = node_with_a_peer();
-  // Polls are 300 ms apart, regardless of the requested deadline.
-  for (int poll = 0; poll < 100; ++poll) node.receive_burst(noise, 1, 300ms);
+  // A probe is due every second, so each poll is more than half a probe timeout late.
+  for (int poll = 0; poll < 30; ++poll) node.receive_burst(noise, 1, 1300ms);
   const Stats stats = node.stats();
-  EXPECT_EQ(stats.suspicions, 0U);
+  EXPECT_EQ(stats.counters.suspicions_started, 0U);
   EXPECT_GT(stats.counters.probe_failures_ignored, 0U);
   EXPECT_GT(stats.counters.overload_episodes, 0U);
   node.advance(30s);

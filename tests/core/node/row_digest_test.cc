@@ -4,14 +4,14 @@
 #include <gtest/gtest.h>
 
 #include "core/base/rng.h"
+#include "core/detector/suspicion_timeout.h"
 #include "core/members/alive.h"
 #include "core/members/dead.h"
 #include "core/members/status.h"
 #include "core/members/suspect.h"
 #include "core/rounds/reap.h"
-#include "core/rounds/suspicion_timeout.h"
 #include "core/shard/hosting.h"
-#include "tests/support/arena_block.h"
+#include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
 
@@ -21,10 +21,7 @@ namespace {
 class RowDigestTest : public testing::Test {
  protected:
   RowDigestTest()
-      : options_(LoneNode::options_named("me")),
-        memory_(ShardState::footprint(options_) + (8 << 20)),
-        ring_(make_ring(memory_.arena(), 4 << 20)),
-        node_(memory_.arena(), options_, Instant{}, EventWriter(std::move(ring_.first))) {
+      : options_(LoneNode::options_named("me")), shard_(options_), node_(shard_.state()) {
     EXPECT_EQ(host(node_, Instant{}, {"me", options_.advertise, {}}), HostError::none);
   }
   void expect_digest_correct(const std::string& after) {
@@ -40,9 +37,8 @@ class RowDigestTest : public testing::Test {
   }
 
   EngineOptions options_;
-  ArenaBlock memory_;
-  std::pair<RingWriter, RingReader> ring_;
-  ShardState node_;
+  BareShard shard_;
+  ShardState& node_;
 };
 
 TEST_F(RowDigestTest, MatchesRecomputedDigestAfterRandomUpdates) {
@@ -77,9 +73,7 @@ TEST_F(RowDigestTest, MatchesRecomputedDigestAfterRandomUpdates) {
         reap_nodes(node_, now);
         break;
       default:
-        if (const auto slot = node_.members.find(hash_name(name), name)) {
-          suspicion_due(node_, now, *slot);
-        }
+        apply_unconfirmed_death(node_, now, dead(name, incarnation, "me"));
         break;
     }
     expect_digest_correct("step " + std::to_string(step) + ", kind " + std::to_string(what));

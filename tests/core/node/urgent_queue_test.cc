@@ -1,4 +1,4 @@
-// Tests of which updates are urgent (core/node/urgent_queue.h). tests/core/rounds/urgent_test.cc
+// Tests of which updates are urgent (core/node/urgent_queue.h). tests/core/detector/urgent_test.cc
 // covers how they are sent.
 #include "core/node/urgent_queue.h"
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "core/detector/quorum_probe.h"
 #include "tests/support/hand_node.h"
 #include "tests/support/node_helpers.h"
 #include "tests/support/sharded_node.h"
@@ -97,7 +98,7 @@ TEST_P(Shards, UseRelaysFromAllShardsAndFailUnresponsiveMember) {
         if (message.front() == static_cast<std::byte>(MessageType::indirect_ping)) {
           const auto ping = decode_indirect_ping(body_of(message), scratch);
           EXPECT_EQ(ping->node, "peer7");
-          if (QuorumProbes::is_answer(ping->sequence)) continue;  // see quorum_probe_test.cc
+          if (is_quorum_ack(ping->sequence)) continue;  // see quorum_probe_test.cc
           EXPECT_TRUE(ping->nack);
           relays.insert(packet.to);
           node_.receive_message(0, Nack{.sequence = ping->sequence});

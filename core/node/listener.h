@@ -1,0 +1,44 @@
+// ShardListener receives the changes that a protocol component in a higher layer must react to.
+//
+// The member table and the stream sessions are below the failure detector, so they cannot call it.
+// They call this interface instead. Every function runs on the shard's thread, during a poll or a
+// stream event; tx buffers may not be available.
+#pragma once
+
+#include "core/base/time.h"
+#include "core/swim/slot.h"
+#include "wire/base/types.h"
+
+namespace starling {
+
+struct Hosted;
+struct Session;
+
+// What an accepted alive message changed, besides possibly the member's tags.
+struct AliveChange {
+  bool joined = false;    // the member is new, or had failed or left
+  bool returned = false;  // the member had failed
+};
+
+class ShardListener {
+ public:
+  // The member in `slot` has joined or changed its tags.
+  virtual void on_member_alive(Instant now, Slot slot, const AliveChange& change) = 0;
+  // The member has failed or left. `confirmed` is false if only this node marked it failed.
+  virtual void on_member_gone(Instant now, Slot slot, bool confirmed) = 0;
+  // A suspicion has started or was confirmed, and now expires at `ends`.
+  virtual void on_suspicion_deadline(Instant now, Slot slot, Instant ends) = 0;
+  // A suspicion is about to be forgotten.
+  virtual void on_suspicion_end(Instant now, Slot slot) = 0;
+  // A hosted member is about to be removed.
+  virtual void on_unhost(Hosted& member) = 0;
+  // A TCP ping from dial_ping() was acked.
+  virtual void on_stream_ping_acked(Instant now, SequenceNumber sequence) = 0;
+  // A session has received a LivenessHello. Returns true if the listener takes over the stream.
+  virtual bool on_liveness_hello(const Session& session) = 0;
+
+ protected:
+  ~ShardListener() = default;
+};
+
+}  // namespace starling
