@@ -141,8 +141,9 @@ void Detector::explain(Slot slot, Explanation& explanation) const {
   if (!is_exposed(state_.shard.members.state(slot))) return;
   explanation.path = path_state(*row);
   explanation.detect_in_effect = detect_time_in_effect(*row);
-  explanation.heartbeat_loss_percent =
-      static_cast<std::uint32_t>(std::popcount(row->retried)) * 100 / 32;
+  // Loss is measured on acks, and a broken path has none.
+  const auto retried = static_cast<std::uint32_t>(std::popcount(row->retried));
+  explanation.heartbeat_loss_percent = row->broken != PathState::healthy ? 100 : retried * 100 / 32;
   if (row->broken == PathState::indirect) explanation.relay = row->relay;
 }
 

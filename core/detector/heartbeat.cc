@@ -136,13 +136,14 @@ void cancel_probe(DetectorState& detector, Instant now, HeartbeatTarget& row) {
 
 // Heartbeats pause during the probe. The row's timer then only catches a lost outcome.
 void request_probe(DetectorState& detector, Instant now, HeartbeatTarget& row, QuorumReason reason,
-                   Duration step) {
+                   Duration step, Duration step_max = {}) {
   const ShardState& shard = detector.shard;
   row.probe = {row.hash, reason, now};
   row.probed_incarnation = shard.members.incarnation(row.slot);
   const detector_messages::QuorumRequest request{.key = row.probe,
                                                  .at = shard.members.endpoint(row.slot),
                                                  .step = step,
+                                                 .step_max = step_max,
                                                  .round_trip = row.round_trip,
                                                  .name = shard.members.name(row.slot)};
   schedule_heartbeat(detector, row, now + quorum_outcome_timeout(request));
@@ -340,11 +341,14 @@ void apply_liveness_closed(DetectorState& detector, Instant now,
   if (closed.process_exited) {
     if (row->probing() && row->probe.reason == QuorumReason::process_exit) return;
     cancel_probe(detector, now, *row);
-    // A firewall near this node can refuse a connection to a distant member that is running. Such a
-    // member gets a tenth of its detection time to ack.
-    const Duration floor = closed.inferred ? requested_time(*row) / 64 : wheel_step;
+    // A firewall can refuse the connection to a member that is running. An inferred exit therefore
+    // waits half of the detection time, in three rounds, while this node takes over further
+    // members.
+    const Duration step_max = requested_time(*row) / 6;
+    const Duration floor = closed.inferred ? step_max : wheel_step;
+    if (closed.inferred) lose_successor(detector, now, *row);
     return request_probe(detector, now, *row, QuorumReason::process_exit,
-                         std::max({floor, row->round_trip, closed.round_trip}));
+                         std::max({floor, row->round_trip, closed.round_trip}), step_max);
   }
   if (!row->probing() && row->sent == 0) schedule_heartbeat(detector, *row, now);
 }

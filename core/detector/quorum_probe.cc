@@ -17,7 +17,8 @@ using detector_messages::QuorumRequest;
 // An exit is evidence in itself, so its probe needs fewer rounds. They double in
 // length, so that the probe can still wait for distant voters.
 constexpr std::uint32_t exit_rounds_min = 3;
-constexpr std::uint32_t exit_doublings_max = 7;
+// A TCP ping needs two round trips, and a round is at least one.
+constexpr std::uint32_t tcp_rounds = 3;
 // The pings and repeated requests of a probe of typical length.
 constexpr std::uint32_t narrow_probe_datagrams = 2 * pings_per_round * rounds_without_reply;
 // After this many consecutive suspects have acked no probe, many members have failed at once.
@@ -28,12 +29,22 @@ constexpr Duration mass_failure_lifetime = std::chrono::seconds(5);
 constexpr std::uint32_t minority_probe_voters_max = 32;
 
 std::uint32_t rounds_min(const QuorumProbe& probe) {
-  return probe.checks_exit() ? exit_rounds_min : quorum_rounds_min;
+  if (probe.checks_exit()) return exit_rounds_min;
+  return probe.lossy && probe.widened ? lossy_rounds_min : quorum_rounds_min;
 }
 
-Duration round_length(QuorumReason reason, Duration step, std::uint32_t round) {
-  if (reason != QuorumReason::process_exit) return step;
-  return step * (1 << std::min(round, exit_doublings_max));
+Duration round_length(Duration step, Duration step_max, std::uint32_t round) {
+  return std::max(step, std::min(step * (1 << round), step_max));
+}
+
+// Whether voters that are known to be reachable have left requests unanswered.
+bool shows_loss(const QuorumProbe& probe, Instant now) {
+  int lost = 0;
+  for (std::uint32_t round = 0; round < probe.rounds; ++round) {
+    if (probe.round_sent[round] + 2 * probe.longest_reply <= now)
+      lost += std::max<int>(probe.repeats_unanswered[round], 0);
+  }
+  return lost >= lossy_requests_min;
 }
 
 TimerId timer_of(const DetectorState& detector, const QuorumProbe& probe) {
@@ -128,8 +139,6 @@ bool needs_tcp_ping(const ShardState& shard, const QuorumProbe& probe) {
 }
 
 QuorumFacts facts_of(const DetectorState& detector, Instant now, const QuorumProbe& probe) {
-  // A TCP ping needs two round trips, and a round is at least one.
-  constexpr std::uint32_t tcp_rounds = 3;
   return {.tally = tally_of(detector, now, probe),
           .rounds = probe.rounds,
           .rounds_min = rounds_min(probe),
@@ -146,16 +155,18 @@ QuorumFacts facts_of(const DetectorState& detector, Instant now, const QuorumPro
 }
 
 // TCP pings may hold a quarter of the streams, so that they cannot block joins. Probes of suspects
-// leave half of those to the heartbeats.
+// leave half of those to the heartbeats. TCP retransmits too late for a probe, so each further
+// round dials again, within half of that share.
 void start_tcp_ping(DetectorState& detector, Instant now, QuorumProbe& probe) {
   ShardState& shard = detector.shard;
-  if (probe.rounds == 0 || probe.tcp_round != 0 || !needs_tcp_ping(shard, probe)) return;
-  const std::uint32_t share = probe.key.reason == QuorumReason::suspicion ? 8 : 4;
+  if (probe.rounds == 0 || !needs_tcp_ping(shard, probe)) return;
+  const std::uint32_t share =
+      (probe.key.reason == QuorumReason::suspicion ? 8 : 4) * (probe.tcp_round != 0 ? 2 : 1);
   const auto open =
       std::ranges::count(shard.sessions.constructed(), Session::Kind::ping, &Session::kind);
   if (open >= std::max(1u, shard.options.capacity.streams_max / share)) return;
-  if (!send_quorum_stream_ping(detector, now, probe, now + quorum_rounds_min * probe.step)) return;
-  probe.tcp_round = probe.rounds;
+  const bool sent = send_quorum_stream_ping(detector, now, probe, now + tcp_rounds * probe.step);
+  if (sent && probe.tcp_round == 0) probe.tcp_round = probe.rounds;
 }
 
 void open_round(DetectorState& detector, Instant now, QuorumProbe& probe,
@@ -193,11 +204,14 @@ void record_voter_reply(DetectorState& detector, Instant now, QuorumProbe& probe
     return;
   ++detector.shard.counters.acks_received;
   probe.last_reply = now;
+  const Duration round_trip = now - probe.round_sent[sequence.round];
+  probe.longest_reply = std::max(probe.longest_reply, round_trip);
+  std::int16_t& unanswered = probe.repeats_unanswered[sequence.round];
+  if (probe.replied.contains(sequence.voter) && unanswered > 0) --unanswered;
   if (probe.majority_round != 0) {
     probe.confirmed |= sequence.round >= probe.majority_round;
   } else if (!probe.replied.contains(sequence.voter)) {
     // The voter's round trip to the target is at most the sum of this node's round trips to both.
-    const Duration round_trip = now - probe.round_sent[sequence.round];
     probe.settles = std::max(probe.settles, now + round_trip + probe.round_trip);
   }
   probe.replied.insert(sequence.voter);
@@ -213,7 +227,7 @@ QuorumProbe* probe_of(DetectorState& detector, const QuorumSequence& sequence) {
 Duration quorum_outcome_timeout(const QuorumRequest& request) {
   Duration timeout = std::chrono::milliseconds(100);
   for (std::uint32_t round = 0; round < quorum_rounds_max; ++round)
-    timeout += round_length(request.key.reason, request.step, round);
+    timeout += round_length(request.step, request.step_max, round);
   return timeout;
 }
 
@@ -253,6 +267,7 @@ void start_quorum_probe(DetectorState& detector, Instant now, ShardId requester,
            .target = target,
            .name_bytes = static_cast<std::uint16_t>(request.name.size()),
            .step = request.step,
+           .step_max = request.step_max,
            .round_trip = request.round_trip,
            .began = now,
            .due = now,
@@ -283,6 +298,7 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
     return finish_probe(detector, now, probe, {.result = QuorumResult::deferred});
   if (!probe.round.open) {
     refresh_voters(detector, now);
+    probe.lossy = probe.lossy || shows_loss(probe, now);
     const QuorumFacts facts = facts_of(detector, now, probe);
     if (const std::optional<QuorumResult> result = judge_quorum(facts))
       return finish_probe(detector, now, probe, {.result = *result});
@@ -293,7 +309,7 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
   probe.widened |= probe.round.wide;
   probe.round.open = false;
   // A round that was sent late keeps at least half of its length.
-  const Duration length = round_length(probe.key.reason, probe.step, probe.rounds++);
+  const Duration length = round_length(probe.step, probe.step_max, probe.rounds++);
   probe.due = std::max(probe.due + length, now + length / 2);
   shard.wheel.arm(detector.quorum_timer(index), probe.due);
 }

@@ -3,10 +3,10 @@
 //
 // A probe runs in rounds. A round normally sends six pings to the target, and requests to voters. A
 // request is two ordinary memberlist messages, so Serf peers can vote: an indirect ping for the
-// target, and a ping that shows whether the voter itself is reachable. The second round also opens
-// a TCP ping. Any ack from the target ends the probe. The first two rounds ask six voters. Then,
-// once a voter has replied, a wide round asks all of them, and later rounds retry those that have
-// not replied. judge_quorum() in rules.h decides between the rounds.
+// target, and a ping that shows whether the voter itself is reachable. Each round after the first
+// also opens a TCP ping. Any ack from the target ends the probe. The first two rounds ask six
+// voters. Then, once a voter has replied, a wide round asks all of them, and later rounds retry
+// those that have not replied. judge_quorum() in rules.h decides between the rounds.
 //
 // Shard 0 runs all probes of a node. They share the voter table, so a voter that is silent for one
 // probe is skipped by the others. They also share a rate limit, from which a probe reserves its

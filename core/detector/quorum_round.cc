@@ -62,8 +62,8 @@ void ask_voter(DetectorState& detector, Instant now, QuorumProbe& probe, std::ui
                   .node = {},
                   .source = source,
                   .digest_summary = digest_summary_brief};
-  if (probe.asked.contains(voter) && detector.voters.table.attempts(voter) >= relay_attempts_max &&
-      probe.round.wide) {
+  if (probe.asked.contains(voter) && !probe.replied.contains(voter) &&
+      detector.voters.table.attempts(voter) >= relay_attempts_max && probe.round.wide) {
     send_message(shard, to, ping, 0);
   } else {
     send_together(shard, to,
@@ -76,16 +76,19 @@ void ask_voter(DetectorState& detector, Instant now, QuorumProbe& probe, std::ui
                   ping);
   }
   probe.asked.insert(voter);
+  if (probe.replied.contains(voter)) ++probe.repeats_unanswered[probe.rounds];
   detector.voters.table.record_request(voter, now);
   count_quorum_datagram(detector, now, probe, planned);
 }
 
-// Asks the voter in a wide round, unless it has replied or another probe has found it silent.
+// Asks the voter in a wide round, unless that is known to be pointless.
 void ask_if_needed(DetectorState& detector, Instant now, QuorumProbe& probe, std::uint32_t voter) {
   const VoterTable& table = detector.voters.table;
-  if (!table.may_vote(voter, probe.target.rank) || probe.replied.contains(voter)) return;
+  if (!table.may_vote(voter, probe.target.rank)) return;
+  if (probe.replied.contains(voter) && !probe.lossy) return;
   if (table.is_silent(voter, now) || table.is_being_retried(voter, now, probe.step)) return;
-  if (probe.majority_round != 0 && table.attempts(voter) >= relay_attempts_max) return;
+  if (probe.majority_round != 0 && !probe.lossy && table.attempts(voter) >= relay_attempts_max)
+    return;
   const bool planned = !probe.widened;
   if (!planned && quorum_rate_in_use(detector, now) >= quorum_rate_limit(detector)) return;
   ask_voter(detector, now, probe, voter, planned);

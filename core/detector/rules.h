@@ -87,6 +87,12 @@ constexpr std::optional<QuorumResult> judge_quorum(const QuorumFacts& facts) {
                                                  : QuorumResult::deferred;
 }
 
+// With packet loss, one request may miss the only voter that reaches the target. If this many
+// requests to reachable voters go unanswered, a verdict needs lossy_rounds_min rounds, and each
+// asks all voters.
+inline constexpr int lossy_requests_min = 2;
+inline constexpr std::uint32_t lossy_rounds_min = 10;
+
 // ---- Heartbeat timeouts -------------------------------------------------------------------------
 
 // With detection time D, a step is D / 16. An observer waits three steps for a heartbeat ack, and a

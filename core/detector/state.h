@@ -54,7 +54,7 @@ struct QuorumProbe {
   QuorumKey key;
   RankedAddress target;
   std::uint16_t name_bytes = 0;
-  Duration step{}, round_trip{};
+  Duration step{}, step_max{}, round_trip{};
 
   Instant began{};
   Instant due{};                                        // start of the next round
@@ -63,7 +63,7 @@ struct QuorumProbe {
   std::uint32_t reserved = 0;   // datagrams of the rate limit that this probe may still send
   bool may_widen = false;       // `reserved` covers a request to every voter
   bool widened = false;         // a round has asked every voter
-  std::uint32_t tcp_round = 0;  // the round that sent the TCP ping, or 0
+  std::uint32_t tcp_round = 0;  // the round that sent the first TCP ping, or 0
 
   // Progress within the current round, which continues in the next poll if tx buffers run out.
   struct Round {
@@ -76,6 +76,10 @@ struct QuorumProbe {
 
   VoterSet asked, replied;
   Instant last_reply{};
+  Duration longest_reply{};  // the longest round trip to a voter
+  // By round: requests to voters that had already replied, less the replies of such voters.
+  std::array<std::int16_t, quorum_rounds_max> repeats_unanswered{};
+  bool lossy = false;                // those requests show packet loss
   Instant settles{};                 // when an ack through any voter in `replied` is overdue
   std::uint32_t majority_round = 0;  // the first round sent with a majority in hand, or 0
   bool confirmed = false;            // a voter replied to that round or a later one

@@ -106,8 +106,10 @@ bool is_working_observer(const DetectorState& detector, Slot slot) {
     return false;
   }
   const MemberState state = shard.members.state(slot);
-  if (state != MemberState::suspect) return state == MemberState::alive;
   const HeartbeatTarget* const row = detector.heartbeats.find(slot);
+  if (row != nullptr && row->probing() && row->probe.reason == QuorumReason::process_exit)
+    return false;
+  if (state != MemberState::suspect) return state == MemberState::alive;
   return row == nullptr || (row->time && row->sent < heartbeat_attempts);
 }
 

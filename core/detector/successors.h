@@ -25,8 +25,8 @@ bool refresh_successors(DetectorState& detector, Instant now);
 // failed or left. Members that do not fit in Successors::newcomers wait for the scan.
 void queue_successor_check(DetectorState& detector, Slot slot, bool joined);
 
-// Call when a successor has died, or is suspect and does not ack. If it was an observer, this node
-// takes over the next members on the ring.
+// Call when a successor has died, seems to have exited, or is suspect and does not ack. If it was
+// an observer, this node takes over the next members on the ring.
 void lose_successor(DetectorState& detector, Instant now, HeartbeatTarget& row);
 // Schedules a rebuild, because `count` observers among the successors of any shard were lost.
 void replace_lost_observers(DetectorState& detector, Instant now, std::uint32_t count);

@@ -189,6 +189,27 @@ void add_broken_links(Scenarios& all) {
     run_then_power_off(cluster, seconds(60));
   };
   all.push_back({"udp-blocked", 2, udp_blocked});
+  // Two faults at once leave a single, lossy path.
+  const auto lossy_tcp = [](Cluster& cluster) {
+    cluster.filter([&](Rank, Rank to, LinkProtocol protocol) {
+      return drop_if(cluster.randomness().chance(0.1) ||
+                     (to == 0 && protocol == LinkProtocol::udp));
+    });
+    run_then_power_off(cluster, seconds(60));
+  };
+  all.push_back({"lossy-tcp-only", 3, lossy_tcp});
+  const auto lossy_bridge = [](Cluster& cluster) {
+    const Ranks second{share_of(cluster, 33), cluster.size() - 1};
+    const auto broken = [&](Rank one, Rank other) {
+      return std::min(one, other) < second.first && second.contains(std::max(one, other));
+    };
+    cluster.filter([&](Rank from, Rank to, LinkProtocol) {
+      return drop_if(cluster.randomness().chance(0.2) || broken(from, to));
+    });
+    cluster.set_paths([&](Rank reporter, Rank member) { return !broken(reporter, member); });
+    run_then_power_off(cluster, seconds(60));
+  };
+  all.push_back({"lossy-bridge", 3, lossy_bridge});
 }
 
 void add_partitions(Scenarios& all) {

@@ -153,6 +153,34 @@ TEST(LivenessConnections, RejectedMemberThatOnlyDistantVotersReachDoesNotFail) {
   EXPECT_FALSE(cluster.run_until_failed("p0", 3s));
 }
 
+// All peers are observers, so the node observes only three. The others refuse TCP and are 400 ms
+// away when those three exit.
+TEST(LivenessConnections, RefusalAfterMassExitDoesNotFailSlowMember) {
+  ScriptedCluster cluster({.peers = 12, .detect = "1s", .abilities = observer_abilities});
+  const std::multiset<int> observed = cluster.liveness_hosts();
+  ASSERT_EQ(observed.size(), 3u);
+  for (int peer = 0; peer < 12; ++peer) {
+    if (observed.contains(peer)) continue;
+    cluster.host(peer) = {.tcp = ScriptedHost::Tcp::refuse, .round_trip = peer % 2 ? 400ms : 0ms};
+  }
+  for (const int peer : observed) cluster.kill(peer);
+  cluster.run(3s);
+  EXPECT_EQ(cluster.failed.size(), 3u);
+  const std::uint64_t probes = cluster.counters().quorum_probes;
+  cluster.run(10s);
+  EXPECT_EQ(cluster.counters().quorum_probes, probes) << "a refusal is inferred only once";
+}
+
+TEST(LivenessConnections, GatewayGetsOneConnectionFromAllShards) {
+  ScriptedCluster cluster(connected_peers(1, 8));
+  for (int i = 0; i < 40; ++i) {
+    cluster.announce(
+        {.name = "hosted" + std::to_string(i), .detect = "1s", .abilities = ability_extensions});
+  }
+  cluster.run(4s);
+  EXPECT_EQ(cluster.liveness_hosts(), std::multiset<int>{0});
+}
+
 TEST(LivenessConnections, RefusingMemberThatAcksIsRedialedAfterTenMinutes) {
   ScriptedCluster cluster(connected_peers(1));
   cluster.host(0).tcp = ScriptedHost::Tcp::refuse;

@@ -41,12 +41,25 @@ TEST(QuorumRound, VerdictFollowsPingsTcpPingAndRequestToEveryVoter) {
   EXPECT_EQ(std::ranges::count_if(cluster.sent_about(MessageType::ping, "p0"),
                                   &SentMessage::is_quorum_ping),
             pings_per_round * quorum_rounds_min);
-  EXPECT_EQ(cluster.dials[0].size(), 1u);
+  EXPECT_EQ(cluster.dials[0].size(), quorum_rounds_min - 1) << "each round after the first dials";
   EXPECT_EQ(cluster.counters().quorum_probe_packets, cluster.quorum_datagrams_per_second_peak());
   const Explanation explanation = cluster.explain("p0");
   EXPECT_EQ(explanation.voters, 99u);
   EXPECT_EQ(explanation.voters_responded, 99u);
   EXPECT_NE(explanation.decided_at, Instant{});
+}
+
+// Only the last of 99 voters reaches p0, and its first two attempts are lost.
+TEST(QuorumRound, LossAmongVotersRepeatsRequestsToAllOfThem) {
+  ScriptedCluster cluster({.peers = 100, .first_detect = "1s"});
+  int pings = 0, attempts = 0;
+  cluster.acks = [&](int, std::string_view member) { return !member.empty() || ++pings % 3 != 0; };
+  cluster.relays = [&](int voter, int) { return voter == 99 && ++attempts > 2; };
+  cluster.cut_direct_path(0);
+  cluster.host(0).tcp = ScriptedHost::Tcp::ignore;
+  EXPECT_FALSE(cluster.run_until_failed("p0", 2s));
+  EXPECT_EQ(cluster.explain("p0").path, PathState::indirect);
+  EXPECT_EQ(cluster.explain("p0").heartbeat_loss_percent, 100u);
 }
 
 // A request holds the name of the target and, twice, the name of the observer.

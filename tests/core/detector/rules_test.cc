@@ -57,7 +57,9 @@ TEST(DetectorRules, VerdictNeedsConfirmedMajorityTcpPingAndSettledRelays) {
        {&QuorumFacts::majority_confirmed, &QuorumFacts::tcp_tried, &QuorumFacts::relays_settled}) {
     QuorumFacts facts = verdict_facts();
     facts.*fact = false;
-    expect_result_after(facts, quorum_rounds_max, QuorumResult::inconclusive);
+    // A TCP ping that could not start is this node's limit, not evidence about the network.
+    expect_result_after(facts, quorum_rounds_max,
+                        facts.tcp_tried ? QuorumResult::inconclusive : QuorumResult::deferred);
   }
 }
 
