@@ -178,9 +178,11 @@ def packages_install_upgrade_and_purge(stage):
             seen = [member["tags"]["detect"] for member in members if "detect" in member["tags"]]
             return seen == [value], seen
         stage.wait(f"the packaged agent has detect={value}", has_tag, 10)
-    # The package ships dry-run mode. The rest of the check runs with fast detection enabled.
+    # README.Debian's instructions for switching to dry-run mode and back.
+    expect_detect_tag("1s")
+    machine.do(block_after("dry-run mode:"))
     expect_detect_tag("1s,dry-run")
-    machine.do(block_after("enable fast detection:"))
+    machine.do(block_after("To restore the default:"))
     expect_detect_tag("1s")
 
     pid = machine.show("MainPID")
@@ -217,6 +219,6 @@ def packages_install_upgrade_and_purge(stage):
     pid = machine.show("MainPID")
     machine.do("apt-get remove -y -q starling", 60)
     expect(machine.run(f"kill -0 {pid}").returncode != 0, "the agent still runs after its package was removed")
-    machine.do("cd /etc/starling; rm who local.json test.json detect.json; cd /; apt-get purge -y -q starling", 60)
+    machine.do("cd /etc/starling; rm who local.json test.json; cd /; apt-get purge -y -q starling", 60)
     expect_equal(starling_paths(root) - before, {"/var/lib/starling"}, "files left after a purge")
     return f"transport in the container: {transport[1]}"

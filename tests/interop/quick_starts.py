@@ -39,7 +39,7 @@ def with_programs(stage):
 
 @check(60)
 def data_center_example_detects_crash(stage):
-    """Three packaged servers join through DNS SRV in dry-run mode; with fast detection enabled, a crash is detected within 3 s."""
+    """Three packaged servers join through DNS SRV and detect a crash within 3 s."""
     needs(os.geteuid() == 0, "a name server needs root")
     names = NameServer(stage)
     service = "_serf._tcp.cluster.example.com"
@@ -59,17 +59,15 @@ def data_center_example_detects_crash(stage):
         server.start()
         servers.append(server)
     stage.expect_all_alive(servers)
-    expect_equal(servers[0].members()["two"]["tags"], {"detect": "1s,dry-run", "role": "web", "zone": "east"}, "tags")
+    expect_equal(servers[0].members()["two"]["tags"], {"detect": "1s", "role": "web", "zone": "east"}, "tags")
     page = stage.run([*names.prefix, "curl", "-s", "--fail", "http://127.0.0.12:7380/v1/members"])
     expect_equal(sorted(member["name"] for member in json.loads(page.stdout)["members"]), ["one", "three", "two"], "members by HTTP")
-    for name, server in zip(("one", "two", "three"), servers):  # enable fast detection as README.Debian describes
-        (stage.directory / f"etc-{name}/detect.json").write_text('{"detect": "1s"}')
-        server.signal(1)
 
-    def fast_detection_is_on():
-        seen = [member["tags"].get("detect") for server in servers for member in server.members().values()]
-        return seen == ["1s"] * 9, seen
-    stage.wait("all servers see detect=1s on all members", fast_detection_is_on, 10)
+    def observers_have_acks():  # the detection time applies from the first heartbeat ack
+        member = stage.run([*names.prefix, "curl", "-s", "--fail", "http://127.0.0.11:7380/v1/members/three"])
+        paths = json.loads(member.stdout)["explain"].get("paths", [])
+        return len(paths) == 2 and all(path.get("round_trip_ms", 0) > 0 for path in paths), paths
+    stage.wait("both observers of three have measured a round trip", observers_have_acks, 10)
     servers[2].kill()
     stage.expect_status(servers[:2], "three", "failed", 3)
     # The SRV record points only to the first server, so after a restart that server must rejoin from its snapshot.
