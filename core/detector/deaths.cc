@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/detector/heartbeat.h"
 #include "core/detector/urgent.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
@@ -47,8 +48,12 @@ void write_repeat(DetectorState& detector, Instant now, const Deaths::Death& dea
   const std::string_view name = members.name(death.slot), from = shard.representative_name();
   // A dead message from the member itself would mean that it has left.
   if (from == name) return;
-  if (!detector.deaths.unconfirmed[index_of(death.slot)] && now - death.at < verdict_lifetime)
+  // A member without a detection time was suspect first, so a peer that missed its death decides
+  // soon.
+  if (!detector.deaths.unconfirmed[index_of(death.slot)] && now - death.at < verdict_lifetime &&
+      detect_time(shard, death.slot).is_enforced()) {
     return encode(Dead{.incarnation = death.incarnation, .node = name, .from = from}, out);
+  }
   encode(Suspect{.incarnation = death.incarnation, .node = name, .from = from}, out);
 }
 
@@ -96,6 +101,11 @@ void record_death(DetectorState& detector, Instant now, Slot slot, bool confirme
   death_at(deaths, deaths.recorded++) = {slot, shard.members.incarnation(slot),
                                          shard.members.hash(slot), now};
   arm_repeats(detector, now);
+}
+
+bool had_unconfirmed_death(const DetectorState& detector, Instant now) {
+  const Instant last = detector.deaths.unconfirmed_reported;
+  return last != Instant{} && now - last < detector.shard.options.swim.gossip_to_the_dead_time;
 }
 
 void repeat_deaths(DetectorState& detector, Instant now) {

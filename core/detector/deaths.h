@@ -1,9 +1,10 @@
 // Recent deaths: records which are unconfirmed, and repeats each one to the ring successors.
 //
 // Gossip misses members when much of it goes to others that have just failed. Each node therefore
-// repeats a death to its current successors after 1, 1.8 and 8 s. A confirmed death is a dead
-// message for its first 2 s. Every other repeat is a suspect message, because an older or
-// unconfirmed verdict may come from the other side of a partition that has since healed.
+// repeats a death to its current successors after 1, 1.8 and 8 s. The confirmed death of a member
+// with a detection time is a dead message for its first 2 s. Every other repeat is a suspect
+// message, because an older or unconfirmed verdict may come from the other side of a partition that
+// has since healed.
 #pragma once
 
 #include "core/detector/state.h"
@@ -12,6 +13,8 @@ namespace starling {
 
 // Call after the member's row was set to dead. `confirmed` is false for an unconfirmed death.
 void record_death(DetectorState& detector, Instant now, Slot slot, bool confirmed);
+// Whether this shard has recently marked a member failed without a majority.
+bool had_unconfirmed_death(const DetectorState& detector, Instant now);
 // Timer handler. Sends the repeats that are due.
 void repeat_deaths(DetectorState& detector, Instant now);
 

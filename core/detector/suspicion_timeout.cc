@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/detector/deaths.h"
 #include "core/detector/quorum_probe.h"
 #include "core/exchange/reconnect.h"
 #include "core/members/dead.h"
@@ -26,7 +27,10 @@ Duration suspicion_probe_duration(const ShardState& shard) {
 }
 
 // Returns how long this node waits for the dead message of an earlier accuser.
-Duration decision_delay(const ShardState& shard, Slot slot) {
+Duration decision_delay(const DetectorState& detector, Instant now, Slot slot) {
+  // In a minority, no accuser will send one.
+  if (had_unconfirmed_death(detector, now)) return Duration::zero();
+  const ShardState& shard = detector.shard;
   const std::span<const NameHash> accusers = shard.suspicions.accusers(slot);
   const auto is_hosted = [&](NameHash accuser) { return shard.hosted.has(accuser); };
   if (is_hosted(accusers.front())) return Duration::zero();
@@ -110,7 +114,7 @@ void schedule_suspicion(DetectorState& detector, Instant now, Slot slot, Instant
   const ExpiryProgress& expiry = shard.suspicions.expiry(slot);
   if (expiry.notified != Instant{}) return;
   const Instant due = std::max({now, ends - suspicion_probe_duration(shard), expiry.not_before}) +
-                      decision_delay(shard, slot);
+                      decision_delay(detector, now, slot);
   if (!shard.wheel.armed(timer) || due < shard.wheel.due(timer)) shard.wheel.arm(timer, due);
 }
 

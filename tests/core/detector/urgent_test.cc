@@ -58,11 +58,10 @@ TEST(Urgent, DeathIsForwardedInSamePollWithinRetransmitLimit) {
   node.advance(200ms);
   const std::size_t gossiped = recipients_of_death(node.take_packets(), "p0").size();
   EXPECT_GE(gossiped + 3, 8U) << "the retransmit limit is reached within 200 ms";
-  const std::uint64_t urgent_before = node.stats().counters.urgent_packets;
   node.advance(5s);
-  // A ping may carry the last copies. The repeat to the successors (deaths.h) is not gossip.
-  const std::uint64_t repeats = node.stats().counters.urgent_packets - urgent_before;
-  EXPECT_LE(gossiped + 3 + recipients_of_death(node.take_packets(), "p0").size() - repeats, 10U);
+  // A ping may carry the last copies. p0 has no detection time, so its repeats are suspect
+  // messages.
+  EXPECT_LE(gossiped + 3 + recipients_of_death(node.take_packets(), "p0").size(), 10U);
 }
 
 TEST(Urgent, RecoveryIsUrgentButSuspicionIsNot) {
