@@ -1,10 +1,10 @@
 // Recent deaths: records which are unconfirmed, and repeats each one to the ring successors.
 //
 // Gossip misses members when much of it goes to others that have just failed. Each node therefore
-// repeats a death to its current successors after 1, 1.8 and 8 s. The confirmed death of a member
-// with a detection time is a dead message for its first 2 s. Every other repeat is a suspect
-// message, because an older or unconfirmed verdict may come from the other side of a partition that
-// has since healed.
+// repeats a death to its current successors after 1, 1.8 and 8 s. A repeat is normally a suspect
+// message, because the verdict may come from the other side of a partition that has since healed.
+// It is a dead message only if the member has a detection time, and its death is confirmed and less
+// than 2 s old.
 #pragma once
 
 #include "core/detector/state.h"
