@@ -14,6 +14,7 @@
 
 #include "bench/counters.h"
 #include "bench/samples.h"
+#include "core/api/event_reader.h"
 #include "core/detector/detector.h"
 #include "core/engine/memory_budget.h"
 #include "core/members/alive.h"

@@ -10,6 +10,7 @@ subdir('members')
 subdir('exchange')
 subdir('rounds')
 subdir('detector')
+subdir('events')
 subdir('shard')
 subdir('engine')
 core_lib = static_library('starling_core', core_sources, include_directories: root,

@@ -138,6 +138,7 @@ struct Checkers::Check {
   }
   void operator()(const events::DeliveryReport&) {}
   void operator()(const events::DirectMessage&) {}
+  void operator()(const events::Gap&) {}
   void operator()(const events::Trace& event) { checkers.on_trace(now, observer, event); }
 };
 

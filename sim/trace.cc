@@ -80,6 +80,9 @@ struct EventText {
     return "delivery-report " + std::to_string(event.request_id) +
            (event.received ? ": received" : ": not received");
   }
+  std::string operator()(const events::Gap& event) const {
+    return "gap of " + std::to_string(event.count) + " events";
+  }
   std::string operator()(const events::DirectMessage& event) const {
     return "direct-message of " + std::to_string(event.content.size()) + " bytes";
   }
@@ -112,6 +115,7 @@ struct Numbers {
     return {static_cast<std::uint64_t>(event.kind), event.number};
   }
   Pair operator()(const events::Conflict&) const { return {}; }
+  Pair operator()(const events::Gap& event) const { return {event.sender, event.count}; }
   Pair operator()(const events::DirectMessage& event) const {
     return {event.proven, event.content.size()};
   }

@@ -2,6 +2,7 @@
 
 #include "wire/base/check.h"
 #include "wire/extension.h"
+#include "wire/log_messages.h"
 #include "wire/sync.h"
 
 namespace starling {
@@ -26,7 +27,8 @@ WireError error_of(const char* layer, WireFault fault, const char* field = "") {
 
 bool is_datagram_type(MessageType type) {
   const auto number = static_cast<std::uint8_t>(type);
-  if (number == sync_message_type || number == extension_message_type) return true;
+  if (number == sync_message_type || number == extension_message_type || number == log_message_type)
+    return true;
   switch (type) {
     case MessageType::ping:
     case MessageType::indirect_ping:

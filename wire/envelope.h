@@ -63,8 +63,8 @@ class EnvelopeDecoder {
   };
   // Appends the messages of one datagram to `parts`, in order. Each is nonempty and starts with its
   // type byte. Only types that are valid in a datagram are returned: 0..5, 8, 11, and starling's
-  // sync and extension messages. The messages are views into `packet` or the workspace and stay
-  // valid until reset(). An error inside a compound drops only the affected part.
+  // sync, extension and log messages. The messages are views into `packet` or the workspace and
+  // stay valid until reset(). An error inside a compound drops only the affected part.
   Result decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
                          std::span<Bytes> parts);
 

@@ -171,7 +171,8 @@ enum class EventSource : std::uint8_t {  // append only
   local = 1,                             // originated on this node
   requested = 2,                         // requested with IWANT after its id was announced
   push_pull = 3,                         // received in a push/pull
-  repaired = 4,                          // found missing when two id lists were compared
+  repaired = 4,                          // found missing, and requested from a peer
+  tree = 5,                              // pushed by the parent in a sender log's tree
 };
 // One member's statistics for one event. The counts saturate at 255.
 struct DeliveryStats {
@@ -249,6 +250,7 @@ inline constexpr std::size_t event_parts_bytes_max = 1'000;
 enum class EventPart : std::uint8_t {  // append only
   gossip = 1,                          // the stop rule (kind, limit, fanout) and the hop count
   stamp = 2,                           // ordering metadata; see wire/stamp.h
+  log = 3,                             // the position in a sender log; see wire/log_messages.h
 };
 inline constexpr std::size_t gossip_part_bytes = 4;
 // Returns the content of the part of this kind; empty if it is absent or `parts` is malformed.

@@ -30,6 +30,8 @@ wire_sources += files(
   'sync_records.cc',
   'tags.cc',
   'liveness.cc',
+  'log_event.cc',
+  'log_messages.cc',
 )
 
 # Debian's libipsec-mb-dev has no pkg-config file. The library is optional; OpenSSL is the slower fallback.

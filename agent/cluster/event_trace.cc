@@ -23,6 +23,8 @@ std::string_view source_name(EventSource source) {
       return "asked";
     case EventSource::push_pull:
       return "push/pull";
+    case EventSource::tree:
+      return "tree";
     case EventSource::repaired:
       return "repair";
   }

@@ -52,14 +52,32 @@ struct SetMeta {
   Bytes meta;
   static constexpr auto views = std::tuple(&SetMeta::name, &SetMeta::meta);
 };
-// Broadcasts a user event and delivers it locally. Completes when the event is queued for gossip.
-// Error: too_large, if it exceeds SerfOptions::user_event_bytes_max.
+// Broadcasts a user event and delivers it locally.
+//
+// An event with the default stop rule and no stamp goes into this node's sender log
+// (core/events/sender_logs.h). The command completes when the whole event is in the log. Any other
+// event spreads by gossip, and completes when it is queued. Under overload the command waits, and
+// so do later UserEvent commands. They have a ring of their own, so other commands never wait for
+// them.
+//
+// With `ok`, Done::number is the number of live Serf members that will not receive the event, and
+// Done::text gives the reason if that number is not 0.
+//
+// Error: too_large. The limit is EventOptions::event_bytes_max for an event in the log. It is
+// SerfOptions::user_event_bytes_max for a gossiped event, and while the cluster has Serf members
+// unless `starling_only` is set.
 struct UserEvent {
-  std::string_view name;
+  std::string_view name;  // at most event_name_bytes_max bytes
   Bytes payload;
   bool coalesce = false;  // receivers may coalesce events with the same name
   StopRule gossip;        // stop rule for gossip among starling peers
   Bytes stamp;  // ordering metadata (wire/stamp.h); a stamped event must fit in one datagram
+  // Replaces `payload` if not empty. The ring does not copy these bytes, so they may exceed its
+  // size. They must stay valid and unchanged until the command completes.
+  Bytes borrowed_payload;
+  bool starling_only = false;  // accept an event that is too large for Serf members
+  bool benchmark = false;      // marks the event as test load, which Serf members never receive
+  Bytes content() const { return borrowed_payload.empty() ? payload : borrowed_payload; }
   static constexpr auto views =
       std::tuple(&UserEvent::name, &UserEvent::payload, &UserEvent::stamp);
 };
@@ -191,19 +209,23 @@ struct Command {
   commands::Any what{};
 };
 
-// The application's end of the command ring. Move-only, and used by one thread at a time.
+// The application's end of the command rings: one for commands::UserEvent and one for all other
+// commands. Commands keep their order within a ring. Move-only, and used by one thread at a time.
 class CommandWriter {
  public:
-  explicit CommandWriter(RingWriter ring) : ring_(std::move(ring)) {}
-  // Copies `command` into the ring without blocking. The caller must then poll or wake shard 0.
+  CommandWriter(RingWriter commands, RingWriter user_events)
+      : commands_(std::move(commands)), user_events_(std::move(user_events)) {}
+  // Copies `command` into its ring without blocking. The caller must then poll or wake shard 0.
   // Returns false and sends nothing if the ring is full; retry after shard 0 has been polled. A
   // command never fits if its size is at least half of CapacityOptions::command_ring_bytes.
   bool send(const Command& command);
   // Like send(), but takes a command that record_of() has serialized.
-  bool send_record(Bytes record) { return ring_.write(record); }
+  bool send_record(Bytes record);
 
  private:
-  RingWriter ring_;
+  RingWriter& ring_for(const Command& command);
+
+  RingWriter commands_, user_events_;
 };
 
 // Serializes `command` into a buffer that owns all of its data, for example to hold it while the

@@ -80,6 +80,8 @@ struct Stats {
   // Both are zero if digests are off.
   std::uint64_t digest_root = 0;
   std::uint32_t digest_count = 0;
+  // hash_name() of the peer that most recently made this node's user events wait; 0 if none has.
+  std::uint64_t slowest_reporter = 0;
 
   // Merges the statistics of another shard of the same node into this object.
   void add(const Stats& other);
@@ -117,6 +119,7 @@ inline void Stats::add(const Stats& other) {
   streams += other.streams;
   digest_root += other.digest_root;  // the digest is additive
   digest_count += other.digest_count;
+  slowest_reporter = std::max(slowest_reporter, other.slowest_reporter);  // only shard 0 sets it
 }
 
 }  // namespace starling

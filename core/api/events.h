@@ -9,7 +9,9 @@
 //   the member list from these events alone. Delayed events about one member are merged into one
 //   with the newest content; a join followed by an update is reported as a join.
 // - QueryAck, QueryResponse and DeliveryReport are dropped once many of them are queued.
-// - User, Query, DirectMessage and Trace are dropped and counted.
+// - User is never lost without a Gap. Events from sender logs have a ring of their own. While it is
+//   full they stay in their logs, and flow control slows their senders down.
+// - Query, DirectMessage and Trace are dropped and counted.
 // - Conflict is dropped, and is reported again on the next conflicting claim.
 #pragma once
 
@@ -135,8 +137,19 @@ struct User {
   bool repeated = false;  // an earlier copy without the stamp was already delivered
   std::string_view name;
   Bytes payload;
-  Bytes stamp;  // ordering metadata (wire/stamp.h); empty for an unordered event
+  Bytes stamp;             // ordering metadata (wire/stamp.h); empty for an unordered event
+  bool benchmark = false;  // test load; see commands::UserEvent::benchmark
+  // hash_name() of the sender's EngineOptions::name. 0 if the event arrived by gossip.
+  std::uint64_t sender = 0;
   static constexpr auto views = std::tuple(&User::name, &User::payload, &User::stamp);
+};
+
+// User events that this node will never deliver. The gap takes their place in the sender's order.
+struct Gap {
+  std::uint64_t count = 0;   // number of missing events; at least 1
+  std::uint64_t sender = 0;  // as in User::sender
+  std::string_view name;     // the sender's name; empty if it is not known
+  static constexpr auto views = std::tuple(&Gap::name);
 };
 
 // A query that matches, or may match, a member hosted here. The engine does not evaluate tag
@@ -243,7 +256,7 @@ struct DeliveryReport {
 
 // Any one event.
 using Any = std::variant<Member, User, Query, QueryAck, QueryResponse, QueryDone, Conflict, Done,
-                         Stats, Trace, DeliveryReport, DirectMessage>;
+                         Stats, Trace, DeliveryReport, DirectMessage, Gap>;
 
 }  // namespace events
 
@@ -297,32 +310,5 @@ class EventWriter {
 // Decodes a record made by EventWriter, without validating it. The views in the result point into
 // `record`.
 Event decode_event(Bytes record);
-
-// The application's end of the event rings. Used by one thread at a time.
-class EventReader {
- public:
-  explicit EventReader(RingReader ring) { rings_.push_back(std::move(ring)); }
-  // Takes one ring per shard.
-  explicit EventReader(std::vector<RingReader> rings) : rings_(std::move(rings)) {}
-
-  // Calls on_event(const Event&) for up to `events_max` pending events, removes them, and returns
-  // their number. Never blocks. The event and its views are valid only during the callback. Events
-  // about one member arrive in order; events from different shards interleave arbitrarily.
-  template <class OnEvent>
-  std::size_t drain(std::size_t events_max, OnEvent&& on_event) {
-    std::size_t drained = 0;
-    for (std::size_t i = 0; i < rings_.size() && drained < events_max; ++i) {
-      RingReader& ring = rings_[(first_ + i) % rings_.size()];
-      drained +=
-          ring.drain(events_max - drained, [&](Bytes record) { on_event(decode_event(record)); });
-    }
-    first_ = (first_ + 1) % rings_.size();  // rotate, so a busy shard cannot starve the others
-    return drained;
-  }
-
- private:
-  std::vector<RingReader> rings_;
-  std::size_t first_ = 0;
-};
 
 }  // namespace starling

@@ -2,5 +2,6 @@ core_sources += files(
   'commands.cc',
   'events.cc',
   'explanation.cc',
+  'log_reader.cc',
   'options.cc',
 )

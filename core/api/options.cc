@@ -168,6 +168,20 @@ std::optional<std::string> validate(const EngineOptions& options) {
           at_most("query_response_bytes_max", options.serf.query_response_bytes_max, 32'768)) {
     return error;
   }
+  if (auto error = at_most("event_bytes_max", options.events.event_bytes_max, event_bytes_upper)) {
+    return error;
+  }
+  if (auto error = at_most("events.bytes_per_second_max", options.events.bytes_per_second_max,
+                           TokenBucket::bytes_per_second_max)) {
+    return error;
+  }
+  if (capacity.log_store_bytes < (256u << 10)) return "log_store_bytes is below 262144";
+  if (auto error = at_most("log_store_bytes", capacity.log_store_bytes, 1u << 30)) return error;
+  if (capacity.log_ring_bytes < 4 * options.tx_buffer_bytes()) {
+    return "log_ring_bytes is below " + std::to_string(4 * options.tx_buffer_bytes());
+  }
+  if (capacity.logs_max < 16) return "logs_max is below 16";
+  if (auto error = at_most("logs_max", capacity.logs_max, 1u << 20)) return error;
   if (options.serf.event_slots < 1 || options.serf.query_slots < 1) {
     return "event_slots or query_slots is 0";
   }

@@ -16,6 +16,7 @@
 #include "core/base/time.h"
 #include "core/swim/detect_time.h"
 #include "wire/envelope.h"
+#include "wire/log_event.h"
 #include "wire/push_pull.h"
 
 namespace starling {
@@ -107,7 +108,7 @@ struct SerfOptions {
   std::size_t query_slots = 512;          // Lamport times remembered to deduplicate queries
   // The default query timeout is gossip_interval * query_timeout_mult * ceil(log10(members + 1)).
   unsigned query_timeout_mult = 16;
-  std::size_t user_event_bytes_max = 512;  // encoded size of a sent user event; at most 9216
+  std::size_t user_event_bytes_max = 512;  // encoded size of a gossiped event; at most 9216
   // Encoded sizes of a query and of a response, including the type byte; each at most 32768.
   std::size_t query_bytes_max = 1024;
   std::size_t query_response_bytes_max = 1024;
@@ -119,6 +120,15 @@ struct SerfOptions {
   // (protocol/serf section 3).
   LamportTime member_clock{}, event_clock{}, query_clock{};
   LamportTime event_minimum{}, query_minimum{};
+};
+
+// Parameters of the sender logs, which carry user events between starling peers.
+struct EventOptions {
+  // Maximum size of a sent event's name and payload; at most event_bytes_upper.
+  std::size_t event_bytes_max = event_bytes_upper;
+  // Limit on the bytes that this node appends to its log; at most 10^9. Events wait for it. 0 means
+  // no limit.
+  std::uint64_t bytes_per_second_max = 0;
 };
 
 // Hard limits that determine the engine's memory footprint. The engine rejects and counts anything
@@ -145,8 +155,15 @@ struct CapacityOptions {
   std::size_t event_slab_bytes = 4u << 20;    // storage for recent user events
   std::size_t queue_slab_bytes = 16u << 20;   // storage for queued broadcasts
   std::size_t event_ring_bytes = 8u << 20;    // from each shard to the application
-  std::size_t command_ring_bytes = 1u << 20;  // from the application to shard 0
-  std::size_t shard_queue_bytes = 1u << 20;   // per ordered pair of shards; at least 64 KiB
+  std::size_t command_ring_bytes = 1u << 20;  // each of two, from the application to shard 0
+  // Packets of sender logs that the node retains for repair and for a slow application, divided
+  // among the shards; 256 KiB to 1 GiB. The oldest are overwritten first.
+  std::size_t log_store_bytes = 64u << 20;
+  std::size_t log_ring_bytes =
+      1u << 20;  // events of sender logs, from each shard to the application
+  // Sender logs that each shard tracks; 16 to 2^20. The least recently active one is evicted.
+  std::uint32_t logs_max = 16'384;
+  std::size_t shard_queue_bytes = 1u << 20;          // per ordered pair of shards; at least 64 KiB
   std::size_t stream_compress_bytes_max = 1u << 20;  // larger states are sent uncompressed
   std::size_t stream_frame_bytes_max = 20u << 20;    // one encrypted frame; memberlist's own limit
   // Total size of incomplete encrypted frames over all streams. A frame is authenticated only when
@@ -233,6 +250,7 @@ struct EngineOptions {
 
   SwimOptions swim;
   SerfOptions serf;
+  EventOptions events;
   CapacityOptions capacity;
   EnvelopeLimits envelope_limits;   // for decoding received datagrams
   PushPullLimits push_pull_limits;  // for push/pull states received from peers

@@ -375,6 +375,10 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
                          shard.counters);
       if (read_digest_summary(ack.digest_summary)) {
         learn_abilities(shard, member->probe.target, ability_extensions);
+        const std::uint8_t abilities = shard.members.versions(member->probe.target).abilities;
+        if (abilities == ability_extensions && shard.row_listener != nullptr) {
+          shard.row_listener->on_abilities_unknown(member->probe.target);
+        }
       }
       // Only a direct ack measures the round-trip time to the target.
       if (member->probe.stage == Probe::Stage::direct) {

@@ -28,7 +28,8 @@ std::size_t Engine::footprint(const EngineOptions& options) {
   const EngineOptions shard = shard_options(options);
   const std::size_t one = round_up(ShardImpl::footprint(shard), cache_line_bytes) +
                           ring_footprint(options.capacity.event_ring_bytes) +
-                          ring_footprint(options.capacity.command_ring_bytes);
+                          ring_footprint(options.capacity.log_ring_bytes) +
+                          2 * ring_footprint(options.capacity.command_ring_bytes);
   std::size_t shared = 0;
   if (options.shards > 1) {
     shared = NodeView::footprint(options.shards, options.capacity.hosted_max) +
@@ -63,25 +64,34 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
     engine.view_->known.emplace(arena, options.capacity.members_max, known_alives_key(options));
     shard_queues = make_shard_queues(arena, options.shards, options.capacity.shard_queue_bytes);
   }
-  std::vector<RingReader> event_readers;
+  std::vector<RingReader> event_readers, log_readers;
   for (std::uint32_t shard = 0; shard < options.shards; ++shard) {
     auto [event_writer, event_reader] = make_ring(arena, options.capacity.event_ring_bytes);
     auto [command_writer, command_reader] = make_ring(arena, options.capacity.command_ring_bytes);
+    auto [user_event_writer, user_event_reader] =
+        make_ring(arena, options.capacity.command_ring_bytes);
+    auto [log_writer, log_reader] = make_ring(arena, options.capacity.log_ring_bytes);
     ShardPlacement placement{.id = ShardId{static_cast<std::uint8_t>(shard)},
                              .shards = options.shards,
                              .view = engine.view_.get(),
                              .queues = std::move(shard_queues[shard])};
-    engine.impls_.push_back(std::make_unique<ShardImpl>(
-        arena, shard_option, start, EventWriter(std::move(event_writer)), std::move(command_reader),
-        std::move(placement)));
+    engine.impls_.push_back(
+        std::make_unique<ShardImpl>(arena, shard_option, start,
+                                    ShardRings{.events = EventWriter(std::move(event_writer)),
+                                               .logs = std::move(log_writer),
+                                               .commands = std::move(command_reader),
+                                               .user_events = std::move(user_event_reader)},
+                                    std::move(placement)));
     engine.shards_.emplace_back(*engine.impls_.back());
     event_readers.push_back(std::move(event_reader));
+    log_readers.push_back(std::move(log_reader));
     // Only shard 0 receives commands; the other command rings stay empty.
     if (shard == 0) {
-      engine.commands_ = std::make_unique<CommandWriter>(std::move(command_writer));
+      engine.commands_ =
+          std::make_unique<CommandWriter>(std::move(command_writer), std::move(user_event_writer));
     }
   }
-  engine.events_ = std::make_unique<EventReader>(std::move(event_readers));
+  engine.events_ = std::make_unique<EventReader>(std::move(event_readers), std::move(log_readers));
   return engine;
 }
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "core/api/commands.h"
-#include "core/api/events.h"
+#include "core/api/event_reader.h"
 #include "core/api/options.h"
 #include "core/engine/shard.h"
 

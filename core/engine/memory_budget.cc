@@ -2,6 +2,7 @@
 
 #include "core/detector/detector.h"
 #include "core/engine/engine.h"
+#include "core/events/sender_logs.h"
 #include "core/node/shard_state.h"
 
 namespace starling {
@@ -45,16 +46,20 @@ MemoryBudget budget_of(const EngineOptions& options) {
       {"Serf member state", SerfMembers::footprint(members), SerfMembers::alive_row_bytes},
       {"suspicions", Suspicions::footprint(members), 0},
       {"timers",
-       TimerWheel::footprint(TimerRanges(capacity).components + Detector::timer_count(capacity)),
+       TimerWheel::footprint(TimerRanges(capacity).components + Detector::timer_count(capacity) +
+                             SenderLogs::timer_count(capacity)),
        0},
       {"pending member events", reports.total(), 0},
       {"stream sessions", Sessions::footprint(options), 0},
       {"rings",
-       ring_footprint(capacity.event_ring_bytes) + ring_footprint(capacity.command_ring_bytes), 0},
+       ring_footprint(capacity.event_ring_bytes) + ring_footprint(capacity.log_ring_bytes) +
+           2 * ring_footprint(capacity.command_ring_bytes),
+       0},
       // All remaining memory. Per member it holds only bookkeeping: a reference to the member's
-      // queued update, the push/pull that listed it as left, and a checksum of its last alive
-      // message.
-      {"queues, events, packets", 0, sizeof(std::uint32_t) + KnownAlives::member_bytes},
+      // queued update, the push/pull that listed it as left, its branch of the tree, and a checksum
+      // of its last alive message.
+      {"queues, events, packets", 0,
+       sizeof(std::uint32_t) + sizeof(std::uint8_t) + KnownAlives::member_bytes},
   }};
   budget.parts.back().reserved_bytes = Engine::footprint(options) - budget.reserved_bytes();
   return budget;

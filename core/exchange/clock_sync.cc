@@ -49,6 +49,7 @@ void apply_event_clock(ShardState& shard, Instant now, LamportTime time, const D
   const bool ignore_old = dial.ignore_old || is_ignoring_old_events(shard);
   if (!ignore_old) expect_events(shard, now, time);
   if (dial.enter_time) shard.events.join_clock(time);
+  if (dial.enter_time && shard.events_joined_at == LamportTime{}) shard.events_joined_at = time;
   shard.events.witness_clock(time);
   if (ignore_old) shard.events.raise_minimum(time);
   set_past_known(shard);

@@ -153,6 +153,7 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
                        shard.counters);
   }
   ++shard.counters.alive_messages_applied;
+  if (shard.row_listener != nullptr) shard.row_listener->on_row_changed(slot);
   if (meta_changed || !is_exposed(before))
     shard.listener->on_member_alive(now, slot,
                                     {.joined = !is_exposed(before), .returned = rejoins});
@@ -178,7 +179,7 @@ void report_conflict(ShardState& shard, Instant now, std::string_view name, cons
 Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& versions_buffer) {
   Versions versions = shard.options.versions;
   if (to_number(member.id) != 0)
-    versions.abilities &= static_cast<std::uint8_t>(~ability_heartbeats);
+    versions.abilities &= static_cast<std::uint8_t>(~(ability_heartbeats | ability_log_relay));
   versions_buffer = write_versions(versions);
   return {.incarnation = member.incarnation,
           .node = shard.hosted.name(member),
@@ -191,8 +192,11 @@ Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& v
 void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
   const std::uint8_t known = shard.members.versions(slot).abilities;
   if ((known | abilities) == known) return;
-  const LiveRow live(shard, slot);
-  shard.members.versions(slot).abilities |= abilities;
+  {
+    const LiveRow live(shard, slot);
+    shard.members.versions(slot).abilities |= abilities;
+  }
+  if (shard.row_listener != nullptr) shard.row_listener->on_row_changed(slot);
 }
 
 void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused) {

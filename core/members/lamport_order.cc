@@ -11,7 +11,18 @@ Duration gap_timeout(const ShardState& shard) {
   return 2 * shard.options.swim.gossip_interval;
 }
 
+void count_lost_event(ShardState& shard) {
+  ++shard.counters.user_events_lost;
+  ++shard.event_order.lost;
+}
+
+void report_lost_events(ShardState& shard, Instant now) {
+  std::uint64_t& lost = shard.event_order.lost;
+  if (lost > 0 && shard.report.send(now, events::Gap{.count = lost})) lost = 0;
+}
+
 bool deliver_user_event(ShardState& shard, Instant now, const EventBuffer::Held& event) {
+  report_lost_events(shard, now);
   const events::User report{.time = event.time,
                             .coalesce = event.coalesce,
                             .repeated = event.repeated,
@@ -21,7 +32,7 @@ bool deliver_user_event(ShardState& shard, Instant now, const EventBuffer::Held&
   if (shard.report.send(now, report)) return true;
   // Drops an event that can never fit in the ring, because it would block all later events.
   if (shard.report.can_ever_fit(report)) return false;
-  ++shard.counters.user_events_lost;
+  count_lost_event(shard);
   return true;
 }
 
@@ -38,6 +49,7 @@ void wait_for_gap(ShardState& shard, Instant now, LamportTime clock) {
 }  // namespace
 
 void deliver_user_events(ShardState& shard, Instant now) {
+  report_lost_events(shard, now);
   EventOrder& order = shard.event_order;
   const TimerId due = timer(FixedTimer::event_order);
   if (shard.events.undelivered() == 0) {
@@ -60,7 +72,7 @@ void deliver_user_events(ShardState& shard, Instant now) {
 void deliver_before_eviction(ShardState& shard, Instant now, LamportTime time, std::size_t bytes) {
   if (!shard.events.displaces(time, bytes)) return;
   shard.events.deliver(end_of_time, [&](const EventBuffer::Held& event) {
-    if (!deliver_user_event(shard, now, event)) ++shard.counters.user_events_lost;
+    if (!deliver_user_event(shard, now, event)) count_lost_event(shard);
     return true;
   });
 }

@@ -20,15 +20,19 @@ void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
   check_event_gaps(shard, now);
 }
 
-// Whether an event must wait for its stamp (its ordering metadata). Push/pull strips stamps. While
-// ordered events are in use, an event from a push/pull is therefore provisional, and is requested
-// again from starling peers. That takes time, because a probe must first find a peer that has it.
+// Whether an event must wait for its parts: the stamp of an ordered event, or the position of a
+// Serf copy in its log. Push/pull strips them. While either may be in use, an event from a
+// push/pull is therefore provisional, and is requested again from starling peers. That takes time,
+// because a probe must first find a peer that has it. No log delivers the events from before the
+// join.
 bool is_provisional(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   if (!find_event_part(event.parts, EventPart::stamp).empty()) {
     shard.ordered.expected_until = now + ordered_expected_for;
   }
   const Duration probe = shard.options.swim.probe_interval;
-  if (source != EventSource::push_pull || now >= shard.ordered.expected_until) return false;
+  if (source != EventSource::push_pull) return false;
+  const bool maybe_in_log = shard.log_peers() > 0 && event.time >= shard.events_joined_at;
+  if (now >= shard.ordered.expected_until && !maybe_in_log) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
   // Each event extends the timer, so that the last one gets the full wait. The total is capped, so
   // that a steady stream of events cannot delay the earlier ones indefinitely.
@@ -39,9 +43,14 @@ bool is_provisional(ShardState& shard, Instant now, const UserEvent& event, Even
   return true;
 }
 
-}  // namespace
+struct Arrival {
+  EventSource source{};
+  bool silent = false;
+  std::uint8_t hops = 0;
+};
 
-bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
+bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, Arrival arrival) {
+  EventSource source = arrival.source;
   const LamportTime clock = shard.events.time();
   if (shard.events.is_plausible(event.time)) {
     deliver_before_eviction(shard, now, event.time,
@@ -53,7 +62,8 @@ bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, Ev
   if (requested_source && source == EventSource::gossip) source = *requested_source;
   const EventBuffer::Origin origin{.coalesce = event.coalesce,
                                    .parts = event.parts,
-                                   .provisional = is_provisional(shard, now, event, source)};
+                                   .provisional = is_provisional(shard, now, event, source),
+                                   .silent = arrival.silent};
   switch (shard.events.accept(event.time, event.name, event.payload, origin)) {
     case EventBuffer::Verdict::fresh:
       break;
@@ -76,9 +86,26 @@ bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, Ev
   if (const auto held = shard.events.find(id)) {
     held->delivery->received_at = now;
     held->delivery->source = source;
+    held->delivery->progress.hop = arrival.hops;
   }
   if (event.time > clock) record_event_gap(shard, now, clock);
   return true;  // delivered at the end of the poll; see lamport_order.h
+}
+
+}  // namespace
+
+bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
+  const bool silent = is_serf_copy(shard, event) && event.time >= shard.events_joined_at;
+  return accept_user_event(shard, now, event, {.source = source, .silent = silent});
+}
+
+bool store_log_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source,
+                     std::uint8_t hops) {
+  return accept_user_event(shard, now, event, {.source = source, .silent = true, .hops = hops});
+}
+
+bool is_serf_copy(const ShardState& shard, const UserEvent& event) {
+  return shard.sync && !find_event_part(event.parts, EventPart::log).empty();
 }
 
 bool gossips_by_ids(const ShardState& shard) {

@@ -12,6 +12,13 @@ namespace starling {
 // Returns true if the event is new and should be gossiped. Push/pull ignores the result.
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source);
 
+// Stores the Serf copy of an event from a sender log, without delivering it. Returns true if it is
+// new. `hops` is for traces.
+bool store_log_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source,
+                     std::uint8_t hops);
+// Whether `event` is the Serf copy of an event in a sender log, and this node receives such logs.
+bool is_serf_copy(const ShardState& shard, const UserEvent& event);
+
 // Whether this node has live starling peers, with which it gossips events by id. That gossip
 // completes within one tick, so a missing event can be requested while later events are still held
 // back.

@@ -41,4 +41,16 @@ class ShardListener {
   ~ShardListener() = default;
 };
 
+// Receives the changes that the tree of the sender logs depends on.
+class RowListener {
+ public:
+  // The state, address, metadata or abilities of the member in `slot` may have changed.
+  virtual void on_row_changed(Slot slot) = 0;
+  // A probe has shown that the member is a starling peer, but its row lacks its other abilities.
+  virtual void on_abilities_unknown(Slot slot) = 0;
+
+ protected:
+  ~RowListener() = default;
+};
+
 }  // namespace starling

@@ -20,6 +20,7 @@
 #include "core/digest/digest_table.h"
 #include "core/node/bucket_map.h"
 #include "core/swim/known_alives.h"
+#include "wire/log_messages.h"
 
 namespace starling {
 
@@ -27,6 +28,8 @@ struct alignas(cache_line_bytes) ShardView {
   std::atomic<std::uint32_t> nodes{0};                // listed members that the shard owns
   std::atomic<std::uint32_t> live_others{0};          // alive or suspect members on other nodes
   std::atomic<std::uint32_t> live_starling_peers{0};  // the starling peers among them
+  // `live_others`, split by whether they receive sender logs
+  std::atomic<std::uint32_t> live_log_peers{0}, live_peers_without_logs{0};
   std::atomic<std::uint32_t> gossip_targets{0};  // members eligible for gossip; see rounds/gossip.h
   std::atomic<std::uint32_t> serf_total{0};      // members known to the Serf layer
   std::atomic<std::uint64_t> member_time{0};     // the shard's member Lamport clock
@@ -54,6 +57,15 @@ struct alignas(cache_line_bytes) ShardView {
   std::atomic<std::uint32_t> digest_epoch{0};
 };
 
+// The values that the sender logs of all shards share (core/events/state.h). Any shard may write.
+struct alignas(cache_line_bytes) SharedLogView {
+  std::atomic<Instant::rep> joined_at{0};  // earlier events are not delivered
+  std::atomic<std::uint64_t> position{0};  // this node's TreePosition
+  std::atomic<std::int32_t> busy_logs{0};
+  // checksums of the log heads
+  alignas(cache_line_bytes) std::array<std::atomic<std::uint32_t>, log_buckets> buckets{};
+};
+
 class NodeView {
  public:
   NodeView(Arena& arena, std::uint32_t shards, std::uint32_t hosted_max)
@@ -68,11 +80,14 @@ class NodeView {
 
   // Filter for duplicate alive messages. If empty, every alive message is processed in full.
   std::optional<KnownAlives> known;
+  SharedLogView logs;
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }
   std::uint32_t live_others() const { return sum(&ShardView::live_others); }
   std::uint32_t live_starling_peers() const { return sum(&ShardView::live_starling_peers); }
+  std::uint32_t live_log_peers() const { return sum(&ShardView::live_log_peers); }
+  std::uint32_t live_peers_without_logs() const { return sum(&ShardView::live_peers_without_logs); }
   std::uint32_t serf_total() const { return sum(&ShardView::serf_total); }
   std::uint32_t hosted_staying() const { return sum(&ShardView::hosted_staying); }
   std::uint32_t hosted_present() const { return sum(&ShardView::hosted_present); }

@@ -132,7 +132,7 @@ struct EventGossipState {
   // a different checksum.
   std::uint32_t sums_sent = 0, sums_equal = 0, sums_different = 0;
 };
-// Ordered events. Used by members/user_events and shard/commands_in.
+// Ordered events. Used by members/user_events and shard/user_event_queue.
 struct OrderedEvents {
   LamportTime shared{};  // the Lamport time that this node's ordered events share
   Instant shared_until{};
@@ -194,8 +194,9 @@ struct EventRepair {
 };
 // The Lamport time range whose gaps hold back later user events. Used by members/lamport_order.
 struct EventOrder {
-  LamportTime from{};  // all earlier times have been delivered or skipped
-  LamportTime to{};    // gaps before this time are skipped when the timer fires
+  LamportTime from{};      // all earlier times have been delivered or skipped
+  LamportTime to{};        // gaps before this time are skipped when the timer fires
+  std::uint64_t lost = 0;  // events that did not fit in the ring, and are not yet reported as a gap
 };
 
 // Progress of a leave of all hosted members. Used by shard/leave.

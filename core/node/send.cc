@@ -102,10 +102,10 @@ void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool wi
   send_encoded(shard, to, message, with_crc, shard.policy);
 }
 
-void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message) {
+void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc) {
   EnvelopePolicy plain = shard.policy;
   plain.compress = false;
-  send_encoded(shard, to, message, false, plain);
+  send_encoded(shard, to, message, with_crc, plain);
 }
 
 void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,

@@ -89,6 +89,11 @@ bool ShardQueues::has_headroom() const {
   return true;
 }
 
+bool ShardQueues::has_headroom(ShardId to) const {
+  const RingWriter& ring = ends_.to[static_cast<std::size_t>(to)];
+  return ring.space() >= ring.record_bytes_max() / 2;
+}
+
 std::vector<ShardQueues> make_shard_queues(Arena& arena, std::uint32_t shards,
                                            std::size_t ring_bytes) {
   std::vector<ShardQueues::Ends> ends(shards);

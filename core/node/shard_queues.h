@@ -140,6 +140,15 @@ struct DetectorBulk {
   static constexpr bool low_priority = true;
 };
 
+// ---- the sender logs ----------------------------------------------------------------------------
+
+// A record that only the sender logs can read; see core/events/messages.h.
+struct Logs {
+  Bytes record;
+  static constexpr auto views = std::tuple(&Logs::record);
+  static constexpr bool low_priority = true;
+};
+
 // ---- streams, which shard 0 handles -------------------------------------------------------------
 
 // Requests a join with the node at this address, for example to reconnect a failed member.
@@ -284,7 +293,7 @@ struct KeysApplied {
 
 using Any =
     std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Extension,
-                 PeerEventChecksum, TracePeersRequest, TracePeer, Detector, DetectorBulk,
+                 PeerEventChecksum, TracePeersRequest, TracePeer, Detector, DetectorBulk, Logs,
                  ResponseRelays, PeerRequest, Peer, Dial, LocalStateRequest, LocalState, Measured,
                  OwnCoordinate, ForgetCoordinate, SyncPart, SyncUnseen, SyncFailed, SyncBarrier,
                  SyncBarrierAck, CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest,
@@ -356,6 +365,8 @@ class ShardQueues {
   // Whether every outgoing ring has ample free space, so that a stream that feeds the rings may
   // continue.
   bool has_headroom() const;
+  // The same, for the ring to one other shard.
+  bool has_headroom(ShardId to) const;
   // Returns a bit mask of the shards written to since the last call. They may need a wakeup.
   std::uint32_t take_written() { return std::exchange(written_, 0); }
 

@@ -114,7 +114,9 @@ std::size_t stream_ops_max(const CapacityOptions& capacity) {
 EngineOptions runtime_options(const EngineOptions& given) {
   EngineOptions options = given;
   options.versions.abilities =
-      SyncState::possible(given) ? ability_extensions | ability_heartbeats : std::uint8_t{0};
+      SyncState::possible(given)
+          ? ability_extensions | ability_heartbeats | ability_logs | ability_log_relay
+          : std::uint8_t{0};
   options.keyring = {};
   options.entropy = {};
   return options;
@@ -338,6 +340,8 @@ void ShardState::publish() {
   mine.nodes.store(peers.size(), std::memory_order_relaxed);
   mine.live_others.store(live_others, std::memory_order_relaxed);
   mine.live_starling_peers.store(live_starling_peers, std::memory_order_relaxed);
+  mine.live_log_peers.store(live_log_peers, std::memory_order_relaxed);
+  mine.live_peers_without_logs.store(live_others - live_log_peers, std::memory_order_relaxed);
   mine.gossip_targets.store(live_others + gossiping.dead_targets, std::memory_order_relaxed);
   mine.serf_total.store(serf.counts().total, std::memory_order_relaxed);
   mine.member_time.store(to_number(member_clock.time()), std::memory_order_relaxed);

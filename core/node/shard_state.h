@@ -152,6 +152,11 @@ struct ShardState {
     return alone() ? serf.counts().total : std::max(1u, view->serf_total());
   }
   bool has_live_peers() const { return live_others > 0 || (!alone() && view->live_others() > 0); }
+  // The numbers of live peers, over all shards, that receive sender logs and that do not.
+  std::uint32_t log_peers() const { return alone() ? live_log_peers : view->live_log_peers(); }
+  std::uint32_t peers_without_logs() const {
+    return alone() ? live_others - live_log_peers : view->live_peers_without_logs();
+  }
   // Returns the member clock, advanced to the latest time that any shard has witnessed.
   LamportTime member_time();
   std::int32_t health(const Hosted& member) const {
@@ -188,7 +193,8 @@ struct ShardState {
   ShardQueues queues;
   Counters counters;
   Reporter report;
-  ShardListener* listener = nullptr;  // must be set before the first member is added
+  ShardListener* listener = nullptr;    // must be set before the first member is added
+  RowListener* row_listener = nullptr;  // nullptr if the node has no sender logs
 
   // Packet encoding and decoding.
   Keyring keyring;       // the keys that `cipher` uses
@@ -215,10 +221,11 @@ struct ShardState {
   AllowList admission;
   Reaping reaping;
   std::uint32_t sequence = 0;
-  // Alive or suspect members that other nodes host, and the starling peers among them. Maintained
-  // by node/live_row.h.
-  std::uint32_t live_others = 0, live_starling_peers = 0;
-  std::uint32_t paths_degraded = 0;  // for Stats; maintained by the failure detector
+  // Alive or suspect members that other nodes host, the starling peers among them, and those
+  // that receive sender logs. Maintained by node/live_row.h.
+  std::uint32_t live_others = 0, live_starling_peers = 0, live_log_peers = 0;
+  std::uint64_t slowest_reporter = 0;  // for Stats; maintained by the sender logs
+  std::uint32_t paths_degraded = 0;    // for Stats; maintained by the failure detector
   // Set after "table full" or "no space for metadata" was reported. Cleared when a row is freed.
   bool table_full_reported = false, metadata_full_reported = false;
 
@@ -227,6 +234,7 @@ struct ShardState {
   RecentIntents recent_intents;
   LamportClock member_clock;
   EventBuffer events;
+  LamportTime events_joined_at{};  // the cluster's event clock at this node's first join
   EventRepair event_repair;
   EventOrder event_order;
   OrderedEvents ordered;

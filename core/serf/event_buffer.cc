@@ -61,7 +61,8 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   const bool late_stamp = known != nullptr && !stamp.empty() && known->stamped == 0;
   const bool repeated = late_stamp && known->provisional == 0 && known->undelivered == 0;
   const bool replaced =
-      late_stamp || (known != nullptr && known->provisional != 0 && !origin.provisional);
+      late_stamp || (known != nullptr && ((known->provisional != 0 && !origin.provisional) ||
+                                          (known->undelivered != 0 && origin.silent)));
   if (known != nullptr && !replaced) {
     count_up(known->delivery.copies);
     count_up(known->delivery.progress.duplicates);
@@ -75,10 +76,11 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   }
   Record& record = append(time, hash, event, stamp, parts);
   record.coalesce = origin.coalesce;
-  record.undelivered = 1;
+  record.undelivered = !origin.silent;
   record.provisional = origin.provisional;
   record.repeated = repeated;
   if (!origin.provisional) sum_ += hash;
+  if (origin.silent) return Verdict::fresh;
   undelivered_from_ = undelivered_ == 0 ? time : std::min(undelivered_from_, time);
   ++undelivered_;
   return Verdict::fresh;

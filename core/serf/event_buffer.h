@@ -87,6 +87,7 @@ class EventBuffer {
     bool coalesce = false;
     Bytes parts;
     bool provisional = false;
+    bool silent = false;  // a sender log delivers the event, so deliver() never reports it
   };
   Verdict accept(LamportTime time, std::string_view name, Bytes payload, const Origin& origin);
   Verdict accept(LamportTime time, std::string_view name, Bytes payload, bool coalesce = false,

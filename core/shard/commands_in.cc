@@ -1,21 +1,16 @@
 #include "core/shard/commands_in.h"
 
-#include <charconv>
-
 #include "core/exchange/digest_sync.h"
 #include "core/exchange/direct_messages.h"
 #include "core/exchange/event_fetch.h"
 #include "core/exchange/event_trace.h"
 #include "core/members/alive.h"
 #include "core/members/status.h"
-#include "core/members/user_events.h"
 #include "core/node/broadcast.h"
 #include "core/node/coordinate_update.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
 #include "core/node/shard_requests.h"
-#include "core/rounds/event_gossip.h"
-#include "core/serf/event_limits.h"
 #include "core/shard/explain.h"
 #include "core/shard/hosting.h"
 #include "core/shard/leave.h"
@@ -158,84 +153,24 @@ void declare_failed(ShardState& shard, Instant now, std::uint64_t request_id,
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-// Returns the Lamport time for a new event. Peers remember a fixed number of Lamport times,
-// regardless of how many events each time has. Ordered events sent in quick succession therefore
-// share a time. An identical event gets a new time, or it would be dropped as a duplicate.
-LamportTime time_for(ShardState& shard, Instant now, const commands::UserEvent& command) {
-  const LamportTime next = shard.events.time();
-  if (command.stamp.empty()) return next;
-  OrderedEvents& ordered = shard.ordered;
-  const bool newest = to_number(ordered.shared) + 1 == to_number(next);
-  const bool equal = shard.events.has_content(ordered.shared, {command.name, command.payload});
-  if (newest && now < ordered.shared_until && !equal) return ordered.shared;
-  ordered.shared = next;
-  ordered.shared_until = now + shard.options.swim.gossip_interval / 2;
-  return next;
-}
-
-void user_event(ShardState& shard, Instant now, std::uint64_t request_id,
-                const commands::UserEvent& command) {
-  const LamportTime time = time_for(shard, now, command);
-  const std::size_t limit = shard.options.serf.user_event_bytes_max;
-  const auto error = check_size(
-      {.name_bytes = command.name.size(), .payload_bytes = command.payload.size(), .time = time},
-      limit);
-  if (error) {
-    const LimitText text = to_text(*error, limit);
-    std::array<char, 160> message_buffer;
-    std::size_t at = 0;
-    const auto append = [&](std::string_view part) {
-      at += part.copy(message_buffer.data() + at, message_buffer.size() - at);
-    };
-    append(text.before);
-    const auto number = std::to_chars(message_buffer.data() + at,
-                                      message_buffer.data() + message_buffer.size(), text.limit);
-    at = static_cast<std::size_t>(number.ptr - message_buffer.data());
-    append(text.after);
-    return shard.report.done(now, request_id, CommandResult::too_large, text.limit,
-                             std::string_view(message_buffer.data(), at));
-  }
-  GossipPartBuffer gossip;
-  std::array<std::byte, event_parts_bytes_max> buffer;
-  Writer parts(buffer);
-  parts.put(gossip_part(command.gossip, gossip));
-  if (!command.stamp.empty()) put_event_part(EventPart::stamp, command.stamp, parts);
-  // A stamped event must fit in a datagram: a push/pull through a Serf peer would lose the stamp.
-  const std::size_t bytes = command.name.size() + command.payload.size() + parts.size();
-  if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(shard, bytes))) {
-    return shard.report.done(now, request_id, CommandResult::too_large, packet_payload_bytes(shard),
-                             "an ordered event must fit into a packet");
-  }
-  const UserEvent event{.time = time,
-                        .name = command.name,
-                        .payload = command.payload,
-                        .coalesce = command.coalesce,
-                        .parts = parts.written()};
-  Writer out(shard.packet_scratch);
-  encode(event, out);
-  CHECK(out.ok());  // check_size has bounded it
-  apply_user_event(shard, now, event, EventSource::local);
-  spread_event(shard, now, event, out.written(), true);
-  shard.report.done(now, request_id, CommandResult::ok);
-}
-
 // Visitor that dispatches each command type.
 struct CommandVisitor {
-  const Detector& detector;
+  Components components;
   ShardState& shard;
   Instant now;
   std::uint64_t request_id;
 
-  void operator()(const commands::Join& command) { join(shard, now, request_id, command); }
+  void operator()(const commands::Join& command) {
+    components.logs.on_join(now);
+    join(shard, now, request_id, command);
+  }
   void operator()(const commands::Announce&) { announce(shard, now, request_id); }
   void operator()(const commands::Leave&) { leave_all(shard, now, request_id); }
   void operator()(const commands::ForceLeave& command) {
     force_leave(shard, now, request_id, command);
   }
   void operator()(const commands::SetMeta& command) { set_meta(shard, now, request_id, command); }
-  void operator()(const commands::UserEvent& command) {
-    user_event(shard, now, request_id, command);
-  }
+  void operator()(const commands::UserEvent&) {}  // has its own ring; see user_event_queue.h
   void operator()(const commands::Host& command) { host_member(shard, now, request_id, command); }
   void operator()(const commands::Unhost& command) {
     unhost_member(shard, now, request_id, command);
@@ -251,7 +186,7 @@ struct CommandVisitor {
     handle_coordinate_request(shard, now, request_id, command);
   }
   void operator()(const commands::Explain& command) {
-    report_explanation(shard, detector, now, request_id, command);
+    report_explanation(shard, components.detector, now, request_id, command);
   }
   void operator()(const commands::ChangeKeys& command) {
     change_keys(shard, now, request_id, command);
@@ -289,9 +224,9 @@ void complete_host_command(ShardState& shard, Instant now, std::uint64_t request
   }
 }
 
-void apply_command(ShardState& shard, Detector& detector, Instant now, const Command& command) {
+void apply_command(ShardState& shard, Components components, Instant now, const Command& command) {
   ++shard.counters.commands;
-  std::visit(CommandVisitor{detector, shard, now, command.request_id}, command.what);
+  std::visit(CommandVisitor{components, shard, now, command.request_id}, command.what);
 }
 
 }  // namespace starling

@@ -2,14 +2,14 @@
 #pragma once
 
 #include "core/api/commands.h"
-#include "core/detector/detector.h"
 #include "core/node/shard_state.h"
+#include "core/shard/components.h"
 #include "core/shard/hosting.h"
 
 namespace starling {
 
 // Executes `command` on this shard and reports its completion, now or later.
-void apply_command(ShardState& shard, Detector& detector, Instant now, const Command& command);
+void apply_command(ShardState& shard, Components components, Instant now, const Command& command);
 
 // Reports the completion of a commands::Host.
 void complete_host_command(ShardState& shard, Instant now, std::uint64_t request_id,

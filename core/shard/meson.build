@@ -9,5 +9,6 @@ core_sources += files(
   'rekey.cc',
   'shard_impl.cc',
   'stats.cc',
+  'user_event_queue.cc',
   'user_messages.cc',
 )

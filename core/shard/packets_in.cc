@@ -78,8 +78,8 @@ void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& ro
 
 }  // namespace
 
-void apply_message(ShardState& shard, Detector& detector, Instant now, const RoutedMessage& routed,
-                   const Endpoint& from) {
+void apply_message(ShardState& shard, Components components, Instant now,
+                   const RoutedMessage& routed, const Endpoint& from) {
   const Bytes message = routed.message;
   if (message.empty()) return;
   if (message.front() == std::byte{sync_message_type}) return apply_sync(shard, now, message, from);
@@ -92,19 +92,19 @@ void apply_message(ShardState& shard, Detector& detector, Instant now, const Rou
   switch (static_cast<MessageType>(message.front())) {
     case MessageType::ping:
       return apply_decoded(shard, now, from, decode_ping(body, scratch), [&](const Ping& ping) {
-        detector.on_ping(now, ping, {from, message.size()});
+        components.detector.on_ping(now, ping, {from, message.size()});
       });
     case MessageType::indirect_ping:
-      return apply_decoded(shard, now, from, decode_indirect_ping(body, scratch),
-                           [&](const IndirectPing& ping) {
-                             detector.on_indirect_ping(now, ping, {from, message.size()});
-                           });
+      return apply_decoded(
+          shard, now, from, decode_indirect_ping(body, scratch), [&](const IndirectPing& ping) {
+            components.detector.on_indirect_ping(now, ping, {from, message.size()});
+          });
     case MessageType::ack:
       return apply_decoded(shard, now, from, decode_ack(body, scratch),
-                           [&](const Ack& ack) { detector.on_ack(now, ack, from); });
+                           [&](const Ack& ack) { components.detector.on_ack(now, ack, from); });
     case MessageType::nack:
       return apply_decoded(shard, now, from, decode_nack(body),
-                           [&](const Nack& nack) { detector.on_nack(nack); });
+                           [&](const Nack& nack) { components.detector.on_nack(nack); });
     case MessageType::suspect:
       return apply_decoded(shard, now, from, decode_suspect(body, scratch),
                            [&](const Suspect& suspect) { apply_suspect(shard, now, suspect); });
@@ -114,7 +114,7 @@ void apply_message(ShardState& shard, Detector& detector, Instant now, const Rou
       return apply_decoded(shard, now, from, decode_dead(body, scratch),
                            [&](const Dead& dead) { apply_dead(shard, now, dead, 0); });
     case MessageType::user:
-      return apply_user_message(shard, now, body, from);
+      return apply_user_message(shard, components.logs, now, body, from);
     case MessageType::push_pull:
     case MessageType::compound:
     case MessageType::compress:
@@ -225,7 +225,7 @@ void route_ping_with_accusation(ShardState& shard, std::span<const RoutedMessage
 
 // Applies each message that this shard owns, and forwards the others to their owners in batches.
 // Order is preserved per shard, but not across shards.
-void route_to_owners(ShardState& shard, Detector& detector, Instant now,
+void route_to_owners(ShardState& shard, Components components, Instant now,
                      std::span<const RoutedMessage> messages, const Endpoint& from) {
   std::array<Route, prefetch_batch_size> routes;
   std::uint32_t owners = 0;
@@ -246,17 +246,17 @@ void route_to_owners(ShardState& shard, Detector& detector, Instant now,
     }
     const std::span<RoutedMessage> share = std::span(routed_messages).first(count);
     if (owner == shard.id) {
-      apply_routed_messages(shard, detector, now, from, share);
+      apply_routed_messages(shard, components, now, from, share);
     } else {
       post_batch(shard, owner, from, share);
     }
   }
 }
 
-void dispatch_messages(ShardState& shard, Detector& detector, Instant now,
+void dispatch_messages(ShardState& shard, Components components, Instant now,
                        std::span<RoutedMessage> messages, const Endpoint& from) {
-  if (shard.alone()) return apply_routed_messages(shard, detector, now, from, messages);
-  route_to_owners(shard, detector, now, messages, from);
+  if (shard.alone()) return apply_routed_messages(shard, components, now, from, messages);
+  route_to_owners(shard, components, now, messages, from);
 }
 
 // Direct messages are exempt from the limit on extension bytes. Their requests are zero-padded to
@@ -300,7 +300,8 @@ void prefetch_datagram(Bytes datagram) {
   }
 }
 
-void apply_packet(ShardState& shard, Detector& detector, Instant now, const RxPacket& packet,
+// Returns true if the datagram was a message of the sender logs.
+bool apply_packet(ShardState& shard, Components components, Instant now, const RxPacket& packet,
                   bool updates_likely) {
   ++shard.counters.packets_in;
   shard.counters.bytes_in += packet.bytes.size();
@@ -316,46 +317,56 @@ void apply_packet(ShardState& shard, Detector& detector, Instant now, const RxPa
         {.name = label_of(packet.bytes), .endpoint = packet.from, .error = result.fault},
         shard.counters);
   }
+  // A log message is a whole datagram. In a compound or compressed, it could be used for
+  // amplification, and apply_message() drops it.
+  if (result.parts == 1 && shard.parts[0].front() == std::byte{log_message_type} &&
+      shard.parts[0].size() <= packet.bytes.size()) {
+    components.logs.on_message(now, shard.parts[0], packet.from);
+    return true;
+  }
   const std::size_t allowed =
       limit_amplification(shard.parts.first(result.parts), packet.bytes.size());
   shard.counters.messages_dropped += result.parts - allowed;
   std::span<const Bytes> parts = shard.parts.first(allowed);
   if (parts.size() == 1) {
     RoutedMessage routed{.message = parts.front()};
-    return dispatch_messages(shard, detector, now, std::span(&routed, 1), packet.from);
+    dispatch_messages(shard, components, now, std::span(&routed, 1), packet.from);
+    return false;
   }
   while (!parts.empty()) {
     const std::size_t count = std::min(parts.size(), prefetch_batch_size);
     std::array<RoutedMessage, prefetch_batch_size> routed_messages;
     dispatch_messages(
-        shard, detector, now,
+        shard, components, now,
         std::span(routed_messages)
             .first(drop_known_alives(shard, parts.first(count), routed_messages, updates_likely)),
         packet.from);
     parts = parts.subspan(count);
   }
+  return false;
 }
 
 }  // namespace
 
-void apply_routed_messages(ShardState& shard, Detector& detector, Instant now, const Endpoint& from,
-                           std::span<RoutedMessage> routed_messages) {
+void apply_routed_messages(ShardState& shard, Components components, Instant now,
+                           const Endpoint& from, std::span<RoutedMessage> routed_messages) {
   prefetch_rows(shard, routed_messages);
   order_queries(shard, routed_messages);
   for (const RoutedMessage& routed : routed_messages)
-    apply_message(shard, detector, now, routed, from);
+    apply_message(shard, components, now, routed, from);
 }
 
-std::size_t apply_packets(ShardState& shard, Detector& detector, Instant now,
-                          std::span<const RxPacket> packets, const Budget& budget) {
-  std::size_t taken = 0;
+PacketsTaken apply_packets(ShardState& shard, Components components, Instant now,
+                           std::span<const RxPacket> packets, const Budget& budget) {
+  PacketsTaken taken;
   std::uint64_t applied = shard.counters.alive_messages_applied;
   for (const RxPacket& packet : packets) {
     if (shard.out.packets_left() < shard.out.packets_reserved() + replies_typical) break;
-    if (++taken < packets.size()) prefetch_datagram(packets[taken].bytes);
+    if (++taken.count < packets.size()) prefetch_datagram(packets[taken.count].bytes);
     // Updates arrive in bursts: if the last packet had one, this packet probably does too.
     const std::uint64_t before = std::exchange(applied, shard.counters.alive_messages_applied);
-    apply_packet(shard, detector, now, packet, shard.alone() && applied > before);
+    taken.log_messages +=
+        apply_packet(shard, components, now, packet, shard.alone() && applied > before);
     if (budget.spent()) break;
   }
   return taken;

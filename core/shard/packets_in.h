@@ -5,25 +5,29 @@
 #pragma once
 
 #include "core/api/budget.h"
-#include "core/detector/detector.h"
 #include "core/node/shard_queues.h"
 #include "core/node/shard_state.h"
+#include "core/shard/components.h"
 
 namespace starling {
 
 // Applies one message that this shard owns. The message starts with its type byte, and `from` is
 // the datagram's source.
-void apply_message(ShardState& shard, Detector& detector, Instant now, const RoutedMessage& routed,
-                   const Endpoint& from);
+void apply_message(ShardState& shard, Components components, Instant now,
+                   const RoutedMessage& routed, const Endpoint& from);
 
 // Applies the messages of one datagram that this shard owns, whichever shard received it. Reorders
 // the queries in `routed_messages`.
-void apply_routed_messages(ShardState& shard, Detector& detector, Instant now, const Endpoint& from,
-                           std::span<RoutedMessage> routed_messages);
+void apply_routed_messages(ShardState& shard, Components components, Instant now,
+                           const Endpoint& from, std::span<RoutedMessage> routed_messages);
 
+struct PacketsTaken {
+  std::size_t count = 0;
+  std::size_t log_messages = 0;  // those that belong to the sender logs
+};
 // Processes packets from the front of `packets` while tx buffers remain for replies and `budget` is
-// not spent. Returns the number processed.
-std::size_t apply_packets(ShardState& shard, Detector& detector, Instant now,
-                          std::span<const RxPacket> packets, const Budget& budget);
+// not spent.
+PacketsTaken apply_packets(ShardState& shard, Components components, Instant now,
+                           std::span<const RxPacket> packets, const Budget& budget);
 
 }  // namespace starling

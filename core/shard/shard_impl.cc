@@ -47,19 +47,26 @@ void set_queue_times(ShardState& shard, Instant now) {
   }
 }
 
+std::uint32_t component_timers(const CapacityOptions& capacity) {
+  return Detector::timer_count(capacity) + SenderLogs::timer_count(capacity);
+}
+
 }  // namespace
 
 std::size_t ShardImpl::footprint(const EngineOptions& options) {
-  return ShardState::footprint(options, Detector::timer_count(options.capacity)) +
-         Detector::footprint(options);
+  return ShardState::footprint(options, component_timers(options.capacity)) +
+         Detector::footprint(options) + SenderLogs::footprint(options);
 }
 
-ShardImpl::ShardImpl(Arena& arena, const EngineOptions& options, Instant start_at,
-                     EventWriter events, RingReader commands, ShardPlacement placement)
-    : shard_(arena, options, start_at, std::move(events), std::move(placement),
-             Detector::timer_count(options.capacity)),
+ShardImpl::ShardImpl(Arena& arena, const EngineOptions& options, Instant start_at, ShardRings rings,
+                     ShardPlacement placement)
+    : shard_(arena, options, start_at, std::move(rings.events), std::move(placement),
+             component_timers(options.capacity)),
       detector_(arena, shard_, shard_.timers.components),
-      commands_(std::move(commands)) {
+      logs_(arena, shard_, std::move(rings.logs),
+            shard_.timers.components + Detector::timer_count(options.capacity), start_at),
+      user_events_(shard_, logs_, std::move(rings.user_events)),
+      commands_(std::move(rings.commands)) {
   start(start_at);
 }
 
@@ -104,10 +111,17 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
                       [&](Slot slot) { release_row(shard_, slot); });
   set_queue_times(shard_, now);
 
+  UserEventQueue::Taken user_events = user_events_.take(now, budget);
   const Commands commands = take_commands(now, budget);
   shard_.overload.full_polls = rx.size() >= rx_burst_size ? shard_.overload.full_polls + 1 : 0;
-  const bool more_shard_messages = apply_shard_messages(shard_, detector_, now, budget);
-  const std::size_t taken = apply_packets(shard_, detector_, now, rx, budget);
+  const bool more_shard_messages = apply_shard_messages(shard_, components(), now, budget);
+  const auto [taken, log_messages] = apply_packets(shard_, components(), now, rx, budget);
+  // Flow control bounds the backlog of the sender logs, so it must not suspend failure detection.
+  if (log_messages > 0 && taken - log_messages < rx_burst_size) shard_.overload.full_polls = 0;
+  if (user_events.count == 0 && user_events.next_due > now &&
+      user_events.next_due != Instant::max()) {
+    user_events = user_events_.take(now, budget);  // a report may have ended the wait
+  }
   const bool all_read = rx.empty() && !more_shard_messages;
   if (all_read && others_caught_up) shard_.pause_guard.caught_up();
   shard_.out.begin_timers();
@@ -119,6 +133,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
   event_gossip_tick(shard_, now);
   detector_.end_poll(now);
+  const SenderLogs::PollEnd logs = logs_.end_poll(now);
   deliver_user_events(shard_, now);
   finish_broadcasts(shard_, now);
   report_pending_stats(shard_, now);
@@ -135,11 +150,13 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   result.tx_count = static_cast<std::uint32_t>(shard_.out.filled());
   shard_.out.lend({});  // return the buffers to the caller; stream events have no tx buffers
   result.shards_to_wake = shard_.queues.take_written();
-  result.events_ready = shard_.report.take_sent() || commands.taken > 0;
+  result.events_ready =
+      shard_.report.take_sent() || commands.taken + user_events.count > 0 || logs.delivered;
   const bool more = more_shard_messages || !all_fired || taken < rx.size() || commands.more;
   result.next_due = more          ? now
                     : timers_wait ? now + backlog_recheck_interval
                                   : shard_.wheel.next_due();
+  result.next_due = std::min({result.next_due, user_events.next_due, logs.next_due});
   // Nothing wakes the shard when the application drains its events, so poll again soon.
   if (commands.waiting || shard_.report.waits()) {
     result.next_due = std::min(result.next_due, now + backlog_recheck_interval);
@@ -153,7 +170,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
 // may be accepted after that.
 ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) {
   Commands commands;
-  const auto take = [&](Bytes record) { route_command(shard_, detector_, now, record); };
+  const auto take = [&](Bytes record) { route_command(shard_, components(), now, record); };
   while (!commands.more) {
     if (!accepts_commands(shard_)) {
       commands.waiting = !commands_.empty();
@@ -217,6 +234,8 @@ bool ShardImpl::fire(Instant now, TimerId id) {
     query_due(shard_, now, number - ranges.queries);
   } else if (number < ranges.components) {
     leave_due(shard_, now, shard_.hosted.at(number - ranges.leaves));
+  } else if (logs_.owns_timer(id)) {
+    logs_.on_timer(now, id);
   } else {
     detector_.on_timer(now, id);
   }

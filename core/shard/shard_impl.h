@@ -8,15 +8,23 @@
 #pragma once
 
 #include "core/api/budget.h"
-#include "core/detector/detector.h"
 #include "core/node/shard_state.h"
+#include "core/shard/components.h"
+#include "core/shard/user_event_queue.h"
 
 namespace starling {
 
+// A shard's ends of the rings to and from the application.
+struct ShardRings {
+  EventWriter events;
+  RingWriter logs;
+  RingReader commands, user_events;
+};
+
 class ShardImpl {
  public:
-  ShardImpl(Arena& arena, const EngineOptions& options, Instant start, EventWriter events,
-            RingReader commands, ShardPlacement placement = {});
+  ShardImpl(Arena& arena, const EngineOptions& options, Instant start, ShardRings rings,
+            ShardPlacement placement = {});
   static std::size_t footprint(const EngineOptions& options);
 
   PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
@@ -31,6 +39,7 @@ class ShardImpl {
   MutableBytes take_idle_memory() { return shard_.sessions.take_idle_memory(); }
 
  private:
+  Components components() { return {detector_, logs_}; }
   void start(Instant now);
   struct Commands {
     std::size_t taken = 0;
@@ -48,6 +57,8 @@ class ShardImpl {
 
   ShardState shard_;
   Detector detector_;
+  SenderLogs logs_;
+  UserEventQueue user_events_;
   RingReader commands_;
   Instant gossip_tick_{};          // last tick, or the start; later ticks follow at whole intervals
   Instant last_announce_round_{};  // last extra round for announcements by id

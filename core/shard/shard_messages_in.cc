@@ -68,7 +68,7 @@ Hosted* hosted_at(ShardState& shard, HostedId id, std::uint32_t generation) {
 // Visitor that dispatches each shard message type.
 struct ShardMessageVisitor {
   ShardState& shard;
-  Detector& detector;
+  Components components;
   Instant now;
   ShardId from;
 
@@ -77,7 +77,7 @@ struct ShardMessageVisitor {
   void operator()(const shard_messages::MessageBatch& incoming) {
     std::array<RoutedMessage, batch_messages_max> routed_messages;
     const std::size_t count = read_batch(incoming.routed_messages, routed_messages);
-    apply_routed_messages(shard, detector, now, incoming.from,
+    apply_routed_messages(shard, components, now, incoming.from,
                           std::span(routed_messages).first(count));
   }
   void operator()(const shard_messages::Merged& incoming) {
@@ -126,10 +126,16 @@ struct ShardMessageVisitor {
   // ---- the failure detector
 
   void operator()(const shard_messages::Detector& incoming) {
-    detector.on_shard_message(now, from, incoming.record);
+    components.detector.on_shard_message(now, from, incoming.record);
   }
   void operator()(const shard_messages::DetectorBulk& incoming) {
-    detector.on_shard_message(now, from, incoming.record);
+    components.detector.on_shard_message(now, from, incoming.record);
+  }
+
+  // ---- the sender logs
+
+  void operator()(const shard_messages::Logs& incoming) {
+    components.logs.on_shard_message(now, from, incoming.record);
   }
 
   // ---- streams
@@ -179,7 +185,7 @@ struct ShardMessageVisitor {
 
   void operator()(const shard_messages::Command& incoming) {
     ++shard.commands.taken;
-    apply_command(shard, detector, now, decode_command(incoming.record));
+    apply_command(shard, components, now, decode_command(incoming.record));
   }
   // The owner shard decides whether to host the member; the others only record its name.
   void operator()(const shard_messages::Host& incoming) {
@@ -266,7 +272,7 @@ struct CommandOwner {
 
 }  // namespace
 
-bool apply_shard_messages(ShardState& shard, Detector& detector, Instant now,
+bool apply_shard_messages(ShardState& shard, Components components, Instant now,
                           const Budget& budget) {
   if (shard.alone()) return false;
   for (int batch = 0; batch < shard_batches_per_poll; ++batch) {
@@ -274,7 +280,7 @@ bool apply_shard_messages(ShardState& shard, Detector& detector, Instant now,
     if (shard.out.packets_left() <= shard.out.packets_reserved()) return true;
     const bool more = shard.queues.drain(
         shard_messages_per_batch, [&](ShardId from, const ShardMessage& incoming) {
-          std::visit(ShardMessageVisitor{shard, detector, now, from}, incoming);
+          std::visit(ShardMessageVisitor{shard, components, now, from}, incoming);
         });
     if (!more) return false;
     if (budget.spent()) break;
@@ -296,10 +302,10 @@ bool accepts_commands(const ShardState& shard) {
   return true;
 }
 
-void route_command(ShardState& shard, Detector& detector, Instant now, Bytes record) {
+void route_command(ShardState& shard, Components components, Instant now, Bytes record) {
   const Command command = decode_command(record);
   const ShardId owner = shard.alone() ? shard.id : std::visit(CommandOwner{shard}, command.what);
-  if (owner == shard.id) return apply_command(shard, detector, now, command);
+  if (owner == shard.id) return apply_command(shard, components, now, command);
   if (post(shard, owner, shard_messages::Command{.record = record})) {
     ++shard.commands.sent[static_cast<std::size_t>(owner)];
     return;

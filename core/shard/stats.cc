@@ -101,6 +101,7 @@ Stats stats_of(const ShardState& shard) {
                              shard.event_queue.dropped() + shard.query_queue.dropped();
   stats.suspicions = shard.suspicions.size();
   stats.paths_degraded = shard.paths_degraded;
+  stats.slowest_reporter = shard.slowest_reporter;
   stats.streams = shard.sessions.used();
   stats.encrypted = shard.cipher.enabled();
   if (shard.sync) {

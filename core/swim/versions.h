@@ -22,6 +22,10 @@ constexpr std::size_t versions_bytes = 6;
 inline constexpr std::uint8_t ability_extensions = 1;  // supports wire/extension.h
 // Sends heartbeats to its ring successors, see detector/successors.h.
 inline constexpr std::uint8_t ability_heartbeats = 2;
+// The member's node receives sender logs; see core/events/sender_logs.h.
+inline constexpr std::uint8_t ability_logs = 4;
+// The member represents its node in the tree of the sender logs.
+inline constexpr std::uint8_t ability_log_relay = 8;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;
 }

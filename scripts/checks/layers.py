@@ -22,7 +22,7 @@ LAYERS = [
     "core/members",
     "core/exchange",
     "core/rounds",
-    "core/detector",
+    "core/detector core/events",
     "core/shard",
     "core core/engine",
     "capi",
@@ -67,7 +67,7 @@ UPWARD_INCLUDES_ALLOWED = {
     ("io/open.cc", "io/memory"): "selects the transport to open",
 }
 # Layers whose other headers are private.
-PUBLIC_HEADERS = {"core/detector": "core/detector/detector.h"}
+PUBLIC_HEADERS = {"core/detector": "core/detector/detector.h", "core/events": "core/events/sender_logs.h"}
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
 

@@ -48,7 +48,7 @@ PRIVATE_FIELDS = {
     "merging": ["core/exchange/merge"],
     "local_state_gather": ["core/exchange/local_state_gather", "core/exchange/local_state"],
     "event_gossip": ["core/exchange/event_fetch", "core/rounds/event_gossip"],
-    "ordered": ["core/members/user_events", "core/shard/commands_in"],
+    "ordered": ["core/members/user_events", "core/shard/user_event_queue"],
     "event_round": ["core/rounds/event_gossip"],
     "event_lists": ["core/exchange/event_fetch"],
     "event_tracing": ["core/exchange/event_trace"],

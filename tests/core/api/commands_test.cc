@@ -11,7 +11,7 @@ namespace {
 TEST(Commands, RoundTripThroughRing) {
   test::ArenaBlock memory(1 << 16);
   auto [write_end, read_end] = make_ring(memory.arena(), 4096);
-  CommandWriter writer(std::move(write_end));
+  CommandWriter writer(std::move(write_end), make_ring(memory.arena(), 1024).first);
   const std::array<std::byte, 3> payload{std::byte{1}, std::byte{0}, std::byte{255}};
   const commands::Query sent{.name = "load",
                              .payload = payload,
@@ -48,7 +48,7 @@ TEST(Commands, RoundTripThroughRing) {
 TEST(Commands, SendFailsWhileRingIsFull) {
   test::ArenaBlock memory(1 << 16);
   auto [write_end, read_end] = make_ring(memory.arena(), 1024);
-  CommandWriter writer(std::move(write_end));
+  CommandWriter writer(std::move(write_end), make_ring(memory.arena(), 1024).first);
   std::size_t sent = 0;
   while (sent < 1000 && writer.send({.request_id = sent + 1, .what = commands::Leave{}})) ++sent;
   EXPECT_GT(sent, 0u);

@@ -1,5 +1,6 @@
 // Tests the serialization of events through their ring.
 #include "core/api/events.h"
+#include "core/api/event_reader.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,6 @@
 // Tests of the events that an application receives when it drains the ring slowly.
 #include "core/node/reporter.h"
+#include "core/api/event_reader.h"
 
 #include <gtest/gtest.h>
 

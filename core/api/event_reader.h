@@ -1,0 +1,67 @@
+// EventReader: the application's end of the event rings and of the log rings.
+#pragma once
+
+#include <vector>
+
+#include "core/api/events.h"
+#include "core/api/log_reader.h"
+
+namespace starling {
+
+// Used by one thread at a time.
+class EventReader {
+ public:
+  explicit EventReader(RingReader ring) { rings_.push_back(std::move(ring)); }
+  // Takes one event ring and one log ring per shard.
+  EventReader(std::vector<RingReader> rings, std::vector<RingReader> log_rings)
+      : rings_(std::move(rings)), logs_(std::move(log_rings)) {}
+
+  // Calls on_event(const Event&) for up to `events_max` pending events, removes them, and returns
+  // their number. Never blocks. The event and its views are valid only during the callback. Events
+  // about one member arrive in order, and so do the user events of one sender log. All others
+  // interleave arbitrarily. May allocate; see LogReader.
+  template <class OnEvent>
+  std::size_t drain(std::size_t events_max, OnEvent&& on_event) {
+    std::size_t drained = 0;
+    // Each kind of ring gets its share, so that neither can starve the other.
+    drained += drain_rings(events_max - events_max / 2, on_event);
+    for (; drained < events_max && !paused_; ++drained) {
+      const Event* const event = logs_.next();
+      if (event == nullptr) break;
+      on_event(*event);
+    }
+    return drained + drain_rings(events_max - drained, on_event);
+  }
+
+  // While `paused` is true, drain() returns no User or Gap event from a sender log. This is the
+  // application's backpressure: senders slow down, and a pause that outlasts the retained logs ends
+  // in a Gap. May be called from on_event. Nothing wakes the application when the pause ends.
+  void pause_logs(bool paused) { paused_ = paused; }
+
+ private:
+  template <class OnEvent>
+  std::size_t drain_rings(std::size_t events_max, OnEvent& on_event) {
+    std::size_t drained = 0;
+    for (std::size_t i = 0; i < rings_.size() && drained < events_max; ++i) {
+      RingReader& ring = rings_[(first_ + i) % rings_.size()];
+      for (; drained < events_max && !ring.empty();) {
+        ring.drain(events_max - drained, [&](Bytes record) {
+          const Event event = decode_event(record);
+          const auto* const user = event.as<events::User>();
+          if (user != nullptr && !logs_.admit_gossiped(*user)) return;
+          ++drained;
+          on_event(event);
+        });
+      }
+    }
+    if (drained > 0) first_ = (first_ + 1) % rings_.size();  // a busy shard starves no other
+    return drained;
+  }
+
+  std::vector<RingReader> rings_;
+  std::size_t first_ = 0;
+  LogReader logs_;
+  bool paused_ = false;
+};
+
+}  // namespace starling

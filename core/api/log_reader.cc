@@ -1,0 +1,183 @@
+#include "core/api/log_reader.h"
+
+#include <algorithm>
+
+#include "core/base/hash.h"
+
+namespace starling {
+
+namespace {
+
+// A released buffer above this size is freed, so that one large event does not stay resident.
+constexpr std::size_t partial_kept_bytes_max = 16u << 10;
+// Entries per generation of the set of recent events. Half are used, which is four times what
+// Serf's buffer holds.
+constexpr std::size_t recent_entries = 4'096;
+constexpr std::uint64_t recent_empty = 0, recent_removed = 1;
+
+}  // namespace
+
+const Event* LogReader::next() {
+  while (true) {
+    if (finished_ != nullptr) release(*std::exchange(finished_, nullptr));
+    const Event* event = nullptr;
+    if (starts_ > 0) {
+      event = take_event();
+    } else if (partials_used_ > partials_max || partial_bytes_ > partial_bytes_max) {
+      event = evict_partial();
+    } else if (!take_record()) {
+      return nullptr;
+    } else {
+      const Bytes record = rings_[ring_].front();
+      event_.at = LogRecords::header_of(record);
+      const LogRecords::Message message = LogRecords::read(record);
+      if (const auto* const packet = std::get_if<log_records::Packet>(&message)) {
+        event = begin_packet(*packet);
+      } else if (const auto* const skipped = std::get_if<log_records::Skipped>(&message)) {
+        finished_ = find_partial(skipped->log);
+        event = gap(skipped->log.sender, skipped->events + (finished_ != nullptr), skipped->name);
+      }
+    }
+    if (event != nullptr) return event;
+  }
+}
+
+// Releases the current record, and selects the next ring that has one.
+bool LogReader::take_record() {
+  if (std::exchange(holding_, false)) rings_[ring_].drain(1, [](Bytes) {});
+  for (std::size_t i = 0; i < rings_.size() && !holding_; ++i) {
+    if (++ring_ == rings_.size()) ring_ = 0;
+    holding_ = !rings_[ring_].front().empty();
+  }
+  records_read_ += holding_;
+  return holding_;
+}
+
+// Handles the bytes that continue an earlier event. Without a partial event they are ignored: the
+// event's start was covered by a gap, or preceded this node's join.
+const Event* LogReader::begin_packet(const log_records::Packet& packet) {
+  log_ = packet.log;
+  rest_ = packet.bytes.subspan(packet.first_start);
+  starts_ = packet.starts;
+  Partial* const partial = partials_used_ > 0 ? find_partial(log_) : nullptr;
+  if (partial == nullptr) return nullptr;
+  extend(*partial, packet.bytes.first(packet.first_start));
+  const Decoded<std::size_t> length = log_event_length(partial->bytes);
+  const bool incomplete =
+      length ? partial->bytes.size() < *length : length.error().fault == WireFault::truncated;
+  if (incomplete && starts_ == 0) return nullptr;
+  finished_ = partial;
+  return user(partial->bytes);
+}
+
+const Event* LogReader::take_event() {
+  const Decoded<std::size_t> length = log_event_length(rest_);
+  if (length && *length <= rest_.size()) {
+    const Bytes record = rest_.first(*length);
+    rest_ = rest_.subspan(*length);
+    --starts_;
+    return user(record);
+  }
+  const std::size_t starts = std::exchange(starts_, 0);
+  if (starts > 1 || (!length && length.error().fault != WireFault::truncated)) {
+    return gap(log_.sender, starts);  // the packet is malformed
+  }
+  auto partial = std::ranges::find(partials_, false, &Partial::used);
+  if (partial == partials_.end()) partial = partials_.emplace(partial);
+  partial->used = true;
+  partial->log = log_;
+  ++partials_used_;
+  extend(*partial, rest_);
+  return nullptr;
+}
+
+const Event* LogReader::user(Bytes record) {
+  const Decoded<LogEvent> event = decode_log_event(record);
+  if (!event) return gap(log_.sender, 1);
+  if (event->serf_copy && !admit(Path::log, event->time, event->name, event->payload)) {
+    return nullptr;
+  }
+  event_.what.emplace<events::User>(events::User{.time = event->time,
+                                                 .coalesce = event->coalesce,
+                                                 .name = event->name,
+                                                 .payload = event->payload,
+                                                 .benchmark = event->benchmark,
+                                                 .sender = log_.sender});
+  return &event_;
+}
+
+const Event* LogReader::gap(std::uint64_t sender, std::uint64_t count, std::string_view name) {
+  if (count == 0) return nullptr;
+  event_.what = events::Gap{.count = count, .sender = sender, .name = name};
+  return &event_;
+}
+
+const Event* LogReader::evict_partial() {
+  finished_ = &*std::ranges::min_element(partials_, {}, [](const Partial& partial) {
+    return partial.used ? partial.updated : UINT64_MAX;
+  });
+  return gap(finished_->log.sender, 1);
+}
+
+LogReader::Partial* LogReader::find_partial(const LogId& log) {
+  const auto found = std::ranges::find_if(
+      partials_, [&](const Partial& partial) { return partial.used && partial.log == log; });
+  return found == partials_.end() ? nullptr : &*found;
+}
+
+// The buffer grows with the bytes received, not with the size that the sender claims.
+void LogReader::extend(Partial& partial, Bytes bytes) {
+  const std::size_t size = partial.bytes.size() + bytes.size();
+  if (size > partial.bytes.capacity()) {
+    const std::size_t length = log_event_length(partial.bytes).value_or(size);
+    partial.bytes.reserve(std::clamp(length, size, 8 * size));
+  }
+  partial.bytes.insert(partial.bytes.end(), bytes.begin(), bytes.end());
+  partial.updated = records_read_;
+  partial_bytes_ += bytes.size();
+}
+
+void LogReader::release(Partial& partial) {
+  partial_bytes_ -= partial.bytes.size();
+  --partials_used_;
+  partial.used = false;
+  partial.bytes.clear();
+  if (partial.bytes.capacity() > partial_kept_bytes_max) partial.bytes = std::vector<std::byte>();
+}
+
+bool LogReader::admit_gossiped(const events::User& event) {
+  if (rings_.empty() || !event.stamp.empty()) return true;
+  return admit(Path::gossip, event.time, event.name, event.payload);
+}
+
+// Only an arrival by the other path is a duplicate. Two senders may send equal events at one time.
+bool LogReader::admit(Path path, LamportTime time, std::string_view name, Bytes payload) {
+  if (recent_.empty()) recent_.resize(2 * recent_entries);
+  const std::uint64_t spread = to_number(time) * 0x9e37'79b9'7f4a'7c15;
+  const std::uint64_t hash = hash_bytes(payload, hash_bytes(as_bytes(name), spread ^ spread >> 32));
+  const std::uint64_t own = (hash | 3) - (path == Path::log ? 1 : 0), other = own ^ 1;
+  const auto entry_for = [&](std::size_t generation, std::uint64_t value) -> std::uint64_t& {
+    const std::span<std::uint64_t> set =
+        std::span(recent_).subspan(generation * recent_entries, recent_entries);
+    std::size_t at = (hash >> 2) % recent_entries;
+    while (set[at] != recent_empty && set[at] != value) at = (at + 1) % recent_entries;
+    return set[at];
+  };
+  for (const std::size_t generation : {0u, 1u}) {
+    std::uint64_t& entry = entry_for(generation, other);
+    if (entry != other) continue;
+    entry = recent_removed;
+    return false;
+  }
+  if (++recent_count_ > recent_entries / 2) {
+    recent_generation_ ^= 1;
+    recent_count_ = 1;
+    std::ranges::fill(
+        std::span(recent_).subspan(recent_generation_ * recent_entries, recent_entries),
+        recent_empty);
+  }
+  entry_for(recent_generation_, own) = own;
+  return true;
+}
+
+}  // namespace starling

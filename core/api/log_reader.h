@@ -1,0 +1,96 @@
+// LogReader turns the packets of sender logs into events, on the application's thread.
+//
+// A shard writes whole packets to its log ring, in each log's order, and does no work per event.
+// The reader splits them into events and reassembles those that span packets.
+//
+// An event with a Serf copy can also arrive by gossip or push/pull, on another shard. The reader
+// sees both paths, so it is the one that drops the second arrival.
+//
+// Unlike a shard, the reader allocates: a reused buffer per log with an incomplete event, and 64
+// KiB for duplicate detection. Owned by EventReader.
+#pragma once
+
+#include <vector>
+
+#include "core/api/events.h"
+#include "wire/log_event.h"
+#include "wire/log_messages.h"
+
+namespace starling {
+
+// The records of a log ring.
+namespace log_records {
+
+// The next packet of a log. The fields are those of LogData.
+struct Packet {
+  LogId log;
+  std::uint16_t starts = 0;
+  std::uint16_t first_start = 0;
+  Bytes bytes;
+  static constexpr auto views = std::tuple(&Packet::bytes);
+};
+// Packets were skipped. `events` started in them, which may be 0.
+struct Skipped {
+  LogId log;
+  std::uint64_t events = 0;
+  std::string_view name;  // of the sender; empty if unknown
+  static constexpr auto views = std::tuple(&Skipped::name);
+};
+
+}  // namespace log_records
+
+using LogRecords = Records<Instant, std::variant<log_records::Packet, log_records::Skipped>>;
+
+class LogReader {
+ public:
+  // Limits on incomplete events. Beyond them, the one that has waited longest becomes a Gap.
+  static constexpr std::size_t partials_max = 4'096, partial_bytes_max = 256u << 20;
+
+  LogReader() = default;
+  explicit LogReader(std::vector<RingReader> rings) : rings_(std::move(rings)) {}
+
+  // Returns the next User or Gap event, or nullptr if none is pending. The event and its views are
+  // valid until the next call.
+  const Event* next();
+  // Returns false if `event`, which arrived by gossip, was already returned by next().
+  bool admit_gossiped(const events::User& event);
+
+ private:
+  struct Partial {
+    LogId log;
+    bool used = false;
+    std::uint64_t updated = 0;  // value of records_read_
+    std::vector<std::byte> bytes;
+  };
+  enum class Path : std::uint8_t { gossip, log };
+
+  bool take_record();
+  const Event* begin_packet(const log_records::Packet& packet);
+  const Event* take_event();
+  const Event* user(Bytes record);
+  const Event* gap(std::uint64_t sender, std::uint64_t count, std::string_view name = {});
+  const Event* evict_partial();
+  Partial* find_partial(const LogId& log);
+  void extend(Partial& partial, Bytes bytes);
+  void release(Partial& partial);
+  bool admit(Path path, LamportTime time, std::string_view name, Bytes payload);
+
+  std::vector<RingReader> rings_;
+  std::size_t ring_ = 0;  // holds the current record, if `holding_`
+  bool holding_ = false;
+  std::uint64_t records_read_ = 0;
+  LogId log_;               // of the current record
+  Bytes rest_;              // unread part of the current packet; begins with an event
+  std::size_t starts_ = 0;  // events that start in `rest_`
+  Event event_;
+
+  std::vector<Partial> partials_;
+  Partial* finished_ = nullptr;  // holds the bytes of `event_`
+  std::size_t partials_used_ = 0, partial_bytes_ = 0;
+
+  // Two generations of an open-addressing set of recently returned events.
+  std::vector<std::uint64_t> recent_;
+  std::size_t recent_generation_ = 0, recent_count_ = 0;
+};
+
+}  // namespace starling

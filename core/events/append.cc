@@ -1,0 +1,211 @@
+#include "core/events/append.h"
+
+#include "core/events/receive.h"
+#include "core/events/relay.h"
+#include "core/events/reports.h"
+#include "core/serf/event_limits.h"
+
+namespace starling {
+
+namespace {
+
+using AppendWait = OwnLog::Wait;
+
+// Packets per batch, which bounds the time that a poll spends on them.
+constexpr std::uint64_t appended_packets_max = 128;
+// A log is busy, and members report on it, if it grows by an eighth of a window within this time.
+constexpr Duration busy_period = std::chrono::seconds(1);
+// The byte rate may be exceeded by what it allows in this time, which covers late wakeups.
+constexpr Duration byte_rate_burst = std::chrono::milliseconds(10);
+// Two live nodes with one name would otherwise raise their epochs in a tight loop.
+constexpr Duration epoch_change_interval = std::chrono::seconds(1);
+
+std::uint32_t flow_window(const LogState& state) {
+  // Pairs with the addition in set_busy().
+  const std::int32_t busy = state.shared().busy_logs.load(std::memory_order_relaxed);
+  // Peers that have the same settings must be able to retain several windows.
+  const EngineOptions& options = state.shard.options;
+  const std::size_t retained =
+      options.capacity.log_store_bytes / options.shards / options.swim.udp_buffer_bytes;
+  const auto total =
+      static_cast<std::uint32_t>(std::min<std::size_t>(flow_window_total, retained / 4));
+  return std::max(total / static_cast<std::uint32_t>(std::max(busy, 1)),
+                  std::clamp(total, 4u, flow_window_min));
+}
+
+SenderLog& own_log(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  if (own.log == nullptr) {
+    const std::uint64_t epoch = std::max(own.epoch_min, to_number(state.shard.events.time()));
+    own.log = &find_or_add_log(state, now, state.own_id, epoch);
+    own.log->started = true;
+  }
+  return *own.log;
+}
+
+void close_packet(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  SenderLog& log = *own.log;
+  StoredPacket header = std::exchange(own.open, {});
+  header.log = log.key;
+  header.position = log.head;
+  header.appended_at = now;
+  if (header.starts == 0) header.first_start = header.size;
+  if (now >= own.period_end) {
+    own.period_end = now + busy_period;
+    own.period_first = log.head.packet;
+  }
+  if (log.head.packet - own.period_first >= log.reporting.window / 8u) {
+    log.reporting.busy_until = now + log_busy_time;
+  }
+  state.store(log, header, own.buffer.first(header.size), now < log.reporting.busy_until);
+  begin_relay(state, now, log, 0, header.position.packet);
+  if (const std::uint64_t rate = state.shard.options.events.bytes_per_second_max; rate != 0) {
+    const auto cost = static_cast<Duration::rep>(header.size * std::uint64_t{1'000'000'000} / rate);
+    own.bytes_spent_until = std::max(own.bytes_spent_until, now) + Duration(cost);
+  }
+}
+
+// Returns false, and records the reason, if the open packet is empty and must stay so.
+bool may_write(OwnLog& own, Instant now) {
+  if (own.open.size > 0) return true;
+  if (own.log->head.packet >= own.end) {
+    own.wait = own.limited_by;
+  } else if (own.bytes_spent_until > now + byte_rate_burst) {
+    own.wait = AppendWait::rate;
+  } else {
+    return true;
+  }
+  return false;
+}
+
+// Decides on the event's Lamport time and Serf copy.
+void begin_event(LogState& state, Instant now, const commands::UserEvent& command, Bytes payload) {
+  ShardState& shard = state.shard;
+  OwnLog& own = state.own;
+  own.event = {
+      .time = shard.events.time(), .coalesce = command.coalesce, .benchmark = command.benchmark};
+  own.not_for_serf = {};
+  if (command.benchmark) return;
+  if (own.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||
+      (shard.event_queue.size() >= serf_copy_burst && shard.peers_without_logs() > 0)) {
+    own.not_for_serf = "the event exceeds the rate that Serf's gossip carries";
+  }
+  if (command.name.size() + payload.size() > shard.options.serf.user_event_bytes_max ||
+      (own.not_for_serf.empty() && check_size({command.name.size(), payload.size(), own.event.time},
+                                              shard.options.serf.user_event_bytes_max))) {
+    own.not_for_serf = "the event exceeds the size limit for Serf members";
+  }
+  if (!own.not_for_serf.empty()) return;
+  own.event.serf_copy = true;
+  own.copies_spent_until = std::max(own.copies_spent_until, now) + serf_copy_interval;
+  shard.events.witness(own.event.time);
+}
+
+// Writes the parts from offset own.event_written on. Returns false if a limit stopped it.
+bool write_event(LogState& state, Instant now, std::span<const Bytes> parts) {
+  OwnLog& own = state.own;
+  std::size_t skipped = own.event_written;
+  for (Bytes part : parts) {
+    const std::size_t done = std::min(skipped, part.size());
+    skipped -= done;
+    for (part = part.subspan(done); !part.empty();) {
+      if (!may_write(own, now)) return false;
+      const std::size_t count = std::min(part.size(), own.buffer.size() - own.open.size);
+      std::memcpy(own.buffer.data() + own.open.size, part.data(), count);
+      own.open.size = static_cast<std::uint16_t>(own.open.size + count);
+      own.event_written += count;
+      part = part.subspan(count);
+      if (own.open.size == own.buffer.size()) close_packet(state, now);
+    }
+  }
+  return true;
+}
+
+void count_wait(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  Counters& counters = state.shard.counters;
+  const auto waited =
+      static_cast<std::uint64_t>((now - std::exchange(own.wait_since, now)).count());
+  switch (std::exchange(own.wait, AppendWait::none)) {
+    case AppendWait::none:
+      return;
+    case AppendWait::peers:
+      counters.event_wait_peers_nanoseconds += waited;
+      return;
+    case AppendWait::local:
+      counters.event_wait_local_nanoseconds += waited;
+      return;
+    case AppendWait::rate:
+      counters.event_wait_rate_nanoseconds += waited;
+      return;
+  }
+}
+
+}  // namespace
+
+void begin_append(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  SenderLog& log = own_log(state, now);
+  count_wait(state, now);
+  const std::uint32_t window = flow_window(state);
+  const FlowControl::Limit limit = own.flow.limit(now, log.head.packet, window);
+  log.reporting.window = static_cast<std::uint16_t>(window);
+  log.reporting.slowest = limit.slowest;
+  own.end = log.head.packet + appended_packets_max;
+  own.limited_by = AppendWait::none;
+  if (log.delivered + window < own.end) {
+    own.end = log.delivered + window;
+    own.limited_by = AppendWait::local;
+  }
+  if (limit.end < own.end && state.shard.log_peers() > 0) {
+    own.end = limit.end;
+    own.limited_by = AppendWait::peers;
+    if (limit.slowest_member != 0) state.shard.slowest_reporter = limit.slowest_member;
+  }
+}
+
+bool append_event(LogState& state, Instant now, std::uint64_t request_id,
+                  const commands::UserEvent& command) {
+  ShardState& shard = state.shard;
+  OwnLog& own = state.own;
+  const Bytes payload = command.content();
+  if (own.event_written == 0) {
+    if (!may_write(own, now)) return false;
+    begin_event(state, now, command, payload);
+    if (own.open.starts++ == 0) own.open.first_start = own.open.size;
+    own.open.serf_copies |= own.event.serf_copy;
+  }
+  own.event.name = command.name;
+  own.event.payload = payload;
+  LogEventPrefix prefix;
+  const std::array<Bytes, 3> parts{encode_log_event_prefix(own.event, prefix),
+                                   as_bytes(command.name), payload};
+  if (!write_event(state, now, parts)) return false;
+
+  own.event_written = 0;
+  ++shard.counters.commands;
+  ++shard.counters.log_events_sent;
+  const std::uint32_t missed = own.not_for_serf.empty() ? 0 : shard.peers_without_logs();
+  shard.counters.log_events_not_for_serf += missed > 0;
+  shard.report.done(now, request_id, CommandResult::ok, missed,
+                    missed > 0 ? own.not_for_serf : std::string_view());
+  return true;
+}
+
+void end_append(LogState& state, Instant now) {
+  if (state.own.open.size > 0) close_packet(state, now);
+}
+
+Instant raise_epoch(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  if (own.log == nullptr || own.log->epoch >= own.epoch_min) return Instant::max();
+  if (now < own.next_epoch_change) return own.next_epoch_change;
+  own.next_epoch_change = now + epoch_change_interval;
+  own.log->epoch = own.epoch_min;
+  // Every packet carries the epoch. An event that is half written has further packets anyway.
+  if (own.event_written == 0) close_packet(state, now);
+  return Instant::max();
+}
+
+}  // namespace starling

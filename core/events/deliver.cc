@@ -1,0 +1,121 @@
+#include "core/events/deliver.h"
+
+#include "core/events/heads.h"
+
+namespace starling {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+// Packets per log and poll, so that one log does not keep the others from the ring.
+constexpr std::uint64_t delivered_packets_max = 128;
+constexpr Duration quiet_after_gap = std::chrono::seconds(30);
+constexpr Duration late_log_patience = std::chrono::seconds(5);
+constexpr Duration late_notice_interval = milliseconds(100);
+// Nothing wakes the shard when the application drains the ring, or when an earlier run completes.
+constexpr Duration delivery_recheck_min = milliseconds(1), delivery_recheck_max = milliseconds(20);
+
+std::string_view sender_name(const LogState& state, const SenderLog& log) {
+  if (log.id.sender == state.own_id.sender) return state.shard.options.name;
+  const std::optional<Slot> slot = state.shard.members.find(NameHash{log.id.sender});
+  return slot ? state.shard.members.name(*slot) : std::string_view();
+}
+
+// Reports the events before number `event` as missing. Returns false if the ring is full.
+bool write_gap(LogState& state, Instant now, SenderLog& log, std::uint64_t event) {
+  const std::uint64_t missed = event - std::min(event, log.events_accounted);
+  const log_records::Skipped record{
+      .log = log.id, .events = missed, .name = sender_name(state, log)};
+  if (!LogRecords::send(state.ring, now, record)) return false;
+  state.ring_written = true;
+  state.shard.counters.log_events_missed += missed;
+  log.events_accounted = event;
+  log.skipped = false;
+  log.reporting.quiet_until = now + quiet_after_gap;
+  return true;
+}
+
+bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPacket& stored) {
+  if (log.skipped && !write_gap(state, now, log, stored.position.event)) return false;
+  const log_records::Packet record{.log = log.id,
+                                   .starts = stored.starts,
+                                   .first_start = stored.first_start,
+                                   .bytes = stored.bytes()};
+  if (!LogRecords::send(state.ring, now, record)) return false;
+  state.ring_written = true;
+  state.shard.counters.log_events_delivered += stored.starts;
+  log.events_accounted = stored.end().event;
+  return true;
+}
+
+struct RunOrder {
+  const SenderLog* superseded_by = nullptr;  // the started run with the highest epoch, if late
+  bool earlier_pending = false;
+};
+
+RunOrder order_among_runs(LogState& state, const SenderLog& log) {
+  RunOrder order;
+  state.logs.for_each_run(log.id.sender, [&](const SenderLog& other) {
+    if (&other == &log) return;
+    if (other.epoch < log.epoch) {
+      order.earlier_pending |= !log.started && other.ordering.late_since == Instant::max() &&
+                               (other.skipped || other.delivered < other.head.packet);
+    } else if (other.started &&
+               (order.superseded_by == nullptr || other.epoch > order.superseded_by->epoch)) {
+      order.superseded_by = &other;
+    }
+  });
+  return order;
+}
+
+Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const SenderLog& newer) {
+  LogOrdering& ordering = log.ordering;
+  ordering.late_since = std::min(ordering.late_since, now);
+  if (now - ordering.late_since >= late_log_patience) {
+    state.discard_before(log, log.head.packet);
+    return write_gap(state, now, log, log.head.event) ? Instant::max() : now + delivery_recheck_max;
+  }
+  if (now < ordering.next_notice) return ordering.next_notice;
+  const std::optional<Endpoint> sender = state.sender_endpoint(log);
+  if (sender && state.draw_sample(ordering.notices)) send_log_head(state, now, *sender, newer);
+  count_up(ordering.notices);
+  return ordering.next_notice = now + late_notice_interval;
+}
+
+}  // namespace
+
+Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
+  const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;
+  if (log.delivered == log.complete && !ends_in_gap) return Instant::max();
+  if (log.ordering.checked_version != state.runs_version && &log != state.own.log) {
+    const RunOrder order = order_among_runs(state, log);
+    if (order.superseded_by != nullptr)
+      return handle_late_log(state, now, log, *order.superseded_by);
+    if (order.earlier_pending) return now + delivery_recheck_max;
+    log.ordering = {.checked_version = state.runs_version};
+  }
+  if (!std::exchange(log.started, true) && ++state.runs_version == 0) ++state.runs_version;
+
+  bool written = !ends_in_gap || write_gap(state, now, log, log.head.event);
+  const std::uint64_t first = log.delivered;
+  while (written && log.delivered < log.complete) {
+    if (log.delivered - first == delivered_packets_max) return now;
+    const StoredPacket* const stored = state.packet(log, log.delivered);
+    CHECK(stored != nullptr);  // the number is between `oldest` and `complete`
+    written = write_packet(state, now, log, *stored);
+    log.delivered += written;
+  }
+  if (written || log.delivered > first) log.blocked_since = Instant::max();
+  if (written) return Instant::max();
+  log.blocked_since = std::min(log.blocked_since, now);
+  return now +
+         std::clamp((now - log.blocked_since) / 4, delivery_recheck_min, delivery_recheck_max);
+}
+
+void abandon_delivery(LogState& state, Instant now, SenderLog& log) {
+  if (log.head.event <= log.events_accounted || write_gap(state, now, log, log.head.event)) return;
+  state.shard.counters.log_events_missed += log.head.event - log.events_accounted;
+}
+
+}  // namespace starling

@@ -1,0 +1,146 @@
+// LogTable: what one shard knows about each sender log that it owns.
+//
+// The table only stores data. Logs are indexed by sender, so the runs of one sender can be listed,
+// and are kept in the order of their last activity. Memory is not touched until it is used.
+#pragma once
+
+#include <concepts>
+
+#include "core/base/hash.h"
+#include "core/events/packet_store.h"
+#include "core/swim/tree_position.h"
+
+namespace starling {
+
+// Indexes in intrusive lists are stored plus one, so that 0 ends a list.
+inline constexpr std::uint32_t list_end = 0;
+
+// The duty to forward a log along the tree. Used by relay.
+struct LogRelay {
+  std::uint32_t first_link = list_end;
+  std::uint32_t links = 0;
+  std::uint32_t tree_version = 0;  // of the TreeTable when the links were chosen; 0: choose again
+  std::uint8_t depth = tree_leaf_depth;
+  Instant depth_until{};  // a larger depth replaces `depth` after this time
+};
+
+// The member that last pushed a packet of the log. Used by receive and repair.
+struct LogParent {
+  Endpoint at;
+  std::uint16_t link = 0;
+  std::uint16_t received = 0;  // see LogAck::received
+  bool awaits_notice = false;  // the last ack reported a hole
+  std::uint64_t acked = 0;     // LogAck::complete of that ack
+  Instant pushed_at = Instant::min();
+};
+
+// The request for missing packets; at most one is pending. Used by repair.
+struct LogRepair {
+  Endpoint source;  // the first peer to ask; has no port if none is known
+  Endpoint asked;
+  std::uint16_t request = 0;
+  std::uint16_t batch = 16;    // packets per request
+  std::uint32_t attempts = 0;  // since the last progress
+  std::uint32_t gone_responses = 0;
+  std::uint64_t gone_until = UINT64_MAX;  // lowest LogStatus::oldest among those responses
+  bool pending = false, progressed = false, asked_sender = false, cookie_retry = false;
+  bool sender_lacks = false;  // the sender has responded that it cannot supply the first hole
+  SyncCookie cookie{};        // sent in the pending request
+  Instant asked_at{}, due = Instant::min(), stuck_since = Instant::max();
+};
+
+// Flow control reports to the log's sender. Used by reports.
+struct LogReporting {
+  std::uint16_t window = 0;
+  std::uint8_t intervals_behind = 0;
+  bool counted_busy = false;
+  std::uint64_t slowest = 0, reported = 0;
+  Instant busy_until = Instant::min(), next_report = Instant::min();
+  Instant volunteer_until = Instant::min(), quiet_until = Instant::min();
+};
+
+// The log's place among the runs of its sender. Used by deliver.
+struct LogOrdering {
+  std::uint32_t checked_version = 0;  // LogState::runs_version when the log was found to be next
+  std::uint8_t notices = 0;
+  Instant late_since = Instant::max(), next_notice{};
+};
+
+// Packet numbers satisfy oldest <= delivered <= complete <= received_end <= head.packet.
+struct SenderLog {
+  LogId id;
+  LogKey key;
+  std::uint64_t epoch = 0;
+  std::uint64_t oldest = 0;        // earlier packets are evicted or skipped
+  std::uint64_t delivered = 0;     // the next packet for the application
+  std::uint64_t complete = 0;      // all packets from `oldest` to before this one are stored
+  std::uint64_t received_end = 0;  // no later packet is stored
+  LogPosition head;                // follows the last packet that is known to exist
+  Instant head_at{};               // when that packet was appended
+  // All packets before `mark` were appended at or before `mark_at`.
+  LogPosition mark;
+  Instant mark_at = Instant::min();
+  std::uint64_t events_accounted = 0;  // delivered, reported as a gap, or older than the join
+  bool started = false;                // a packet or a gap has been delivered
+  bool skipped = false;  // packets before `delivered` were skipped, and the gap is not yet reported
+  Instant blocked_since = Instant::max();  // since when the log ring has been full
+  // Packets in this range may have events whose Serf copies are not yet in Serf's buffer.
+  std::uint64_t copied = 0, copies_end = 0;
+  std::uint32_t checksum = 0;  // the log's share of its bucket; 0 once it has expired
+
+  LogRelay relay;
+  LogParent parent;
+  LogRepair repair;
+  LogReporting reporting;
+  LogOrdering ordering;
+
+  // Maintained by LogTable.
+  std::uint32_t same_chain = list_end, newer = list_end, older = list_end;
+};
+
+class LogTable {
+ public:
+  LogTable(Arena& arena, std::uint32_t logs_max, HashKey key);
+  static std::size_t footprint(std::uint32_t logs_max);
+
+  // Both return nullptr if the log is not in the table.
+  SenderLog* find(const LogId& id);
+  SenderLog* find(LogKey key);
+  // Adds a log that is not in the table. The table must not be full.
+  SenderLog& add(const LogId& id);
+  // Replaces `log` with a new log. Call when the table is full.
+  SenderLog& replace(SenderLog& log, const LogId& id);
+  // Makes `log` the most recently active one.
+  void touch(SenderLog& log);
+
+  bool full() const { return size_ == logs_.size(); }
+  std::uint32_t size() const { return size_; }
+  SenderLog& at(std::uint32_t index) { return logs_[index]; }
+  // These return nullptr at the end of the order of activity.
+  SenderLog* newest() { return entry(newest_); }
+  SenderLog* oldest() { return entry(oldest_); }
+  SenderLog* older_than(const SenderLog& log) { return entry(log.older); }
+
+  // Calls each(SenderLog&) for every log of `sender`.
+  template <std::invocable<SenderLog&> Each>
+  void for_each_run(std::uint64_t sender, Each&& each) {
+    for (SenderLog* log = entry(chain(sender)); log != nullptr; log = entry(log->same_chain)) {
+      if (log->id.sender == sender) each(*log);
+    }
+  }
+
+ private:
+  SenderLog* entry(std::uint32_t link) { return link == list_end ? nullptr : &logs_[link - 1]; }
+  std::uint32_t& chain(std::uint64_t sender);
+  SenderLog& insert(std::uint32_t index, const LogId& id);
+  void unlink(SenderLog& log);
+  void link_as_newest(SenderLog& log);
+
+  std::span<SenderLog> logs_;
+  std::span<std::uint32_t> chains_;
+  HashKey hash_key_;
+  std::uint32_t size_ = 0, serial_ = 0;
+  std::uint32_t newest_ = list_end, oldest_ = list_end;
+};
+
+}  // namespace starling

@@ -1,0 +1,18 @@
+core_sources += files(
+  'append.cc',
+  'deliver.cc',
+  'flow_control.cc',
+  'heads.cc',
+  'log_table.cc',
+  'messages.cc',
+  'packet_store.cc',
+  'receive.cc',
+  'relay.cc',
+  'repair.cc',
+  'reports.cc',
+  'sender_logs.cc',
+  'serf_copies.cc',
+  'state.cc',
+  'tree_rows.cc',
+  'tree_table.cc',
+)

@@ -1,0 +1,117 @@
+#include "core/events/receive.h"
+
+#include "core/events/deliver.h"
+#include "core/events/heads.h"
+#include "core/events/relay.h"
+#include "core/events/repair.h"
+#include "core/events/reports.h"
+
+namespace starling {
+
+namespace {
+
+// A packet's age omits the time in transit, so a second copy may appear younger by up to this much.
+constexpr Duration age_error_max = std::chrono::seconds(1);
+// How much a peer's packets may exceed this node's own. A tx buffer has more margin than that.
+constexpr std::size_t foreign_packet_margin_bytes = 256;
+
+SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
+  if (!state.logs.full()) return state.logs.add(id);
+  if (state.logs.oldest() == state.own.log) state.logs.touch(*state.own.log);
+  SenderLog& evicted = *state.logs.oldest();
+  ++state.shard.counters.logs_evicted;
+  // The log may be seen again, and its earlier events must not be delivered twice.
+  state.evicted_until =
+      std::max(state.evicted_until, std::min(evicted.head_at + age_error_max, now));
+  abandon_delivery(state, now, evicted);
+  end_relay(state, evicted);
+  set_busy(state, evicted, false);
+  remove_from_checksum(state, evicted);
+  state.shard.wheel.cancel(state.timer(evicted));
+  return state.logs.replace(evicted, id);
+}
+
+void send_log_ack(LogState& state, SenderLog& log, std::uint32_t sent_at) {
+  LogParent& parent = log.parent;
+  parent.awaits_notice = log.complete < log.received_end;
+  parent.acked = log.complete;
+  state.send(parent.at, LogAck{.log = log.id,
+                               .link = parent.link,
+                               .sent_at = sent_at,
+                               .complete = log.complete,
+                               .received = parent.received});
+}
+
+// Returns true if the log has advanced.
+bool store_received(LogState& state, Instant now, SenderLog& log, const LogData& data) {
+  if (data.position.packet < log.complete || state.packet(log, data.position.packet) != nullptr) {
+    ++state.shard.counters.log_packets_duplicate;
+    return false;
+  }
+  const StoredPacket header{.log = log.key,
+                            .position = data.position,
+                            .appended_at = now - std::chrono::milliseconds(data.age_ms),
+                            .starts = data.starts,
+                            .first_start = data.first_start,
+                            .serf_copies = data.serf_copies,
+                            .hops = data.hops};
+  if (!log.started && header.appended_at < state.since()) {
+    state.skip_old(log, header.end(), header.appended_at);
+  } else {
+    // A repair belongs in the store of its neighbors, which is that of busy logs if it is far
+    // behind.
+    const bool busy = data.window != 0 || data.position.packet + flow_window_min < log.head.packet;
+    state.store(log, header, data.bytes, busy);
+  }
+  return true;
+}
+
+}  // namespace
+
+SenderLog& find_or_add_log(LogState& state, Instant now, const LogId& id, std::uint64_t epoch) {
+  SenderLog* const known = state.logs.find(id);
+  SenderLog& log = known != nullptr ? *known : add_log(state, now, id);
+  if (known != nullptr && epoch <= log.epoch) return log;
+  log.epoch = epoch;
+  if (++state.runs_version == 0) ++state.runs_version;
+  if (known == nullptr) log.head_at = now;
+  if (id.sender == state.own_id.sender && id != state.own_id) {
+    state.own.epoch_min = std::max({state.own.epoch_min, epoch, epoch + 1});  // saturates
+  }
+  state.mark_ready(log);
+  return log;
+}
+
+void apply_log_data(LogState& state, Instant now, const Endpoint& from, const LogData& data) {
+  ShardState& shard = state.shard;
+  ++shard.counters.log_packets_in;
+  if (data.bytes.size() > state.packet_bytes_max + foreign_packet_margin_bytes) {
+    ++shard.counters.messages_dropped;
+    return;
+  }
+  if (data.log == state.own_id) {
+    ++shard.counters.log_packets_duplicate;
+    return;
+  }
+  SenderLog& log = find_or_add_log(state, now, data.log, data.epoch);
+  const std::uint64_t first = std::min(data.position.packet, log.complete);
+  const bool advanced = store_received(state, now, log, data);
+  note_flow_window(log, now, data);
+  if (data.repair) {
+    shard.counters.log_packets_repaired += advanced;
+    if (advanced) note_repair_progress(state, now, log);
+    return;
+  }
+  log.parent.at = log.repair.source = from;
+  log.parent.link = data.link;
+  log.parent.pushed_at = now;
+  ++log.parent.received;
+  begin_relay(state, now, log, data.depth, first);
+  if (data.wants_ack) send_log_ack(state, log, data.sent_at);
+}
+
+void notify_parent(LogState& state, SenderLog& log) {
+  if (log.parent.awaits_notice && log.complete > log.parent.acked) send_log_ack(state, log, 0);
+}
+
+}  // namespace starling

@@ -1,0 +1,227 @@
+#include "core/events/repair.h"
+
+#include "core/node/cookie.h"
+#include "core/node/send.h"
+
+namespace starling {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr Duration repair_timeout_min = milliseconds(2), repair_timeout_max = milliseconds(1'000);
+// Packets after the last one received are probably on their way along the tree. They are requested
+// only if the parent has been silent for this long.
+constexpr Duration repair_tail_delay = milliseconds(100);
+constexpr Duration repair_patience = std::chrono::seconds(5);
+constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
+constexpr std::uint16_t repair_batch_min = 4, repair_batch_max = 256;
+// Limit on the packet numbers that one request, or one search for a stored packet, examines.
+constexpr std::uint64_t repair_span = LogRequest::wanted_bytes_max * 8;
+
+Duration repair_timeout(const LogState& state, const LogRepair& repair) {
+  const LogPeer* const peer = state.find_peer(repair.asked);
+  const bool measured = peer != nullptr && peer->round_trips.smoothed > Duration::zero();
+  const Duration round_trip = measured ? peer->round_trips.smoothed : state.typical_round_trip[0];
+  const Duration first = std::max(repair_timeout_min, 3 * round_trip);
+  return std::max(first,
+                  std::min(first * (1 << std::min(repair.attempts / 2, 10u)), repair_timeout_max));
+}
+
+void reset_attempts(LogRepair& repair) {
+  repair.attempts = repair.gone_responses = 0;
+  repair.gone_until = UINT64_MAX;
+  repair.sender_lacks = false;
+}
+
+std::optional<Endpoint> choose_repair_peer(LogState& state, const SenderLog& log) {
+  const LogRepair& repair = log.repair;
+  if (repair.cookie_retry) return repair.asked;
+  const std::uint32_t turn = repair.attempts % repair_round_attempts;
+  if (turn < 2 && repair.source.port != 0) return repair.source;
+  const std::optional<Endpoint> sender = state.sender_endpoint(log);
+  if (turn == 3 && sender) return sender;
+  const std::optional<Endpoint> random = state.random_peer();
+  return random ? random : sender;
+}
+
+void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t end) {
+  LogRepair& repair = log.repair;
+  const std::optional<Endpoint> peer = choose_repair_peer(state, log);
+  if (!repair.cookie_retry) ++repair.attempts;
+  repair.due = now + repair_timeout_max;
+  if (!peer) return;
+
+  std::array<std::byte, LogRequest::wanted_bytes_max> wanted{};
+  std::size_t wanted_bytes = 0, count = 0;
+  for (std::uint64_t i = 0; i < std::min(end - log.complete, repair_span) && count < repair.batch;
+       ++i) {
+    if (state.packet(log, log.complete + i) != nullptr) continue;
+    wanted[i / 8] |= std::byte{1} << i % 8;
+    wanted_bytes = i / 8 + 1;
+    ++count;
+  }
+  repair.asked = *peer;
+  repair.asked_sender = state.sender_endpoint(log) == peer;
+  repair.asked_at = now;
+  repair.request = static_cast<std::uint16_t>(state.rng.next());
+  repair.cookie = state.peer(*peer).cookie;
+  repair.pending = true;
+  repair.progressed = repair.cookie_retry = false;
+  repair.due = now + repair_timeout(state, repair);
+  state.send(*peer, LogRequest{.log = log.id,
+                               .request = repair.request,
+                               .cookie = repair.cookie,
+                               .since_ms = log.started ? LogRequest::any_age
+                                                       : age_ms_of(now, state.since()) + 1,
+                               .first = log.complete,
+                               .wanted = Bytes(wanted).first(wanted_bytes)});
+}
+
+// Returns the packet at which the log resumes if its first hole cannot be repaired.
+std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const SenderLog& log) {
+  const LogRepair& repair = log.repair;
+  const std::uint64_t retained = std::min(repair.gone_until, log.head.packet);
+  if (repair.sender_lacks && repair.gone_responses >= repair_gone_responses) {
+    // While the log is growing, peers keep evicting, so resume a little further on.
+    const bool growing = now - log.head_at < repair_timeout_max && retained > log.complete;
+    return retained + (growing ? (log.head.packet - retained) / 8 : 0);
+  }
+  if (now - repair.stuck_since < repair_patience || repair.attempts < repair_round_attempts ||
+      (!repair.sender_lacks && state.sender_endpoint(log))) {
+    return std::nullopt;
+  }
+  const std::uint64_t end = std::min({retained, log.received_end, log.complete + repair_span});
+  for (std::uint64_t number = log.complete; number < end; ++number) {
+    if (state.packet(log, number) != nullptr) return number;
+  }
+  return end < log.received_end && end > log.complete
+             ? std::max(end, std::min(retained, log.received_end - 1))
+             : retained;
+}
+
+// Returns the position before which all packets were appended before `cutoff`, as far as known.
+LogPosition first_since(const LogState& state, const SenderLog& log, Instant cutoff) {
+  if (log.head_at < cutoff) return log.head;
+  LogPosition start = log.mark_at < cutoff ? log.mark : LogPosition{};
+  for (std::uint64_t low = log.oldest, high = log.complete; low < high;) {
+    const std::uint64_t middle = low + (high - low) / 2;
+    const StoredPacket* const stored = state.packet(log, middle);
+    CHECK(stored != nullptr);  // the number is between `oldest` and `complete`
+    if (stored->appended_at < cutoff) {
+      start = stored->end();
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return start;
+}
+
+void serve_packets(LogState& state, Instant now, const Endpoint& to, const SenderLog& log,
+                   const LogRequest& request, std::uint64_t start) {
+  const Outbox& out = state.shard.out;
+  std::size_t examined = 0;
+  for (std::uint64_t i = 0; i < request.wanted.size() * 8 && examined < repair_batch_max; ++i) {
+    if ((request.wanted[i / 8] >> i % 8 & std::byte{1}) == std::byte{0}) continue;
+    ++examined;
+    const StoredPacket* const stored = state.packet(log, request.first + i);
+    if (stored == nullptr || request.first + i < start) continue;
+    if (out.packets_left() <= out.packets_reserved() + 1) return;  // the status needs one
+    LogData data = state.data_of(log, *stored, now);
+    data.repair = true;
+    state.send(to, data);
+    ++state.shard.counters.log_packets_served;
+  }
+}
+
+// Sizes the next request so that its response queues for no longer than a pushed packet would.
+void pace_repair(LogRepair& repair, LogPeer& peer, Instant now) {
+  const Duration round_trip = std::max(now - repair.asked_at, Duration(1));
+  peer.round_trips.add(now, round_trip);
+  const bool queued = round_trip - peer.round_trips.base() > CongestionWindow::queue_delay_max;
+  repair.batch = static_cast<std::uint16_t>(std::clamp<int>(
+      queued ? repair.batch / 2 : repair.batch * 2, repair_batch_min, repair_batch_max));
+}
+
+}  // namespace
+
+Instant repair_log(LogState& state, Instant now, SenderLog& log) {
+  LogRepair& repair = log.repair;
+  const Instant tail_due = log.parent.pushed_at + repair_tail_delay;
+  const std::uint64_t end = now >= tail_due ? log.head.packet : log.received_end;
+  if (log.complete >= end) {
+    reset_attempts(repair);
+    repair.due = Instant::min();
+    repair.stuck_since = Instant::max();
+    return log.complete < log.head.packet ? tail_due : Instant::max();
+  }
+  repair.stuck_since = std::min(repair.stuck_since, now);
+  if (now < repair.due) return repair.due;
+  // Packets before the hole are delivered first, because giving up discards them.
+  const auto resume = log.delivered == log.complete ? give_up_until(state, now, log) : std::nullopt;
+  if (resume && *resume > log.complete) {
+    state.discard_before(log, *resume);
+    reset_attempts(repair);
+    repair.pending = false;
+    return now;
+  }
+  request_packets(state, now, log, end);
+  return repair.due;
+}
+
+void note_repair_progress(LogState& state, Instant now, SenderLog& log) {
+  LogRepair& repair = log.repair;
+  if (!repair.pending) return;
+  repair.progressed = true;
+  repair.due = std::max(repair.due, now + repair_timeout(state, repair));  // more may follow
+}
+
+void apply_log_request(LogState& state, Instant now, const Endpoint& from,
+                       const LogRequest& request) {
+  LogStatus status{.log = request.log,
+                   .request = request.request,
+                   .cookie = cookie_for(state.shard, from.address)};
+  if (const SenderLog* const log = state.logs.find(request.log)) {
+    status.oldest = log->oldest;
+    status.head = log->head;
+    if (request.since_ms != LogRequest::any_age) {
+      status.start = first_since(state, *log, now - milliseconds(request.since_ms));
+    }
+    if (request.cookie == status.cookie) {
+      serve_packets(state, now, from, *log, request, status.start.packet);
+    }
+  }
+  state.send(from, status);
+}
+
+void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogStatus& status) {
+  LogRepair& repair = log.repair;
+  if (!repair.pending || status.request != repair.request) return;
+  repair.pending = false;
+  state.mark_ready(log);
+  LogPeer& peer = state.peer(repair.asked);
+  pace_repair(repair, peer, now);
+  const bool had_cookie = std::exchange(peer.cookie, status.cookie) == status.cookie;
+  state.extend(log, status.head, now);
+  const std::uint64_t hole = log.complete;
+  state.skip_old(log, status.start, state.since());
+
+  if (status.cookie != repair.cookie) {
+    repair.cookie_retry = true;
+    if (!had_cookie || repair.attempts <= 1) repair.due = now;
+  } else if (log.complete > hole || (repair.progressed && status.oldest <= log.complete)) {
+    reset_attempts(repair);
+    repair.source = repair.asked;
+    repair.due = now;
+    repair.stuck_since = now;
+  } else if (status.oldest > log.complete) {
+    repair.gone_until = std::min(repair.gone_until, status.oldest);
+    repair.sender_lacks |= repair.asked_sender;
+    if (++repair.gone_responses <= repair_round_attempts) repair.due = now;
+  } else if (status.head.packet <= log.complete) {
+    repair.sender_lacks |= repair.asked_sender;  // the sender has restarted
+  }
+}
+
+}  // namespace starling

@@ -1,0 +1,74 @@
+#include "core/events/reports.h"
+
+namespace starling {
+
+namespace {
+
+bool is_in_sample(const LogState& state, const SenderLog& log) {
+  const std::uint64_t hash = HashKey(log.id.sender).of(NameHash{state.own_id.sender});
+  return hash % std::max(state.shard.log_peers(), 1u) < flow_sample;
+}
+
+// The first member that starts to report lowers `slowest`, which keeps the others from starting.
+bool reports_as_slow(LogState& state, Instant now, SenderLog& log, bool new_interval) {
+  LogReporting& reporting = log.reporting;
+  if (log.delivered + reporting.window >= reporting.slowest) {
+    reporting.intervals_behind = 0;
+  } else if (new_interval) {
+    if (state.draw_sample(reporting.intervals_behind))
+      reporting.volunteer_until = now + log_busy_time;
+    count_up(reporting.intervals_behind);
+  }
+  if (now >= reporting.volunteer_until) return false;
+  if (log.delivered + reporting.window / 2 < log.head.packet) {
+    reporting.volunteer_until = now + log_busy_time;
+  }
+  return true;
+}
+
+}  // namespace
+
+void note_flow_window(SenderLog& log, Instant now, const LogData& data) {
+  if (data.window == 0) return;
+  log.reporting.window = data.window;
+  log.reporting.slowest = data.slowest;
+  log.reporting.busy_until = now + log_busy_time;
+}
+
+void set_busy(LogState& state, SenderLog& log, bool busy) {
+  if (std::exchange(log.reporting.counted_busy, busy) == busy) return;
+  // Pairs with the load in append.cc.
+  state.shared().busy_logs.fetch_add(busy ? 1 : -1, std::memory_order_relaxed);
+}
+
+Instant report_log(LogState& state, Instant now, SenderLog& log) {
+  LogReporting& reporting = log.reporting;
+  const bool own = &log == state.own.log;
+  // A sender that this member holds back sends no packets, so the reports must continue without.
+  if (!own && reporting.counted_busy && log.delivered + reporting.window / 4 < log.complete &&
+      state.sender_endpoint(log)) {
+    reporting.busy_until = now + log_busy_time;
+  }
+  set_busy(state, log, now < reporting.busy_until);
+  if (!reporting.counted_busy) return Instant::max();
+  if (own) return reporting.busy_until;
+  if (now < reporting.quiet_until) return std::min(reporting.busy_until, reporting.quiet_until);
+
+  const bool new_interval = now >= reporting.next_report;
+  if (!new_interval && log.delivered <= reporting.reported + reporting.window / 8) {
+    return reporting.next_report;
+  }
+  reporting.reported = log.delivered;
+  reporting.next_report = now + flow_report_interval;
+  const bool sampled = is_in_sample(state, log);
+  if (!sampled && !reports_as_slow(state, now, log, new_interval)) return reporting.next_report;
+  if (const std::optional<Endpoint> sender = state.sender_endpoint(log)) {
+    state.send(*sender, LogReport{.log = log.id,
+                                  .member = state.own_id.sender,
+                                  .delivered = log.delivered,
+                                  .sampled = sampled});
+  }
+  return reporting.next_report;
+}
+
+}  // namespace starling

@@ -1,0 +1,195 @@
+#include "core/events/sender_logs.h"
+
+#include "core/events/append.h"
+#include "core/events/deliver.h"
+#include "core/events/heads.h"
+#include "core/events/messages.h"
+#include "core/events/receive.h"
+#include "core/events/relay.h"
+#include "core/events/repair.h"
+#include "core/events/reports.h"
+#include "core/events/serf_copies.h"
+#include "core/events/tree_rows.h"
+#include "core/node/route.h"
+
+namespace starling {
+
+namespace {
+
+// Logs served per poll; the rest stay at the front of the queue.
+constexpr std::uint32_t served_logs_max = 64;
+// Serving a log sends up to three datagrams besides its packets, and at least one of those.
+constexpr std::size_t served_log_packets_min = 4;
+
+struct LogMessageVisitor {
+  LogState& state;
+  Instant now;
+  const Endpoint& from;
+
+  void operator()(const LogData& data) { apply_log_data(state, now, from, data); }
+  void operator()(const LogAck& ack) {
+    if (SenderLog* const log = state.logs.find(ack.log)) apply_log_ack(state, now, *log, ack);
+  }
+  void operator()(const LogRequest& request) { apply_log_request(state, now, from, request); }
+  void operator()(const LogStatus& status) {
+    SenderLog* const log = state.logs.find(status.log);
+    if (log != nullptr) apply_log_status(state, now, *log, status);
+  }
+  void operator()(const LogReport& report) {
+    if (report.log != state.own_id) return;
+    ++state.shard.counters.log_reports_in;
+    state.own.flow.on_report(now, report);
+  }
+  void operator()(const LogSummary& summary) { apply_log_summary(state, now, from, summary); }
+  void operator()(const LogHeads& heads) { apply_log_heads(state, now, from, heads); }
+};
+
+}  // namespace
+
+std::uint32_t SenderLogs::timer_count(const CapacityOptions& capacity) {
+  return static_cast<std::uint32_t>(LogTimer::count) + capacity.logs_max;
+}
+
+std::size_t SenderLogs::footprint(const EngineOptions& options) {
+  return LogState::footprint(options);
+}
+
+SenderLogs::SenderLogs(Arena& arena, ShardState& shard, RingWriter log_ring,
+                       std::uint32_t first_timer, Instant start)
+    : state_(arena, shard, std::move(log_ring), first_timer, start) {
+  if (!enabled()) return;
+  shard.row_listener = this;
+  on_join(start);
+  set_own_tree_position(state_, as_bytes(shard.options.meta));
+  maintain_tree(state_);
+}
+
+bool SenderLogs::append(Instant now, std::uint64_t request_id, const commands::UserEvent& command) {
+  if (!std::exchange(in_batch_, true)) begin_append(state_, now);
+  return append_event(state_, now, request_id, command);
+}
+
+bool SenderLogs::end_batch(Instant now) {
+  if (!std::exchange(in_batch_, false)) return false;
+  end_append(state_, now);
+  return state_.own.wait != OwnLog::Wait::none;
+}
+
+void SenderLogs::on_join(Instant now) {
+  // A member that knows of other members, even failed ones, is rejoining and must miss nothing.
+  if (state_.shard.serf_total() > std::max(state_.shard.hosted.size(), 1u)) return;
+  // Pairs with the load in LogState::since().
+  state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);
+}
+
+void SenderLogs::on_message(Instant now, Bytes message, const Endpoint& from) {
+  ShardState& shard = state_.shard;
+  if (shard.alone()) return apply(now, message, from);
+  const std::optional<std::uint64_t> subject = log_message_subject(message);
+  for (std::uint32_t index = 0; index < shard.shards; ++index) {
+    const ShardId to{static_cast<std::uint8_t>(index)};
+    if (subject && to != state_.owner(*subject)) continue;
+    if (to == shard.id) {
+      apply(now, message, from);
+    } else {
+      post_log_message(state_, to, log_shard_messages::Received{from, message});
+    }
+  }
+}
+
+void SenderLogs::apply(Instant now, Bytes message, const Endpoint& from) {
+  ShardState& shard = state_.shard;
+  const Decoded<LogMessage> decoded = decode_log_message(message.subspan(1));
+  if (decoded && enabled()) return std::visit(LogMessageVisitor{state_, now, from}, *decoded);
+  ++shard.counters.messages_dropped;
+  if (decoded) return;
+  shard.report.trace(now, TraceKind::message_dropped, {.endpoint = from, .error = decoded.error()},
+                     shard.counters);
+}
+
+void SenderLogs::on_serf_copy(Instant now, const UserEvent& event, Bytes message) {
+  gossip_serf_copy(state_.shard, message);
+  const std::optional<LogHead> head = read_log_head(find_event_part(event.parts, EventPart::log));
+  if (!head) return;
+  const ShardId owner = state_.owner(head->log.sender);
+  if (owner == state_.shard.id) {
+    apply_log_head(state_, now, *head);
+  } else {
+    post_log_message(state_, owner, log_shard_messages::Head{*head});
+  }
+}
+
+void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
+  namespace messages = log_shard_messages;
+  const messages::Any message = read_log_shard_message(record);
+  if (const auto* const received = std::get_if<messages::Received>(&message)) {
+    apply(now, received->message, received->from);
+  } else if (const auto* const candidates = std::get_if<messages::Candidates>(&message)) {
+    state_.tree.set(static_cast<std::uint32_t>(from), candidates->id, candidates->branch);
+  } else if (const auto* const copy = std::get_if<messages::SerfCopy>(&message)) {
+    store_serf_copy(state_, now, *copy);
+  } else if (const auto* const head = std::get_if<messages::Head>(&message)) {
+    apply_log_head(state_, now, head->head);
+  } else if (const auto* const wanted = std::get_if<messages::HeadsWanted>(&message)) {
+    send_log_heads(state_, now, wanted->to, wanted->buckets);
+  }
+}
+
+void SenderLogs::on_timer(Instant now, TimerId id) {
+  if (id == state_.timer(LogTimer::comparison)) return compare_heads(state_, now);
+  const std::uint32_t first_log = static_cast<std::uint32_t>(state_.timer(LogTimer::count));
+  state_.mark_ready(state_.logs.at(static_cast<std::uint32_t>(id) - first_log));
+}
+
+Instant SenderLogs::serve(Instant now, SenderLog& log) {
+  extract_serf_copies(state_, now, log);
+  Instant due = deliver_log(state_, now, log);
+  notify_parent(state_, log);
+  due = std::min(due, repair_log(state_, now, log));
+  due = std::min(due, report_log(state_, now, log));
+  update_checksum(state_, now, log);
+  return std::min(due, relay_log(state_, now, log));
+}
+
+SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
+  if (!enabled()) return {};
+  ShardState& shard = state_.shard;
+  PollEnd end{.next_due = raise_epoch(state_, now)};
+  if (maintain_tree(state_)) end.next_due = now + std::chrono::milliseconds(1);
+  // A peer that has joined or returned may lack events, or have some that this node lacks.
+  if (const std::uint32_t peers = shard.log_peers(); peers > std::exchange(known_peers_, peers)) {
+    compare_heads_soon(state_, now);
+  }
+  for (std::uint32_t left = std::min(state_.ready_count, served_logs_max);
+       left > 0 && shard.out.packets_left() >= served_log_packets_min; --left) {
+    SenderLog& log = state_.logs.at(state_.ready[state_.ready_first]);
+    state_.ready_first = (state_.ready_first + 1) % static_cast<std::uint32_t>(state_.ready.size());
+    --state_.ready_count;
+    state_.is_ready[log.key.index] = false;
+    const Instant due = serve(now, log);
+    if (due <= now) {
+      state_.mark_ready(log);
+    } else if (due == Instant::max()) {
+      shard.wheel.cancel(state_.timer(log));
+    } else {
+      shard.wheel.arm(state_.timer(log), due);
+    }
+  }
+  if (state_.ready_count > 0) end.next_due = now;
+  end.delivered = std::exchange(state_.ring_written, false);
+  return end;
+}
+
+void SenderLogs::on_row_changed(Slot slot) {
+  const Hosted* const member = state_.shard.hosted.of(slot);
+  if (member != nullptr && to_number(member->hash) == state_.own_id.sender) {
+    set_own_tree_position(state_, state_.shard.members.meta(slot));
+  }
+  update_tree_row(state_, slot);
+}
+
+void SenderLogs::on_abilities_unknown(Slot slot) {
+  send_log_hello(state_, slot);
+}
+
+}  // namespace starling

@@ -1,0 +1,112 @@
+#include "core/events/serf_copies.h"
+
+#include "core/members/user_events.h"
+#include "core/node/broadcast.h"
+#include "core/node/route.h"
+#include "core/serf/event_limits.h"
+
+namespace starling {
+
+namespace {
+
+constexpr std::size_t copy_record_bytes_max = user_event_bytes_sane + LogEventPrefix().size();
+
+// Joins an event that starts with `start` and continues in the packets from `next` on. Returns
+// nullopt while one of them is missing, and an empty record if the event is too large for a copy.
+std::optional<Bytes> join_record(const LogState& state, const SenderLog& log, Bytes start,
+                                 std::uint64_t next, MutableBytes buffer) {
+  Writer record(buffer);
+  record.put(start);
+  for (; record.ok(); ++next) {
+    const Decoded<std::size_t> length = log_event_length(record.written());
+    if (length && *length > buffer.size()) break;
+    if (length && *length <= record.size()) return record.written();
+    if (next >= log.complete) return std::nullopt;
+    const StoredPacket& stored = *state.packet(log, next);
+    if (stored.first_start == 0) break;  // malformed
+    record.put(stored.bytes().first(stored.first_start));
+  }
+  return Bytes{};
+}
+
+// Returns false if the packet's last event is incomplete. No copy has been passed on then.
+bool extract_from_packet(LogState& state, Instant now, const SenderLog& log,
+                         const StoredPacket& stored) {
+  const Bytes events = stored.bytes().subspan(stored.first_start);
+  const auto whole_length = [](Bytes stream) {
+    const std::size_t length = log_event_length(stream).value_or(0);
+    return length <= stream.size() ? length : 0;
+  };
+  Bytes unfinished = events;
+  while (const std::size_t length = whole_length(unfinished))
+    unfinished = unfinished.subspan(length);
+  std::array<std::byte, copy_record_bytes_max> buffer;
+  const std::optional<Bytes> last =
+      unfinished.empty() ? Bytes{}
+                         : join_record(state, log, unfinished, stored.end().packet, buffer);
+  if (!last) return false;
+
+  const auto pass_on = [&](Bytes record) {
+    const Decoded<LogEvent> event = decode_log_event(record);
+    if (!event || !event->serf_copy || record.size() > buffer.size()) return;
+    const log_shard_messages::SerfCopy copy{
+        .head = {log.id, log.epoch, stored.end()}, .hops = stored.hops, .record = record};
+    if (state.shard.id == shard_zero) return store_serf_copy(state, now, copy);
+    post_log_message(state, shard_zero, copy);
+  };
+  for (Bytes rest = events; rest.size() > unfinished.size();) {
+    const std::size_t length = whole_length(rest);
+    pass_on(rest.first(length));
+    rest = rest.subspan(length);
+  }
+  pass_on(*last);
+  return true;
+}
+
+}  // namespace
+
+void extract_serf_copies(LogState& state, Instant now, SenderLog& log) {
+  log.copied = std::max(log.copied, log.oldest);
+  for (; log.copied < std::min(log.copies_end, log.complete); ++log.copied) {
+    const StoredPacket& stored = *state.packet(log, log.copied);
+    if (stored.serf_copies && !extract_from_packet(state, now, log, stored)) return;
+  }
+  log.copied = log.complete;
+}
+
+void store_serf_copy(LogState& state, Instant now, const log_shard_messages::SerfCopy& copy) {
+  ShardState& shard = state.shard;
+  const Decoded<LogEvent> decoded = decode_log_event(copy.record);
+  if (!decoded || decoded->time < shard.events.oldest_accepted()) return;
+  std::array<std::byte, log_head_bytes> head_buffer;
+  Writer head(head_buffer);
+  put_log_head(copy.head, head);
+  std::array<std::byte, log_head_bytes + 2> parts_buffer;
+  Writer parts(parts_buffer);
+  put_event_part(EventPart::log, head.written(), parts);
+  const UserEvent event{.time = decoded->time,
+                        .name = decoded->name,
+                        .payload = decoded->payload,
+                        .coalesce = decoded->coalesce,
+                        .parts = parts.written()};
+  const EventSource source = copy.head.log == state.own_id ? EventSource::local
+                             : copy.hops == 0              ? EventSource::repaired
+                                                           : EventSource::tree;
+  if (!store_log_event(shard, now, event, source, copy.hops)) return;
+  if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
+  Writer out(shard.packet_scratch);
+  encode(event, out);
+  CHECK(out.ok());  // the record's size is bounded
+  gossip_serf_copy(shard, out.written());
+}
+
+void gossip_serf_copy(ShardState& shard, Bytes message) {
+  // A node without peers also queues the event, until one joins.
+  if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
+  const std::uint32_t starling_peers =
+      shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
+  broadcast_event(shard, message,
+                  starling_peers > shard.log_peers() ? Recipients::all : Recipients::serf_peers);
+}
+
+}  // namespace starling

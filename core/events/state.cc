@@ -1,0 +1,209 @@
+#include "core/events/state.h"
+
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/swim/rules.h"
+
+namespace starling {
+
+namespace {
+
+constexpr std::size_t log_peers_max = 256;
+
+// Enough for 100 simultaneous logs at the top of the tree of a million members.
+std::size_t links_max(const CapacityOptions& capacity) {
+  return std::min<std::size_t>(8'192, std::size_t{capacity.logs_max} * 16);
+}
+
+// Each store holds at least a few of the largest packets.
+std::size_t store_bytes(const EngineOptions& options, std::size_t eighths) {
+  return std::max(options.capacity.log_store_bytes / options.shards / 8 * eighths,
+                  16 * options.tx_buffer_bytes());
+}
+
+// Derives from the entropy if there is any. The start time separates runs that share a seed.
+std::uint64_t run_secret(const ShardState& shard, Instant start) {
+  const auto time = static_cast<std::uint64_t>(start.time_since_epoch().count());
+  return hash_bytes(shard.cookie_key, time);
+}
+
+bool is_encrypting(const ShardState& shard) {
+  return shard.cipher.enabled() && shard.policy.verify_outgoing;
+}
+
+}  // namespace
+
+LogState::LogState(Arena& arena, ShardState& its_shard, RingWriter log_ring,
+                   std::uint32_t first_timer_id, Instant start)
+    : shard(its_shard),
+      first_timer(first_timer_id),
+      own_id{.sender = to_number(hash_name(shard.options.name)),
+             .run = static_cast<std::uint32_t>(run_secret(shard, start))},
+      packet_bytes_max(packet_payload_bytes(shard) - log_data_header_bytes -
+                       (is_encrypting(shard) ? 0 : crc_header_bytes)),
+      rng(run_secret(shard, start) + static_cast<std::uint64_t>(shard.id)),
+      ring(std::move(log_ring)),
+      logs(arena, shard.options.capacity.logs_max, HashKey(rng.next())),
+      quiet_store(arena, store_bytes(shard.options, 1)),
+      busy_store(arena, store_bytes(shard.options, 7)),
+      ready(arena.make<std::uint32_t>(shard.options.capacity.logs_max)),
+      is_ready(arena.make<bool>(shard.options.capacity.logs_max)),
+      links(arena.make_zeroed<TreeLink>(links_max(shard.options.capacity))),
+      peers(arena.make_zeroed<LogPeer>(log_peers_max)),
+      tree(arena, shard.shards),
+      rows{.branch_of = arena.make<std::uint8_t>(shard.options.capacity.members_max)},
+      own{.buffer = arena.bytes(shard.options.swim.udp_buffer_bytes).first(packet_bytes_max)} {}
+
+std::size_t LogState::footprint(const EngineOptions& options) {
+  const CapacityOptions& capacity = options.capacity;
+  Footprint need;
+  need.add(LogTable::footprint(capacity.logs_max));
+  need.add(PacketStore::footprint(store_bytes(options, 1)));
+  need.add(PacketStore::footprint(store_bytes(options, 7)));
+  need.make<std::uint32_t>(capacity.logs_max);
+  need.make<bool>(capacity.logs_max);
+  need.make_zeroed<TreeLink>(links_max(capacity));
+  need.make_zeroed<LogPeer>(log_peers_max);
+  need.add(TreeTable::footprint(options.shards));
+  need.make<std::uint8_t>(capacity.members_max);
+  need.bytes(options.swim.udp_buffer_bytes);
+  return need.total();
+}
+
+ShardId LogState::owner(std::uint64_t sender) const {
+  return sender == own_id.sender ? shard_zero : shard.buckets.owner(NameHash{sender});
+}
+
+Instant LogState::since() const {
+  // Pairs with the store in SenderLogs::on_join().
+  const Instant joined{Duration(shared().joined_at.load(std::memory_order_relaxed))};
+  return std::max(joined, evicted_until);
+}
+
+const StoredPacket* LogState::packet(const SenderLog& log, std::uint64_t number) const {
+  if (number < log.oldest || number >= log.received_end) return nullptr;
+  const bool busy = log.reporting.counted_busy;
+  const StoredPacket* const found = (busy ? busy_store : quiet_store).find(log.key, number);
+  return found != nullptr ? found : (busy ? quiet_store : busy_store).find(log.key, number);
+}
+
+void LogState::store(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy) {
+  (busy ? busy_store : quiet_store).put(header, bytes, [&](const StoredPacket& evicted) {
+    SenderLog* const loser = logs.find(evicted.log);
+    if (loser == nullptr || evicted.position.packet < loser->oldest) return;
+    loser->mark = evicted.end();
+    loser->mark_at = evicted.appended_at;
+    std::uint64_t keep_from = loser->mark.packet;
+    if (loser->delivered < keep_from) {
+      // The application is too slow. One larger gap is more useful to it than many small ones.
+      if (loser->complete > keep_from) keep_from += (loser->complete - keep_from) / 8;
+      mark_ready(*loser);
+    }
+    discard_before(*loser, keep_from);
+  });
+  log.received_end = std::max(log.received_end, header.position.packet + 1);
+  if (header.serf_copies) log.copies_end = std::max(log.copies_end, header.position.packet + 1);
+  if (header.position.packet == log.complete) ++log.complete;
+  while (packet(log, log.complete) != nullptr) ++log.complete;
+  extend(log, header.end(), header.appended_at);
+  mark_ready(log);
+}
+
+void LogState::discard_before(SenderLog& log, std::uint64_t number) {
+  if (number <= log.oldest) return;
+  log.oldest = number;
+  log.skipped |= log.delivered < number;
+  log.delivered = std::max(log.delivered, number);
+  if (number <= log.complete) return;
+  log.complete = number;
+  log.received_end = std::max(log.received_end, number);
+  while (packet(log, log.complete) != nullptr) ++log.complete;
+}
+
+void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant appended_at) {
+  if (log.started || position.packet <= log.mark.packet) return;
+  extend(log, position, appended_at);
+  discard_before(log, position.packet);
+  log.mark = position;
+  log.mark_at = appended_at;
+  log.events_accounted = position.event;
+  log.skipped = log.delivered > position.packet;
+  mark_ready(log);
+}
+
+bool LogState::extend(SenderLog& log, const LogPosition& head, Instant appended_at) {
+  if (head.packet <= log.head.packet) return false;
+  log.head = head;
+  log.head_at = appended_at;
+  logs.touch(log);
+  mark_ready(log);
+  return true;
+}
+
+void LogState::mark_ready(const SenderLog& log) {
+  if (std::exchange(is_ready[log.key.index], true)) return;
+  if (ready_count == 0) ready_first = 0;  // keeps the queue within few pages
+  ready[(ready_first + ready_count++) % ready.size()] = log.key.index;
+}
+
+LogPeer& LogState::peer(const Endpoint& at) {
+  LogPeer& entry = peers[hash_bytes(at.address.bytes(), at.port) % peers.size()];
+  if (entry.at != at) entry = {.at = at};
+  return entry;
+}
+
+const LogPeer* LogState::find_peer(const Endpoint& at) const {
+  const LogPeer& entry = peers[hash_bytes(at.address.bytes(), at.port) % peers.size()];
+  return entry.at == at ? &entry : nullptr;
+}
+
+std::optional<Endpoint> LogState::sender_endpoint(const SenderLog& log) const {
+  const std::optional<Slot> slot = shard.members.find(NameHash{log.id.sender});
+  if (!slot || shard.is_self(*slot) || !is_exposed(shard.members.state(*slot))) return std::nullopt;
+  return shard.members.endpoint(*slot);
+}
+
+std::optional<Endpoint> LogState::random_peer() {
+  const std::span<const BranchId> branches = tree.occupied();
+  if (branches.empty()) return std::nullopt;
+  std::optional<Endpoint> chosen;
+  std::uint32_t seen = 0;
+  tree.for_each_candidate(branches[rng.below(branches.size())], [&](const TreeMember& member) {
+    if (rng.below(++seen) == 0) chosen = member.at;
+  });
+  return chosen;
+}
+
+bool LogState::draw_sample(std::uint32_t doublings) {
+  return rng.below(std::uint64_t{shard.log_peers()} + 1) < std::uint64_t{flow_sample}
+                                                               << std::min(doublings, 32u);
+}
+
+LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Instant now) const {
+  const bool busy = now < log.reporting.busy_until;
+  return {.log = log.id,
+          .epoch = log.epoch,
+          .position = stored.position,
+          .starts = stored.starts,
+          .first_start = stored.first_start,
+          .age_ms = age_ms_of(now, stored.appended_at),
+          .serf_copies = stored.serf_copies,
+          .window = busy ? log.reporting.window : std::uint16_t{0},
+          .slowest = log.reporting.slowest,
+          .bytes = stored.bytes()};
+}
+
+// Encryption authenticates the message. Without it, the CRC detects what UDP's checksum misses.
+void LogState::send(const Endpoint& to, const LogMessage& message) {
+  Writer out(shard.user_scratch);
+  encode_log_message(message, out);
+  CHECK(out.ok());  // received packets are bounded by the size of a tx buffer
+  send_uncompressed(shard, to, out.written(), !is_encrypting(shard));
+}
+
+std::uint32_t age_ms_of(Instant now, Instant then) {
+  const auto age = std::chrono::duration_cast<std::chrono::milliseconds>(now - then).count();
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(age, 0, UINT32_MAX - 1));
+}
+
+}  // namespace starling

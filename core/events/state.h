@@ -1,0 +1,169 @@
+// LogState: the private state of SenderLogs, and the operations that its protocols share.
+#pragma once
+
+#include <bitset>
+
+#include "core/api/log_reader.h"
+#include "core/events/congestion.h"
+#include "core/events/flow_control.h"
+#include "core/events/log_table.h"
+#include "core/events/tree_table.h"
+#include "core/node/shard_state.h"
+
+namespace starling {
+
+// The transfer of one log to one child. Used by relay.
+struct TreeLink {
+  TreeMember child;
+  BranchId branch{};
+  bool direct = false;        // the child only delivers, so no other member can replace it
+  bool responded = false;     // this child has acked
+  std::uint8_t attempts = 0;  // timeouts since the last ack
+  std::uint16_t tag = 0;      // LogData::link; changes with the child
+  std::uint32_t next_link = list_end;
+  std::uint32_t sent = 0, unasked = 0;  // packets in total, and since the last one with wants_ack
+  std::uint32_t last_stamp = 0;
+  std::uint64_t next = 0;   // the next packet to send
+  std::uint64_t acked = 0;  // the window starts here
+  Instant sent_at{}, asked_at = Instant::min();
+  Instant waiting_since = Instant::max();  // for an ack
+  CongestionWindow window;
+};
+
+// What this shard has learned about the peer at one address. An entry may be replaced at any time.
+struct LogPeer {
+  Endpoint at;
+  SyncCookie cookie{};  // issued by the peer
+  RoundTrips round_trips;
+  Instant avoid_until = Instant::min();  // the peer missed an ack, so other relays are preferred
+};
+
+// This shard's rows in the tree. Used by tree_rows.
+struct TreeRows {
+  std::span<std::uint8_t> branch_of;  // by slot: the BranchId plus one, or 0
+  std::array<std::uint32_t, tree_branches> members{};
+  std::bitset<tree_branches> unsent;  // changed, and not yet sent to the other shards
+  TreePosition own{};
+  // A scan of the rows refills the branches that have lost candidates.
+  bool scan_needed = false;
+  bool scan_all = false;  // `own` has changed, so every row may be in another branch
+  std::uint32_t scan_next = 0;
+};
+
+// The writing end of this node's log. Used on shard 0 by append.
+struct OwnLog {
+  enum class Wait : std::uint8_t { none, peers, local, rate };
+
+  SenderLog* log = nullptr;  // nullptr until the first event
+  std::uint64_t epoch_min = 0;
+  Instant next_epoch_change = Instant::min();
+  FlowControl flow;
+  // The open packet. It is empty between polls.
+  MutableBytes buffer;
+  StoredPacket open;
+  // The event at the front of the ring, if only a part of it is in the log.
+  LogEvent event;
+  std::size_t event_written = 0;
+  std::string_view not_for_serf;  // the reason, if it has no Serf copy
+
+  std::uint64_t end = 0;         // the first packet that must not be opened in this poll
+  Wait limited_by = Wait::none;  // the cause of `end`
+  Wait wait = Wait::none;
+  Instant wait_since{};
+  // Rate limits, each as the time until which its budget is spent (the generic cell rate
+  // algorithm).
+  Instant bytes_spent_until = Instant::min(), copies_spent_until = Instant::min();
+  Instant period_end = Instant::min();  // the log is busy if it grows enough in one period
+  std::uint64_t period_first = 0;
+};
+
+// The periodic comparison of log heads. Used by heads.
+struct HeadComparison {
+  Instant frequent_until = Instant::min();
+  std::uint32_t expiry_next = 0;  // index of the next log to check for expiry
+  std::uint32_t unexpired = 0;
+};
+
+// The component's timers: these, then one for each entry of the LogTable.
+enum class LogTimer : std::uint32_t { comparison, count };
+
+struct LogState {
+  LogState(Arena& arena, ShardState& its_shard, RingWriter log_ring, std::uint32_t first_timer_id,
+           Instant start);
+  static std::size_t footprint(const EngineOptions& options);
+
+  TimerId timer(LogTimer id) const { return TimerId{first_timer + static_cast<std::uint32_t>(id)}; }
+  TimerId timer(const SenderLog& log) const {
+    return TimerId{first_timer + static_cast<std::uint32_t>(LogTimer::count) + log.key.index};
+  }
+  SharedLogView& shared() const { return shard.view->logs; }
+  // A log belongs to the owner of its sender's row. This node's logs belong to shard 0.
+  ShardId owner(std::uint64_t sender) const;
+  // Events that were appended before this time are not delivered from a log that has not started.
+  Instant since() const;
+
+  // Returns nullptr if the packet is not stored. The result is valid until the next store().
+  const StoredPacket* packet(const SenderLog& log, std::uint64_t number) const;
+  // Stores a packet that the log lacks, and advances the log's numbers. `busy` selects the store.
+  void store(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy);
+  // Discards the log's packets before `number`, delivered or not.
+  void discard_before(SenderLog& log, std::uint64_t number);
+  // Skips the packets before `position` without a gap, because they precede this node's join.
+  // `appended_at` is an upper bound on their time. Does nothing once the log has started.
+  void skip_old(SenderLog& log, const LogPosition& position, Instant appended_at);
+  // Records that the log extends at least to `head`. Returns true if that was not known.
+  bool extend(SenderLog& log, const LogPosition& head, Instant appended_at);
+  // Schedules the log for the end of this poll.
+  void mark_ready(const SenderLog& log);
+
+  // Returns the entry for `at`, replacing that of another peer if necessary.
+  LogPeer& peer(const Endpoint& at);
+  const LogPeer* find_peer(const Endpoint& at) const;
+  // Returns the address of the log's sender, or nullopt if it is not a live peer.
+  std::optional<Endpoint> sender_endpoint(const SenderLog& log) const;
+  // Returns a random candidate of the tree, or nullopt if there is none.
+  std::optional<Endpoint> random_peer();
+  // Returns true with probability min(1, 2^doublings * flow_sample / members).
+  bool draw_sample(std::uint32_t doublings);
+
+  // Returns the LogData for a stored packet, without the fields that depend on the recipient.
+  LogData data_of(const SenderLog& log, const StoredPacket& stored, Instant now) const;
+  void send(const Endpoint& to, const LogMessage& message);
+
+  ShardState& shard;
+  const std::uint32_t first_timer;
+  const LogId own_id;
+  const std::size_t packet_bytes_max;  // stream bytes in a packet of this node's log
+  Rng rng;  // separate from the shard's, so that events do not change the other protocols' choices
+  RingWriter ring;
+  bool ring_written = false;
+
+  LogTable logs;
+  // Busy logs have their own store, so that a burst does not evict the events of other senders.
+  PacketStore quiet_store, busy_store;
+  Instant evicted_until = Instant::min();  // the last activity of any evicted log
+  std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
+
+  // A FIFO queue of the indexes of logs that have work to do.
+  std::span<std::uint32_t> ready;
+  std::span<bool> is_ready;
+  std::uint32_t ready_first = 0, ready_count = 0;
+
+  std::span<TreeLink> links;
+  std::uint32_t links_used = 0, free_link = list_end;
+  std::uint16_t last_tag = 0;
+  std::span<LogPeer> peers;
+  // Estimates for peers without an entry: in this zone, and in another.
+  std::array<Duration, 2> typical_round_trip{std::chrono::microseconds(500),
+                                             std::chrono::milliseconds(50)};
+
+  TreeTable tree;
+  TreeRows rows;
+  OwnLog own;
+  HeadComparison comparison;
+};
+
+// Returns the age to put into a message. Saturates.
+std::uint32_t age_ms_of(Instant now, Instant then);
+
+}  // namespace starling

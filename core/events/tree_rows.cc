@@ -1,0 +1,140 @@
+#include "core/events/tree_rows.h"
+
+#include "core/events/messages.h"
+#include "core/swim/rules.h"
+#include "core/swim/versions.h"
+#include "wire/tags.h"
+
+namespace starling {
+
+namespace {
+
+// Rows per step of a scan. A step takes at most a few hundred microseconds.
+constexpr std::uint32_t tree_scan_rows = 2'048;
+
+TreePosition position_of(NameHash name, Bytes meta) {
+  std::string_view zone;
+  for_each_tag(meta, [&](const Tag& tag) {
+    if (tag.key == zone_tag) zone = tag.value;
+  });
+  return tree_position(name, zone);
+}
+
+const Branch& own_branch(const LogState& state, BranchId id) {
+  return state.tree.get(static_cast<std::uint32_t>(state.shard.id), id);
+}
+
+bool lacks_candidates(const LogState& state, BranchId id) {
+  return own_branch(state, id).size < std::min(state.rows.members[to_number(id)], tree_direct_max);
+}
+
+void write_branch(LogState& state, BranchId id, Branch branch) {
+  branch.has_more = state.rows.members[to_number(id)] > branch.size;
+  if (branch == own_branch(state, id)) return;
+  state.tree.set(static_cast<std::uint32_t>(state.shard.id), id, branch);
+  if (!state.shard.alone()) state.rows.unsent.set(to_number(id));
+}
+
+void remove_from_branch(LogState& state, BranchId id, NameHash name) {
+  --state.rows.members[to_number(id)];
+  Branch branch = own_branch(state, id);
+  const std::span<TreeMember> members = std::span(branch.members).first(branch.size);
+  const auto found = std::ranges::find(members, name, &TreeMember::name);
+  if (found != members.end()) {
+    *found = members.back();
+    branch.members[--branch.size] = {};
+  }
+  write_branch(state, id, branch);
+  state.rows.scan_needed |= lacks_candidates(state, id);
+}
+
+void offer_to_branch(LogState& state, BranchId id, const TreeMember& member) {
+  Branch branch = own_branch(state, id);
+  const std::span<TreeMember> members = std::span(branch.members).first(branch.size);
+  const auto rank = [&](const TreeMember& each) {
+    return (to_number(each.name) ^ state.own_id.sender) * 0x9e37'79b9'7f4a'7c15;
+  };
+  if (const auto found = std::ranges::find(members, member.name, &TreeMember::name);
+      found != members.end()) {
+    *found = member;
+  } else if (branch.size < branch.members.size()) {
+    branch.members[branch.size++] = member;
+  } else if (const auto last = std::ranges::max_element(members, {}, rank);
+             rank(member) < rank(*last)) {
+    *last = member;
+  }
+  write_branch(state, id, branch);
+}
+
+void scan_tree_rows(LogState& state) {
+  TreeRows& rows = state.rows;
+  if (rows.scan_next == 0) rows.scan_needed = false;
+  const std::uint32_t slots = to_number(state.shard.members.slots_end());
+  const std::uint32_t end = std::min(slots, rows.scan_next + tree_scan_rows);
+  for (std::uint32_t index = rows.scan_next; index < end; ++index) {
+    if (rows.branch_of[index] == 0) continue;
+    const BranchId id{static_cast<std::uint8_t>(rows.branch_of[index] - 1)};
+    if (rows.scan_all || lacks_candidates(state, id)) update_tree_row(state, Slot{index});
+  }
+  rows.scan_next = end == slots ? 0 : end;
+  if (end == slots) rows.scan_all = false;
+}
+
+// A branch stays unsent until every shard has taken it.
+void send_branches(LogState& state) {
+  ShardState& shard = state.shard;
+  for (std::uint32_t number = 0; number < tree_branches && state.rows.unsent.any(); ++number) {
+    if (!state.rows.unsent[number]) continue;
+    if (!shard.queues.has_headroom()) return;
+    const BranchId id{static_cast<std::uint8_t>(number)};
+    bool sent = true;
+    for (std::uint32_t index = 0; index < shard.shards; ++index) {
+      const ShardId to{static_cast<std::uint8_t>(index)};
+      if (to == shard.id) continue;
+      sent &=
+          post_log_message(state, to, log_shard_messages::Candidates{id, own_branch(state, id)});
+    }
+    state.rows.unsent[number] = !sent;
+  }
+}
+
+}  // namespace
+
+void set_own_tree_position(LogState& state, Bytes meta) {
+  const TreePosition position = position_of(NameHash{state.own_id.sender}, meta);
+  // Pairs with the load in maintain_tree().
+  state.shared().position.store(static_cast<std::uint64_t>(position), std::memory_order_relaxed);
+}
+
+void update_tree_row(LogState& state, Slot slot) {
+  const MemberTable& members = state.shard.members;
+  const bool relays = (members.versions(slot).abilities & ability_log_relay) != 0 &&
+                      is_exposed(members.state(slot)) && !state.shard.is_self(slot);
+  std::uint8_t& stored = state.rows.branch_of[index_of(slot)];
+  if (!relays && stored == 0) return;
+  const NameHash name = members.hash(slot);
+  const BranchId id = branch_between(state.rows.own, position_of(name, members.meta(slot)));
+  const auto wanted = static_cast<std::uint8_t>(relays ? to_number(id) + 1 : 0);
+  if (stored != wanted) {
+    if (stored != 0)
+      remove_from_branch(state, BranchId{static_cast<std::uint8_t>(stored - 1)}, name);
+    if (relays) ++state.rows.members[to_number(id)];
+    stored = wanted;
+  }
+  if (relays) offer_to_branch(state, id, {name, members.endpoint(slot)});
+}
+
+bool maintain_tree(LogState& state) {
+  TreeRows& rows = state.rows;
+  // Pairs with the store in set_own_tree_position().
+  const TreePosition own{state.shared().position.load(std::memory_order_relaxed)};
+  if (std::exchange(rows.own, own) != own) {
+    rows.scan_needed = rows.scan_all = true;
+    rows.scan_next = 0;
+  }
+  if (rows.scan_needed || rows.scan_next > 0) scan_tree_rows(state);
+  if (!state.shard.alone()) send_branches(state);
+  return rows.scan_needed || rows.scan_next > 0 || rows.unsent.any();
+}
+
+}  // namespace starling

@@ -1,0 +1,168 @@
+#include "core/shard/user_event_queue.h"
+
+#include <charconv>
+
+#include "core/exchange/event_fetch.h"
+#include "core/members/user_events.h"
+#include "core/node/send.h"
+#include "core/rounds/event_gossip.h"
+#include "core/serf/event_limits.h"
+
+namespace starling {
+
+namespace {
+
+// Commands per batch. An event for the log takes some tens of nanoseconds; gossip takes far longer.
+constexpr std::size_t user_events_per_batch = 2'048, gossiped_event_weight = 32;
+// Most limits are lifted by a report, which wakes the shard. The others are rechecked this often.
+constexpr Duration user_event_recheck_interval = std::chrono::milliseconds(2);
+
+void report_too_large(ShardState& shard, Instant now, std::uint64_t request_id,
+                      const LimitText& text) {
+  std::array<char, 160> message_buffer;
+  std::size_t at = 0;
+  const auto append = [&](std::string_view part) {
+    at += part.copy(message_buffer.data() + at, message_buffer.size() - at);
+  };
+  append(text.before);
+  const auto number = std::to_chars(message_buffer.data() + at,
+                                    message_buffer.data() + message_buffer.size(), text.limit);
+  at = static_cast<std::size_t>(number.ptr - message_buffer.data());
+  append(text.after);
+  shard.report.done(now, request_id, CommandResult::too_large, text.limit,
+                    std::string_view(message_buffer.data(), at));
+}
+
+std::optional<LimitText> exceeded_serf_limit(const ShardState& shard,
+                                             const commands::UserEvent& command) {
+  const std::size_t limit = shard.options.serf.user_event_bytes_max;
+  const auto error = check_size({.name_bytes = command.name.size(),
+                                 .payload_bytes = command.content().size(),
+                                 .time = shard.events.time()},
+                                limit);
+  if (!error) return std::nullopt;
+  return to_text(*error, limit);
+}
+
+std::optional<LimitText> exceeded_log_limit(const ShardState& shard,
+                                            const commands::UserEvent& command) {
+  if (!command.starling_only && !command.benchmark && shard.peers_without_logs() > 0) {
+    if (const auto exceeded = exceeded_serf_limit(shard, command)) return exceeded;
+  }
+  if (command.name.size() > event_name_bytes_max) {
+    return LimitText{"user event name exceeds limit of ", event_name_bytes_max, " bytes"};
+  }
+  const std::size_t limit = shard.options.events.event_bytes_max;
+  if (command.name.size() + command.content().size() <= limit) return std::nullopt;
+  return LimitText{"user event exceeds limit of ", limit, " bytes"};
+}
+
+// Returns the Lamport time for a new event. Peers remember a fixed number of Lamport times,
+// regardless of how many events each time has. Ordered events sent in quick succession therefore
+// share a time. An identical event gets a new time, or it would be dropped as a duplicate.
+LamportTime time_for(ShardState& shard, Instant now, const commands::UserEvent& command) {
+  const LamportTime next = shard.events.time();
+  if (command.stamp.empty()) return next;
+  OrderedEvents& ordered = shard.ordered;
+  const bool newest = to_number(ordered.shared) + 1 == to_number(next);
+  const bool equal = shard.events.has_content(ordered.shared, {command.name, command.content()});
+  if (newest && now < ordered.shared_until && !equal) return ordered.shared;
+  ordered.shared = next;
+  ordered.shared_until = now + shard.options.swim.gossip_interval / 2;
+  return next;
+}
+
+void gossip_user_event(ShardState& shard, Instant now, std::uint64_t request_id,
+                       const commands::UserEvent& command) {
+  const LamportTime time = time_for(shard, now, command);
+  const Bytes payload = command.content();
+  GossipPartBuffer gossip;
+  std::array<std::byte, event_parts_bytes_max> buffer;
+  Writer parts(buffer);
+  parts.put(gossip_part(command.gossip, gossip));
+  if (!command.stamp.empty()) put_event_part(EventPart::stamp, command.stamp, parts);
+  // A stamped event must fit in a datagram: a push/pull through a Serf peer would lose the stamp.
+  const std::size_t bytes = command.name.size() + payload.size() + parts.size();
+  if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(shard, bytes))) {
+    return shard.report.done(now, request_id, CommandResult::too_large, packet_payload_bytes(shard),
+                             "an ordered event must fit into a packet");
+  }
+  const UserEvent event{.time = time,
+                        .name = command.name,
+                        .payload = payload,
+                        .coalesce = command.coalesce,
+                        .parts = parts.written()};
+  Writer out(shard.packet_scratch);
+  encode(event, out);
+  CHECK(out.ok());  // check_size has bounded it
+  apply_user_event(shard, now, event, EventSource::local);
+  spread_event(shard, now, event, out.written(), true);
+  shard.report.done(now, request_id, CommandResult::ok);
+}
+
+}  // namespace
+
+UserEventQueue::Taken UserEventQueue::take(Instant now, const Budget& budget) {
+  if (ring_.empty()) return {};
+  Taken taken;
+  const std::uint64_t gossiped_before = shard_.counters.user_events;
+  const auto work = [&] {
+    return taken.count + (shard_.counters.user_events - gossiped_before) * gossiped_event_weight;
+  };
+  // The response to one command may fill the event ring, and no command may be accepted after that.
+  for (Bytes record; !shard_.report.behind() && !(record = ring_.front()).empty();) {
+    const Command command = decode_command(record);
+    if (!submit(now, command.request_id, *std::get_if<commands::UserEvent>(&command.what))) break;
+    ring_.drain(1, [](Bytes) {});
+    ++taken.count;
+    if (work() >= user_events_per_batch || budget.spent()) break;
+  }
+  const bool waits =
+      logs_.end_batch(now) || shard_.report.behind() || gossip_waits_since_ != Instant::max();
+  if (!ring_.empty()) taken.next_due = waits ? now + user_event_recheck_interval : now;
+  return taken;
+}
+
+// Returns false if the command must wait.
+bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
+                            const commands::UserEvent& command) {
+  const bool plain = command.stamp.empty() && clamped(command.gossip) == StopRule{};
+  const bool to_log = logs_.enabled() && (plain || command.benchmark);
+  if (!appending_) {
+    const std::optional<LimitText> exceeded =
+        to_log ? exceeded_log_limit(shard_, command) : exceeded_serf_limit(shard_, command);
+    if (exceeded) {
+      ++shard_.counters.commands;
+      gossip_waits_since_ = Instant::max();
+      report_too_large(shard_, now, request_id, *exceeded);
+      return true;
+    }
+  }
+  if (to_log) {
+    appending_ = !logs_.append(now, request_id, command);
+    return !appending_;
+  }
+  // Ordered events have their own flow control, and a node without logs behaves as Serf does.
+  if (logs_.enabled() && command.stamp.empty() && !may_gossip(now)) return false;
+  ++shard_.counters.commands;
+  if (command.benchmark) {
+    shard_.report.done(now, request_id, CommandResult::refused, 0, "a benchmark requires digests");
+  } else {
+    gossip_user_event(shard_, now, request_id, command);
+  }
+  return true;
+}
+
+bool UserEventQueue::may_gossip(Instant now) {
+  if (const Instant since = std::exchange(gossip_waits_since_, now); since != Instant::max()) {
+    shard_.counters.event_wait_rate_nanoseconds +=
+        static_cast<std::uint64_t>((now - since).count());
+  }
+  if (gossip_spent_until_ > now + (gossip_burst - 1) * gossip_interval) return false;
+  if (shard_.event_queue.size() >= gossip_burst && shard_.has_live_peers()) return false;
+  gossip_spent_until_ = std::max(gossip_spent_until_, now) + gossip_interval;
+  gossip_waits_since_ = Instant::max();
+  return true;
+}
+
+}  // namespace starling

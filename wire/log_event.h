@@ -1,0 +1,42 @@
+// The encoding of user events in a sender log. The log is a byte stream of these records:
+//
+//   size varint, then `size` bytes: flags u8, Lamport time varint, name size varint, name, payload
+//
+// A record may span any number of packets (wire/log_messages.h). Decoding returns views into the
+// input and does not allocate. Usable from any thread.
+#pragma once
+
+#include <array>
+#include <optional>
+
+#include "wire/base/bytes.h"
+#include "wire/varint.h"
+
+namespace starling {
+
+// Upper bounds on an event's name, and on its name and payload together. The second leaves room for
+// a name beside a payload of 16 MiB.
+inline constexpr std::size_t event_name_bytes_max = 9'216;
+inline constexpr std::size_t event_bytes_upper = (16u << 20) + event_name_bytes_max;
+
+struct LogEvent {
+  LamportTime time{};
+  bool coalesce = false;
+  bool benchmark = false;
+  bool serf_copy = false;  // members also keep the event in Serf's buffer, for gossip and push/pull
+  std::string_view name;
+  Bytes payload;
+};
+
+// The bytes of a record that precede the name.
+using LogEventPrefix = std::array<std::byte, 1 + 3 * varint_bytes_max>;
+// Encodes the prefix of `event` into `buffer` and returns it.
+Bytes encode_log_event_prefix(const LogEvent& event, LogEventPrefix& buffer);
+
+// Returns the length of the record at the front of `stream`, which may exceed that of `stream`.
+// Fails with `truncated` if the size field is incomplete, and with `too_large` above the bounds.
+Decoded<std::size_t> log_event_length(Bytes stream);
+// Decodes exactly one record.
+Decoded<LogEvent> decode_log_event(Bytes record);
+
+}  // namespace starling
