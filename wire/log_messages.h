@@ -35,7 +35,7 @@
 namespace starling {
 
 // The type byte. It shares its number space with memberlist's message types.
-inline constexpr std::uint8_t log_message_type = 85;
+inline constexpr std::uint8_t log_message_type = 86;
 
 // Identifies the log of one run of one node.
 struct LogId {

@@ -12,9 +12,9 @@ namespace starling {
 class EventReader {
  public:
   explicit EventReader(RingReader ring) { rings_.push_back(std::move(ring)); }
-  // Takes one event ring and one log ring per shard.
-  EventReader(std::vector<RingReader> rings, std::vector<RingReader> log_rings)
-      : rings_(std::move(rings)), logs_(std::move(log_rings)) {}
+  // Takes one event ring per shard, and the reader of their log rings.
+  EventReader(std::vector<RingReader> rings, LogReader logs)
+      : rings_(std::move(rings)), logs_(std::move(logs)) {}
 
   // Calls on_event(const Event&) for up to `events_max` pending events, removes them, and returns
   // their number. Never blocks. The event and its views are valid only during the callback. Events

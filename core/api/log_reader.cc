@@ -17,6 +17,13 @@ constexpr std::uint64_t recent_empty = 0, recent_removed = 1;
 
 }  // namespace
 
+LogReader::LogReader(Arena& arena, std::vector<RingReader> rings)
+    : rings_(std::move(rings)), recent_(arena.make<std::uint64_t>(2 * recent_entries)) {}
+
+std::size_t LogReader::footprint() {
+  return 2 * recent_entries * sizeof(std::uint64_t);
+}
+
 const Event* LogReader::next() {
   while (true) {
     if (finished_ != nullptr) release(*std::exchange(finished_, nullptr));
@@ -152,13 +159,12 @@ bool LogReader::admit_gossiped(const events::User& event) {
 
 // Only an arrival by the other path is a duplicate. Two senders may send equal events at one time.
 bool LogReader::admit(Path path, LamportTime time, std::string_view name, Bytes payload) {
-  if (recent_.empty()) recent_.resize(2 * recent_entries);
   const std::uint64_t spread = to_number(time) * 0x9e37'79b9'7f4a'7c15;
   const std::uint64_t hash = hash_bytes(payload, hash_bytes(as_bytes(name), spread ^ spread >> 32));
   const std::uint64_t own = (hash | 3) - (path == Path::log ? 1 : 0), other = own ^ 1;
   const auto entry_for = [&](std::size_t generation, std::uint64_t value) -> std::uint64_t& {
     const std::span<std::uint64_t> set =
-        std::span(recent_).subspan(generation * recent_entries, recent_entries);
+        recent_.subspan(generation * recent_entries, recent_entries);
     std::size_t at = (hash >> 2) % recent_entries;
     while (set[at] != recent_empty && set[at] != value) at = (at + 1) % recent_entries;
     return set[at];
@@ -172,9 +178,8 @@ bool LogReader::admit(Path path, LamportTime time, std::string_view name, Bytes 
   if (++recent_count_ > recent_entries / 2) {
     recent_generation_ ^= 1;
     recent_count_ = 1;
-    std::ranges::fill(
-        std::span(recent_).subspan(recent_generation_ * recent_entries, recent_entries),
-        recent_empty);
+    std::ranges::fill(recent_.subspan(recent_generation_ * recent_entries, recent_entries),
+                      recent_empty);
   }
   entry_for(recent_generation_, own) = own;
   return true;

@@ -6,8 +6,8 @@
 // An event with a Serf copy can also arrive by gossip or push/pull, on another shard. The reader
 // sees both paths, so it is the one that drops the second arrival.
 //
-// Unlike a shard, the reader allocates: a reused buffer per log with an incomplete event, and 64
-// KiB for duplicate detection. Owned by EventReader.
+// Unlike a shard, the reader allocates: a reused buffer for each log with an incomplete event.
+// Owned by EventReader.
 #pragma once
 
 #include <vector>
@@ -47,7 +47,8 @@ class LogReader {
   static constexpr std::size_t partials_max = 4'096, partial_bytes_max = 256u << 20;
 
   LogReader() = default;
-  explicit LogReader(std::vector<RingReader> rings) : rings_(std::move(rings)) {}
+  LogReader(Arena& arena, std::vector<RingReader> rings);
+  static std::size_t footprint();
 
   // Returns the next User or Gap event, or nullptr if none is pending. The event and its views are
   // valid until the next call.
@@ -89,7 +90,7 @@ class LogReader {
   std::size_t partials_used_ = 0, partial_bytes_ = 0;
 
   // Two generations of an open-addressing set of recently returned events.
-  std::vector<std::uint64_t> recent_;
+  std::span<std::uint64_t> recent_;
   std::size_t recent_generation_ = 0, recent_count_ = 0;
 };
 

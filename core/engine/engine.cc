@@ -30,11 +30,11 @@ std::size_t Engine::footprint(const EngineOptions& options) {
                           ring_footprint(options.capacity.event_ring_bytes) +
                           ring_footprint(options.capacity.log_ring_bytes) +
                           2 * ring_footprint(options.capacity.command_ring_bytes);
-  std::size_t shared = 0;
+  std::size_t shared = LogReader::footprint();
   if (options.shards > 1) {
-    shared = NodeView::footprint(options.shards, options.capacity.hosted_max) +
-             KnownAlives::footprint(options.capacity.members_max) +
-             shard_queues_footprint(options.shards, options.capacity.shard_queue_bytes);
+    shared += NodeView::footprint(options.shards, options.capacity.hosted_max) +
+              KnownAlives::footprint(options.capacity.members_max) +
+              shard_queues_footprint(options.shards, options.capacity.shard_queue_bytes);
   }
   // Slack for aligning a block that does not start on a cache line.
   return options.shards * one + shared + 4 * cache_line_bytes;
@@ -91,7 +91,8 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
           std::make_unique<CommandWriter>(std::move(command_writer), std::move(user_event_writer));
     }
   }
-  engine.events_ = std::make_unique<EventReader>(std::move(event_readers), std::move(log_readers));
+  engine.events_ = std::make_unique<EventReader>(std::move(event_readers),
+                                                 LogReader(arena, std::move(log_readers)));
   return engine;
 }
 

@@ -41,12 +41,14 @@ Duration ack_timeout(const LogState& state, const TreeLink& link) {
 // Rendezvous hashing (Thaler, Ravishankar 1998) among the candidates that have not missed an ack
 // recently. If all have, the one whose miss is oldest wins.
 TreeMember choose_relay(const LogState& state, Instant now, const SenderLog& log, BranchId branch) {
+  // A different order at each level keeps one dead member from being chosen at all of them.
+  const HashKey key(log.id.sender + level_of(branch));
   TreeMember best;
   std::pair<Instant, std::uint64_t> best_rank{Instant::max(), 0};
   state.tree.for_each_candidate(branch, [&](const TreeMember& member) {
     const LogPeer* const peer = state.find_peer(member.at);
     const std::pair rank(peer == nullptr ? now : std::max(now, peer->avoid_until),
-                         (to_number(member.name) ^ log.id.sender) * 0x9e37'79b9'7f4a'7c15);
+                         key.of(member.name));
     if (rank >= best_rank) return;
     best = member;
     best_rank = rank;
@@ -192,7 +194,8 @@ bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
       return true;
     }
   }
-  if (link.attempts == tree_attempts_without_backoff) link.window.reduce();
+  // Before the first ack, a timeout may only mean that the link is longer than expected.
+  if (link.responded && link.attempts == tree_attempts_without_backoff) link.window.reduce();
   probe_link(state, now, log, link);
   return true;
 }

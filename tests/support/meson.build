@@ -6,7 +6,7 @@ test_support = declare_dependency(link_with: test_support_lib, dependencies: [wi
 
 # Complete engines without a network.
 node_support_lib = static_library('starling_node_support',
-  files('hand_node.cc', 'lone_node.cc', 'scripted_cluster.cc', 'sharded_node.cc'),
+  files('hand_node.cc', 'log_cluster.cc', 'lone_node.cc', 'scripted_cluster.cc', 'sharded_node.cc'),
   include_directories: root, dependencies: [core, test_support], cpp_args: test_arguments,
   override_options: simulated_options)
 node_support = declare_dependency(link_with: node_support_lib, dependencies: [core, test_support])

@@ -163,12 +163,12 @@ TEST_F(ShardRecordsTest, HoldsFinishedMessageUntilOtherShardsAcknowledge) {
     std::vector<std::byte> other_buffer(2048);
     for (TxPacket& tx_buffer : others) tx_buffer.buffer = other_buffer;
     back.out.lend(others);
-    apply_shard_messages(back, back_shard.detector(), now);
+    apply_shard_messages(back, back_shard.components(), now);
     std::array<TxPacket, 64> more;
     std::copy(tx_buffers.begin(), tx_buffers.end(), more.begin());
     for (std::size_t i = 8; i < more.size(); ++i) more[i].buffer = other_buffer;
     front.out.lend(more);
-    apply_shard_messages(front, front_shard.detector(), now);
+    apply_shard_messages(front, front_shard.components(), now);
   }
   EXPECT_EQ(front.out.filled(), 1u);
 }

@@ -61,6 +61,7 @@ TEST(SerfEvents, LocalEventIsStampedDeliveredAndGossiped) {
 
 TEST(SerfEvents, OversizedEventIsRejectedWithSerfErrorText) {
   LoneNode node = quiet_node();
+  node.receive_message(Peer{.name = "serf"}.alive(1));
   node.command(
       {.request_id = 6,
        .what = commands::UserEvent{.name = "deploy", .payload = as_bytes(std::string(600, 'x'))}});

@@ -12,6 +12,7 @@ core_shard_test = executable('core_shard_test',
     'shard_impl_test.cc',
     'stats_test.cc',
     'untrusted_senders_test.cc',
+    'user_event_queue_test.cc',
     'user_messages_test.cc',
   ),
   dependencies: [core, node_support, gtest, json], cpp_args: test_arguments)

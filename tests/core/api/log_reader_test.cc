@@ -1,0 +1,98 @@
+#include "core/api/log_reader.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/arena_block.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::string event_record(std::string_view payload, bool serf_copy = false) {
+  LogEventPrefix prefix;
+  const LogEvent event{.serf_copy = serf_copy, .name = "e", .payload = as_bytes(payload)};
+  return std::string(as_text(encode_log_event_prefix(event, prefix))) + "e" + std::string(payload);
+}
+
+class LogReaderTest : public testing::Test {
+ protected:
+  LogReaderTest() : ring_(make_ring(memory_.arena(), 1 << 16)) {
+    std::vector<RingReader> rings;
+    rings.push_back(std::move(ring_.second));
+    reader_ = LogReader(memory_.arena(), std::move(rings));
+  }
+  void packet(std::uint64_t sender, std::string_view rest, std::string_view events,
+              std::uint16_t starts) {
+    const std::string bytes = std::string(rest) + std::string(events);
+    write(log_records::Packet{
+        {sender}, starts, static_cast<std::uint16_t>(rest.size()), as_bytes(bytes)});
+  }
+  template <class Kind>
+  void write(const Kind& record) {
+    ASSERT_TRUE(LogRecords::send(ring_.first, Instant{}, record));
+  }
+  // Returns the payloads, and "gap N" for each gap.
+  std::vector<std::string> read() {
+    std::vector<std::string> all;
+    while (const Event* const event = reader_.next()) {
+      const auto* const gap = event->as<events::Gap>();
+      all.push_back(gap != nullptr ? "gap " + std::to_string(gap->count)
+                                   : std::string(as_text(event->as<events::User>()->payload)));
+    }
+    return all;
+  }
+
+  using Texts = std::vector<std::string>;
+  test::ArenaBlock memory_{1 << 18};
+  std::pair<RingWriter, RingReader> ring_;
+  LogReader reader_;
+};
+
+TEST_F(LogReaderTest, ReassemblesInterleavedLogsAtEverySplit) {
+  const std::string payload(200, 'p'), record = event_record(payload);
+  for (std::size_t split = 1; split < record.size(); ++split) {
+    packet(1, "", event_record("first") + record.substr(0, split), 2);
+    packet(2, "", event_record("other"), 1);
+    packet(1, record.substr(split), event_record("last"), 1);
+    ASSERT_EQ(read(), (Texts{"first", "other", payload, "last"}));
+  }
+}
+
+TEST_F(LogReaderTest, GapCountsTheIncompleteEventAndItsTailIsIgnored) {
+  packet(1, "", event_record("cut off").substr(0, 5), 1);
+  write(log_records::Skipped{.log = {1}, .events = 3});
+  packet(1, "tail of a skipped event", event_record("next"), 1);
+  write(log_records::Skipped{.log = {1}, .events = 0});
+  EXPECT_EQ(read(), (Texts{"gap 4", "next"}));
+}
+
+TEST_F(LogReaderTest, MalformedEventsBecomeGaps) {
+  packet(1, "", std::string(20, '\xff'), 2);
+  packet(1, "", event_record("too short").substr(0, 5), 1);
+  packet(1, "x", event_record("next"), 1);
+  EXPECT_EQ(read(), (Texts{"gap 2", "gap 1", "next"}));
+}
+
+TEST_F(LogReaderTest, TooManyIncompleteEventsTurnTheOldestIntoAGap) {
+  const std::string record = event_record("payload");
+  for (std::uint64_t sender = 0; sender < LogReader::partials_max; ++sender) {
+    packet(sender, "", record.substr(0, 4), 1);
+    ASSERT_EQ(read(), Texts{});
+  }
+  packet(9'999, "", record.substr(0, 4), 1);
+  packet(0, record.substr(4), "", 0);
+  packet(1, record.substr(4), "", 0);
+  EXPECT_EQ(read(), (Texts{"gap 1", "payload"}));
+}
+
+TEST_F(LogReaderTest, OnlyTheSecondPathOfASerfCopyIsDropped) {
+  EXPECT_TRUE(reader_.admit_gossiped({.name = "e", .payload = as_bytes("a")}));
+  packet(1, "", event_record("a", true) + event_record("b", true), 2);
+  packet(2, "", event_record("b", true), 1);
+  EXPECT_EQ(read(), (Texts{"b", "b"}));
+  EXPECT_FALSE(reader_.admit_gossiped({.name = "e", .payload = as_bytes("b")}));
+}
+
+}  // namespace
+}  // namespace starling

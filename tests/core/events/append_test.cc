@@ -1,0 +1,85 @@
+#include "core/events/append.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/log_cluster.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+using test::LogCluster;
+
+TEST(Append, ByteRateHoldsTheSenderBack) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.events.bytes_per_second_max = 1'000'000;
+  }});
+  cluster.burst(0, 2'000, 1'000);
+  cluster.run(1s);
+  EXPECT_NEAR(static_cast<double>(cluster.completions(0).size()), 1'000, 30);
+  EXPECT_GT(cluster.counters(0).event_wait_rate_nanoseconds, 900'000'000u);
+  EXPECT_TRUE(cluster.run_until_delivered(2'000, 1'100ms));
+}
+
+TEST(Append, StoppedLocalApplicationHoldsTheSenderBackButNotOtherCommands) {
+  LogCluster cluster;
+  cluster.events_per_ms[0] = 0;
+  cluster.burst(0, 5'000, 1'000);
+  cluster.run(1s);
+  EXPECT_LT(cluster.completions(0).size(), 3'000u);
+  EXPECT_GT(cluster.counters(0).event_wait_local_nanoseconds, 900'000'000u);
+  cluster.events_per_ms.clear();
+  ASSERT_TRUE(cluster.run_until_delivered(5'000, 1s));
+  EXPECT_EQ(cluster.missed(0), 0u);
+}
+
+TEST(Append, BurstUsesAtMostHalfOfSerfsLamportTimes) {
+  LogCluster cluster;
+  cluster.burst(0, 20'000);
+  ASSERT_TRUE(cluster.run_until_delivered(20'000, 100ms));
+  EXPECT_GE(cluster.stats(1).event_time, serf_copy_burst);
+  EXPECT_LE(cluster.stats(1).event_time, serf_copy_burst + 6);
+}
+
+TEST(Append, SenderLearnsWhichEventsSerfMembersMiss) {
+  LogCluster cluster;
+  cluster.add_serf_peer(0, 9);
+  cluster.send(0, std::string(600, 'x'), {.starling_only = true});
+  cluster.burst(0, serf_copy_burst + 1);
+  ASSERT_TRUE(cluster.run_until_delivered(serf_copy_burst + 2, 10ms));
+  const std::vector<test::CapturedEvent>& done = cluster.completions(0);
+  EXPECT_EQ(done.front().number(), 1u);
+  EXPECT_NE(done.front().text().find("size"), std::string::npos);
+  EXPECT_EQ(done[serf_copy_burst].number(), 0u);
+  EXPECT_EQ(done.back().number(), 1u);
+  EXPECT_NE(done.back().text().find("rate"), std::string::npos);
+  EXPECT_EQ(cluster.counters(0).log_events_not_for_serf, 2u);
+}
+
+TEST(Append, RestartWithoutStateRaisesTheEpoch) {
+  LogCluster cluster;
+  std::map<std::uint32_t, std::uint64_t> epochs;  // by run
+  std::vector<std::uint32_t> runs;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) {
+      if (!epochs.contains(data->log.run)) runs.push_back(data->log.run);
+      epochs[data->log.run] = data->epoch;
+    }
+    return true;
+  };
+  for (std::size_t run = 0; run < 3; ++run) {
+    cluster.start(0);
+    cluster.run(1ms);
+    cluster.send(0, LogCluster::numbered(run, 600));  // too large to advance the event clock
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(1) > run; }, 5ms));
+    cluster.run(5ms);
+  }
+  EXPECT_TRUE(cluster.is_in_order(1));
+  EXPECT_EQ(cluster.missed(1), 0u);
+  ASSERT_EQ(runs.size(), 3u);
+  EXPECT_LT(epochs[runs[0]], epochs[runs[1]]);
+  EXPECT_LT(epochs[runs[1]], epochs[runs[2]]);
+}
+
+}  // namespace
+}  // namespace starling

@@ -1,0 +1,22 @@
+core_events_test = executable('core_events_test',
+  files(
+    'append_test.cc',
+    'congestion_test.cc',
+    'deliver_test.cc',
+    'flow_control_test.cc',
+    'heads_test.cc',
+    'log_table_test.cc',
+    'messages_test.cc',
+    'packet_store_test.cc',
+    'receive_test.cc',
+    'relay_test.cc',
+    'repair_test.cc',
+    'reports_test.cc',
+    'sender_logs_test.cc',
+    'serf_copies_test.cc',
+    'state_test.cc',
+    'tree_rows_test.cc',
+    'tree_table_test.cc',
+  ),
+  dependencies: [core, node_support, gtest, json], cpp_args: test_arguments)
+test('core_events', core_events_test, timeout: 300)

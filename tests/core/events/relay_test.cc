@@ -1,0 +1,73 @@
+#include "core/events/relay.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/log_cluster.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+using test::LogCluster;
+
+TEST(Relay, EachMemberReceivesOneCopyAndEachZoneIsEnteredOnce) {
+  LogCluster cluster({.nodes = 60, .zones = 4});
+  int copies = 0, crossings = 0;
+  cluster.on_log_message = [&](int from, int to, const LogMessage& message) {
+    copies += std::holds_alternative<LogData>(message);
+    crossings += std::holds_alternative<LogData>(message) && from % 4 != to % 4;
+    return true;
+  };
+  cluster.burst(0, 1);
+  ASSERT_TRUE(cluster.run_until_delivered(1, 3ms));
+  cluster.run(500ms);
+  EXPECT_EQ(copies, 59);
+  EXPECT_EQ(crossings, 3);
+}
+
+TEST(Relay, DeadRelayIsReplacedAfterOneTimeout) {
+  LogCluster cluster({.nodes = 60});
+  std::map<int, int> children;
+  cluster.on_log_message = [&](int from, int, const LogMessage& message) {
+    if (from != 0) children[from] += std::holds_alternative<LogData>(message);
+    return true;
+  };
+  cluster.burst(0, 1);
+  cluster.run(100ms);
+  const auto busiest =
+      std::ranges::max_element(children, {}, [](auto& each) { return each.second; });
+  ASSERT_GT(busiest->second, 3);
+  cluster.stop(busiest->first);
+  cluster.burst(0, 1);
+  EXPECT_TRUE(cluster.run_until_delivered(2, 15ms));
+}
+
+TEST(Relay, LostLastPacketIsResent) {
+  LogCluster cluster;
+  cluster.burst(0, 1);
+  cluster.run(1ms);
+  int lost = 0;
+  cluster.on_log_message = [&](int, int to, const LogMessage&) { return to != 1 || ++lost > 1; };
+  cluster.burst(0, 1);
+  EXPECT_TRUE(cluster.run_until_delivered(2, 8ms));
+  EXPECT_EQ(lost, 2);
+}
+
+TEST(Relay, SilentChildIsAbandonedAndCounted) {
+  LogCluster cluster;
+  cluster.stop(1);
+  cluster.burst(0, 1);
+  cluster.run(900ms);
+  EXPECT_EQ(cluster.counters(0).log_ack_timeouts, tree_attempts_max);
+  EXPECT_EQ(cluster.counters(0).log_children_abandoned, 1u);
+}
+
+TEST(Relay, LongLinkCarriesAFlowWindowPerRoundTrip) {
+  LogCluster cluster({.nodes = 2, .latency = 50ms});
+  cluster.burst(0, 10'000, 1'300);
+  EXPECT_TRUE(cluster.run_until_delivered(10'000, 2'500ms));
+  EXPECT_LT(cluster.counters(1).log_packets_duplicate, 100u);
+}
+
+}  // namespace
+}  // namespace starling

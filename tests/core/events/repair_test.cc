@@ -1,0 +1,81 @@
+#include "core/events/repair.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/log_cluster.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+using test::LogCluster;
+
+TEST(Repair, HeavyRandomLossLosesNothing) {
+  LogCluster cluster({.nodes = 12});
+  Rng rng(3);
+  cluster.on_log_message = [&](int, int, const LogMessage&) { return !rng.chance(0.2); };
+  cluster.burst(0, 20'000);
+  ASSERT_TRUE(cluster.run_until_delivered(20'000, 5s));
+  for (int node = 0; node < 12; ++node) {
+    EXPECT_TRUE(cluster.is_in_order(node));
+    EXPECT_EQ(cluster.missed(node), 0u);
+  }
+}
+
+TEST(Repair, EvictedPacketsBecomeOneExactGap) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.capacity.log_store_bytes = 1u << 20;
+    options.capacity.log_ring_bytes = 1u << 16;
+  }});
+  cluster.burst(0, 10);
+  cluster.run(1ms);
+  cluster.on_log_message = [](int, int to, const LogMessage&) { return to != 2; };
+  cluster.burst(0, 50'000);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(1) == 50'010; }, 2s));
+  cluster.on_log_message = {};
+  ASSERT_TRUE(cluster.run_until_delivered(50'010, 3s));
+  EXPECT_TRUE(cluster.is_in_order(2));
+  EXPECT_EQ(cluster.accounted(2), 50'010u);
+  EXPECT_GT(cluster.missed(2), 30'000u);
+  EXPECT_EQ(cluster.delivered(2).size(), 50'010 - cluster.missed(2) + 1);
+}
+
+TEST(Repair, HoleOfAFailedSenderBecomesAGap) {
+  LogCluster cluster;
+  cluster.on_log_message = [](int, int, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    return data == nullptr || data->position.packet != 1;
+  };
+  for (int i = 0; i < 3; ++i) {
+    cluster.burst(0, 1, 600);
+    cluster.run(1ms);
+  }
+  cluster.stop(0);
+  ASSERT_TRUE(cluster.run_until_delivered(3, 40s));
+  EXPECT_TRUE(cluster.is_in_order(1));
+  EXPECT_EQ(cluster.missed(1), 1u);
+}
+
+TEST(Repair, RequestWithoutTheCookieGetsOnlyAStatus) {
+  LogCluster cluster;
+  LogId log;
+  std::vector<LogMessage> responses;
+  cluster.on_log_message = [&](int, int to, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) log = data->log;
+    if (to == 9) responses.push_back(message);
+    return true;
+  };
+  cluster.burst(0, 100);
+  cluster.run(1ms);
+  const std::array<std::byte, 1> wanted{std::byte{3}};
+  cluster.receive(1, LogRequest{.log = log, .wanted = wanted}, 9);
+  cluster.run(1ms);
+  ASSERT_EQ(responses.size(), 1u);
+  const SyncCookie cookie = std::get<LogStatus>(responses[0]).cookie;
+  cluster.receive(1, LogRequest{.log = log, .cookie = cookie, .wanted = wanted}, 9);
+  cluster.run(1ms);
+  EXPECT_EQ(responses.size(), 4u);
+}
+
+}  // namespace
+}  // namespace starling

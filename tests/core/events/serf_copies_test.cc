@@ -1,0 +1,66 @@
+#include "core/events/serf_copies.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/log_cluster.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+using test::LogCluster;
+
+// Records the user events that are gossiped to node 9.
+void record_copies(LogCluster& cluster, std::map<int, test::ByteVector>& by_node) {
+  cluster.on_other_message = [&](int from, int to, Bytes message) {
+    if (to == 9 && message.size() > 2 &&
+        message[0] == std::byte{static_cast<int>(MessageType::user)} &&
+        message[1] == std::byte{static_cast<int>(SerfType::user_event)}) {
+      by_node[from] = test::to_vector(message);
+    }
+  };
+}
+
+TEST(SerfCopies, EveryMemberGossipsTheCopyToSerfPeers) {
+  LogCluster cluster({.shards = 2});
+  std::map<int, test::ByteVector> copies;
+  record_copies(cluster, copies);
+  for (int node = 0; node < 3; ++node) cluster.add_serf_peer(node, 9);
+  cluster.burst(0, 1);
+  cluster.run(1s);
+  EXPECT_EQ(copies.size(), 3u);
+  EXPECT_EQ(cluster.accounted(1), 1u);
+}
+
+TEST(SerfCopies, CopyThatOvertakesTheLogIsNotDeliveredButStartsARepair) {
+  LogCluster cluster;
+  std::map<int, test::ByteVector> copies;
+  record_copies(cluster, copies);
+  cluster.add_serf_peer(0, 9);
+  cluster.on_log_message = [](int, int to, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    return to != 2 || std::holds_alternative<LogStatus>(message) ||
+           (data != nullptr && data->repair);
+  };
+  cluster.send(0, LogCluster::numbered(0, 600), {.starling_only = true});
+  cluster.send(0, LogCluster::numbered(1));
+  ASSERT_TRUE(cluster.run_until([&] { return copies.contains(0); }, 1s));
+  cluster.receive(2, copies[0], 9);
+  ASSERT_TRUE(cluster.run_until_delivered(2, 20ms));
+  cluster.run(1s);
+  EXPECT_EQ(cluster.accounted(2), 2u);
+  EXPECT_TRUE(cluster.is_in_order(2));
+}
+
+TEST(SerfCopies, CopiesThatSpanPacketsReachSerfsBuffer) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.serf.user_event_bytes_max = 9'216;
+  }});
+  cluster.burst(0, 50, 400);
+  cluster.burst(0, 5, 9'000);
+  ASSERT_TRUE(cluster.run_until_delivered(55, 10ms));
+  EXPECT_EQ(cluster.counters(1).user_events, 55u);
+}
+
+}  // namespace
+}  // namespace starling
