@@ -56,6 +56,7 @@ struct LogReporting {
   bool counted_busy = false;
   std::uint64_t slowest = 0, reported = 0;
   Instant busy_until = Instant::min(), next_report = Instant::min();
+  Instant next_draw = Instant::min();
   Instant volunteer_until = Instant::min(), quiet_until = Instant::min();
 };
 

@@ -10,11 +10,12 @@ bool is_in_sample(const LogState& state, const SenderLog& log) {
 }
 
 // The first member that starts to report lowers `slowest`, which keeps the others from starting.
-bool reports_as_slow(LogState& state, Instant now, SenderLog& log, bool new_interval) {
+bool reports_as_slow(LogState& state, Instant now, SenderLog& log) {
   LogReporting& reporting = log.reporting;
   if (log.delivered + reporting.window >= reporting.slowest) {
     reporting.intervals_behind = 0;
-  } else if (new_interval) {
+  } else if (now >= reporting.next_draw) {
+    reporting.next_draw = now + flow_report_interval;
     if (state.draw_sample(reporting.intervals_behind))
       reporting.volunteer_until = now + log_busy_time;
     count_up(reporting.intervals_behind);
@@ -54,14 +55,13 @@ Instant report_log(LogState& state, Instant now, SenderLog& log) {
   if (own) return reporting.busy_until;
   if (now < reporting.quiet_until) return std::min(reporting.busy_until, reporting.quiet_until);
 
-  const bool new_interval = now >= reporting.next_report;
-  if (!new_interval && log.delivered <= reporting.reported + reporting.window / 8) {
+  if (now < reporting.next_report && log.delivered <= reporting.reported + reporting.window / 8) {
     return reporting.next_report;
   }
   reporting.reported = log.delivered;
   reporting.next_report = now + flow_report_interval;
   const bool sampled = is_in_sample(state, log);
-  if (!sampled && !reports_as_slow(state, now, log, new_interval)) return reporting.next_report;
+  if (!sampled && !reports_as_slow(state, now, log)) return reporting.next_report;
   if (const std::optional<Endpoint> sender = state.sender_endpoint(log)) {
     state.send(*sender, LogReport{.log = log.id,
                                   .member = state.own_id.sender,

@@ -15,8 +15,7 @@ using test::LogCluster;
 TEST(Reports, MemberOutsideTheSampleWithMoreThanHalfTheSpeedLosesNothing) {
   constexpr int nodes = 24;
   LogCluster cluster({.nodes = nodes, .configure = [](int, EngineOptions& options) {
-                        options.swim.udp_buffer_bytes = 512;
-                        options.capacity.log_store_bytes = 3u << 20;
+                        options.capacity.log_store_bytes = 8u << 20;
                         options.capacity.log_ring_bytes = 1u << 16;
                       }});
   std::set<int> reporters;
@@ -24,15 +23,15 @@ TEST(Reports, MemberOutsideTheSampleWithMoreThanHalfTheSpeedLosesNothing) {
     if (std::holds_alternative<LogReport>(message)) reporters.insert(from);
     return true;
   };
-  cluster.burst(0, 500, 450);
+  cluster.burst(0, 500, 1'300);
   cluster.run(100ms);
   int slow = 1;
   while (reporters.contains(slow)) ++slow;
   ASSERT_LT(slow, nodes);
 
-  // Without flow control, the slow member would fall behind by 8,000 packets. It retains 5,400.
+  // Without flow control, the slow member would fall behind by 8,000 packets. It retains 5,300.
   for (int node = 0; node < nodes; ++node) cluster.events_per_ms[node] = node == slow ? 3 : 5;
-  cluster.burst(0, 20'000, 450);
+  cluster.burst(0, 20'000, 1'300);
   ASSERT_TRUE(cluster.run_until_delivered(20'500, 8s));
   EXPECT_EQ(cluster.missed(slow), 0u);
   EXPECT_EQ(cluster.stats(0).slowest_reporter, LogCluster::sender_of(slow));
