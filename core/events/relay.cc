@@ -11,6 +11,11 @@ constexpr Duration link_tail_delay = milliseconds(5);     // until the end of a 
 constexpr Duration link_idle_time = milliseconds(50);
 constexpr Duration link_ack_timeout_max = std::chrono::seconds(2);
 constexpr Duration relay_avoid_time = std::chrono::seconds(1);
+// A relay is replaced if it is this many packets behind, which flow control allows only to a slow
+// minority. Its successor has some time to catch up.
+constexpr std::uint64_t relay_lag_max = 2 * flow_window_total;
+constexpr Duration relay_trial_time = milliseconds(500);
+constexpr Duration lagging_relay_avoid_time = std::chrono::seconds(10);
 // How long a member keeps a duty after the last packet that assigned it.
 constexpr Duration relay_depth_time = std::chrono::seconds(1);
 // Packets per link and poll: at most what one segmented send holds, and at least this minimum.
@@ -57,7 +62,7 @@ TreeMember choose_relay(const LogState& state, Instant now, const SenderLog& log
 }
 
 // Restarts the link with another child, from the first packet that the previous one did not ack.
-void set_child(LogState& state, TreeLink& link, const TreeMember& child) {
+void set_child(LogState& state, Instant now, TreeLink& link, const TreeMember& child) {
   link = {.child = child,
           .branch = link.branch,
           .direct = link.direct,
@@ -66,7 +71,8 @@ void set_child(LogState& state, TreeLink& link, const TreeMember& child) {
           .next_link = link.next_link,
           .next = link.acked,
           .acked = link.acked,
-          .sent_at = link.sent_at};
+          .chosen_at = now,
+          .sent_at = now};
 }
 
 // Releases the links for which `done` returns true.
@@ -93,7 +99,7 @@ TreeLink* find_link(LogState& state, const SenderLog& log, Matches&& matches) {
   return nullptr;
 }
 
-void add_link(LogState& state, SenderLog& log, const TreeLink& initial) {
+void add_link(LogState& state, Instant now, SenderLog& log, const TreeLink& initial) {
   std::uint32_t at = state.free_link;
   if (at != list_end) {
     state.free_link = link_at(state, at).next_link;
@@ -106,7 +112,7 @@ void add_link(LogState& state, SenderLog& log, const TreeLink& initial) {
   }
   TreeLink& link = link_at(state, at) = initial;
   link.next_link = std::exchange(log.relay.first_link, at);
-  set_child(state, link, initial.child);
+  set_child(state, now, link, initial.child);
   ++log.relay.links;
 }
 
@@ -139,9 +145,8 @@ void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t
         return link.branch == branch && (!direct || link.child == child);
       };
       if (had_links && find_link(state, log, covers) != nullptr) return;
-      add_link(
-          state, log,
-          {.child = child, .branch = branch, .direct = direct, .acked = first, .sent_at = now});
+      add_link(state, now, log,
+               {.child = child, .branch = branch, .direct = direct, .acked = first});
     };
     if (direct) {
       state.tree.for_each_candidate(branch, add);
@@ -190,7 +195,7 @@ bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
   if (!link.responded || link.attempts > 1) {
     state.peer(link.child.at).avoid_until = now + relay_avoid_time;
     if (!link.direct && state.tree.size(link.branch) > 1) {
-      set_child(state, link, choose_relay(state, now, log, link.branch));
+      set_child(state, now, link, choose_relay(state, now, log, link.branch));
       return true;
     }
   }
@@ -217,6 +222,16 @@ void push_on_link(LogState& state, Instant now, const SenderLog& log, TreeLink& 
   if (link.next >= window_end && link.next < log.complete) link.window.on_full();
 }
 
+// A relay behind a slow link would make its whole branch slow.
+void replace_lagging_relay(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
+  if (link.direct || log.complete - link.acked <= relay_lag_max ||
+      now < link.chosen_at + relay_trial_time || state.tree.size(link.branch) < 2) {
+    return;
+  }
+  state.peer(link.child.at).avoid_until = now + lagging_relay_avoid_time;
+  set_child(state, now, link, choose_relay(state, now, log, link.branch));
+}
+
 // Returns when the link needs attention next, or nullopt if it is to be released.
 std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog& log,
                                   TreeLink& link, std::size_t packets_max) {
@@ -231,6 +246,7 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
     return std::nullopt;
   }
   if (link.next < log.oldest) link.next = link.acked = log.oldest;
+  replace_lagging_relay(state, now, log, link);
   push_on_link(state, now, log, link, std::min(packets_max, out.packets_left()));
 
   const bool has_more = link.next < log.complete;
@@ -288,7 +304,7 @@ void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& a
   const SendStamp stamp(ack.sent_at);
   const Duration round_trip = stamp.age(now);
   LogPeer& peer = state.peer(link->child.at);
-  peer.avoid_until = Instant::min();
+  if (peer.avoid_until <= now + relay_avoid_time) peer.avoid_until = Instant::min();
   peer.round_trips.add(now, round_trip);
   // Queueing on a busy link says nothing about other peers, so use the lowest time.
   Duration& typical = state.typical_round_trip[crosses_zones(*link)];

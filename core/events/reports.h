@@ -1,7 +1,7 @@
 // Reports this member's delivery progress to the senders of busy logs (flow_control.h).
 //
 // The members of a log's sample report after each eighth of a window, and every 50 ms. A member
-// outside the sample reports only after it has fallen a window behind the slowest reporter. It
+// outside the sample reports only once it is a window behind the slowest reporter. It
 // starts with a probability that doubles every 50 ms, so that few such members report at once. A
 // member that has delivered a gap does not report for 30 s.
 #pragma once

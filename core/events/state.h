@@ -25,7 +25,7 @@ struct TreeLink {
   std::uint32_t last_stamp = 0;
   std::uint64_t next = 0;   // the next packet to send
   std::uint64_t acked = 0;  // the window starts here
-  Instant sent_at{}, asked_at = Instant::min();
+  Instant chosen_at{}, sent_at{}, asked_at = Instant::min();
   Instant waiting_since = Instant::max();  // for an ack
   CongestionWindow window;
 };

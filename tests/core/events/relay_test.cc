@@ -42,6 +42,25 @@ TEST(Relay, DeadRelayIsReplacedAfterOneTimeout) {
   EXPECT_TRUE(cluster.run_until_delivered(2, 15ms));
 }
 
+TEST(Relay, RelayBehindASlowLinkIsReplaced) {
+  LogCluster cluster({.nodes = 7, .zones = 2});
+  int relay = 0;
+  Instant next_passes{};
+  cluster.on_log_message = [&](int from, int to, const LogMessage& message) {
+    if (!std::holds_alternative<LogData>(message)) return true;
+    if (relay == 0 && from == 0 && to % 2 == 1) relay = to;
+    if (to != relay || relay == 0) return true;
+    if (cluster.now() + 20ms < next_passes) return false;
+    next_passes = std::max(next_passes, cluster.now()) + 1ms;
+    return true;
+  };
+  cluster.events_per_ms = {{2, 10}, {4, 10}, {6, 10}};
+  cluster.burst(0, 12'000, 1'300);
+  cluster.run(4s);
+  EXPECT_LT(cluster.accounted(relay), 5'000u);
+  EXPECT_EQ(cluster.accounted(relay == 1 ? 3 : 1), 12'000u);
+}
+
 TEST(Relay, LostLastPacketIsResent) {
   LogCluster cluster;
   cluster.burst(0, 1);
