@@ -22,7 +22,10 @@ constexpr std::uint64_t repair_span = LogRequest::wanted_bytes_max * 8;
 Duration repair_timeout(const LogState& state, const LogRepair& repair) {
   const LogPeer* const peer = state.find_peer(repair.asked);
   const bool measured = peer != nullptr && peer->round_trips.smoothed > Duration::zero();
-  const Duration round_trip = measured ? peer->round_trips.smoothed : state.typical_round_trip[0];
+  const std::span<const BranchId> branches = state.tree.occupied();
+  const bool other_zones = !branches.empty() && level_of(branches.front()) < tree_zone_levels;
+  const Duration round_trip =
+      measured ? peer->round_trips.smoothed : state.typical_round_trip[other_zones];
   const Duration first = std::max(repair_timeout_min, 3 * round_trip);
   return std::max(first,
                   std::min(first * (1 << std::min(repair.attempts / 2, 10u)), repair_timeout_max));
