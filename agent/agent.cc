@@ -320,7 +320,8 @@ bool Agent::start_servers() {
                                           .advertise = format_endpoint(advertise_),
                                           .io = std::string(engine_->transport().name()),
                                           .shards = shards_,
-                                          .memory_reserved = memory_.reserved_bytes()}});
+                                          .memory_reserved = memory_.reserved_bytes()},
+                                .handlers = &router_->handlers()});
   if (!servers) {
     output(servers.error());
     return false;

@@ -21,11 +21,14 @@
 #include "core/serf/event_limits.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/scaling.h"
+#include "core/swim/tree_position.h"
 
 namespace starling::agent {
 namespace {
 
 constexpr std::size_t suspicions_shown_max = 32;
+constexpr unsigned event_request_lines_max = 50;  // per second
+constexpr std::size_t logged_payload_bytes_max = 512;
 
 // Returns `tags` as they would be with every service check failing, which is their longest form.
 Tags with_services_down(Tags tags, const Config& config) {
@@ -75,9 +78,23 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
                 .protocol = options.versions.delegate_current},
                std::move(files.hosted)),
       path_query_(parts_.engine, parts_.ordered_broadcast.dispatcher()),
+      backpressure_(parts_.engine.loop(), parts_.log,
+                    [this](bool paused) { parts_.engine.pause_logs(paused); }),
+      event_requests_(parts_.engine.loop(), event_request_lines_max,
+                      [this](std::string_view, std::uint64_t count) {
+                        parts_.log.debug("agent: Requested further user events: count={}", count);
+                      }),
+      event_warnings_(parts_.engine.loop(), 1,
+                      [this](std::string_view, std::uint64_t count) {
+                        parts_.log.warn(
+                            "agent: Serf members will not receive further events: count={}", count);
+                      }),
       swim_(options.swim),
       tags_(std::move(files.tags)),
       scripts_(std::move(scripts)) {
+  parts_.engine.user_events().on_warning([this](std::string_view warning) {
+    if (event_warnings_.add()) parts_.log.warn("agent: {}", warning);
+  });
   parts_.ordered_broadcast.on_claim([this](std::uint64_t since) {
     TagsRequest change;
     if (since == 0) {
@@ -124,25 +141,27 @@ void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
   });
 }
 
-void AgentBackend::send_event(const EventRequest& request, Done done) {
-  const std::string payload = request.payload.value_or("");
-  parts_.log.routine("event-request")
-      .debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}", request.name,
-             request.coalesce, go_quote(payload));
-  // No event can be larger than this, so reject it before it takes space in the command ring.
-  if (request.name.size() + payload.size() > user_event_bytes_sane) {
-    return done(fmt::format("user event exceeds configured limit of {} bytes before encoding",
-                            parts_.config.user_event_size_limit));
+EventAdmission AgentBackend::submit_event(const EventView& event,
+                                          const std::shared_ptr<EventSender>& sender) {
+  using Status = EventAdmission::Status;
+  if (event.benchmark && parts_.config.disable_bench) {
+    return {Status::finished, "benchmark events are disabled: the agent runs with -disable-bench"};
   }
-  const auto rule = rule_for(request.name, request.gossip);
-  if (!rule) return done(rule.error());
-  const commands::UserEvent command{.name = request.name,
-                                    .payload = as_bytes(payload),
-                                    .coalesce = request.coalesce,
-                                    .gossip = *rule};
-  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
-    done(command_error(answer, "timed out broadcasting event"));
-  });
+  const auto rule = rule_for(event.name, event.gossip);
+  if (!rule) return {Status::finished, rule.error()};
+  const commands::UserEvent command{.name = event.name,
+                                    .payload = as_bytes(event.payload),
+                                    .coalesce = event.coalesce,
+                                    .gossip = *rule,
+                                    .starling_only = event.starling_only,
+                                    .benchmark = event.benchmark};
+  if (!parts_.engine.user_events().submit(command, sender)) return {Status::full};
+  if (!event.benchmark && event_requests_.add()) {
+    parts_.log.debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}",
+                     event.name.substr(0, user_event_bytes_sane), event.coalesce,
+                     go_quote(event.payload.substr(0, logged_payload_bytes_max)));
+  }
+  return {};
 }
 
 void AgentBackend::publish(const PublishRequest& request, PublishDone done) {
@@ -153,7 +172,7 @@ void AgentBackend::publish(const PublishRequest& request, PublishDone done) {
 
 // Returns the event's stop rule: the requested one if given, otherwise the configured one.
 std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view event,
-                                                            const std::string& requested) const {
+                                                            std::string_view requested) const {
   if (requested.empty()) return rule_for_event(parts_.config.event_gossip, event);
   return parse_gossip(requested);
 }
@@ -219,6 +238,8 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
   }
   const auto detect = tags.find(std::string(detect_tag));
   if (detect != tags.end() && detect->second == parts_.config.detect) tags.erase(detect);
+  const auto zone = tags.find(std::string(zone_tag));
+  if (zone != tags.end() && zone->second == parts_.config.zone) tags.erase(zone);
   return tags;
 }
 
@@ -330,6 +351,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["suspicions"] = text(engine.suspicions);
   own["paths_degraded"] = text(engine.paths_degraded);
   own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
+  own["stream_events_missed"] = text(backpressure_.missed());
   parts_.add_stats(own);
   parts_.ordered_broadcast.add_stats(own);
   // The next three sections appear only when non-empty, so that the output usually has the same

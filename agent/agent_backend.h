@@ -28,6 +28,7 @@
 #include "agent/members/history.h"
 #include "agent/members/mirror.h"
 #include "agent/members/name_search.h"
+#include "agent/metrics/burst_counter.h"
 #include "agent/metrics/metrics.h"
 #include "agent/ordered_broadcast.h"
 
@@ -74,12 +75,21 @@ class AgentBackend : public Backend {
   bool is_hosted_member(std::string_view name) const { return hosting_.is_hosted_member(name); }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
   Log& log() override { return parts_.log; }
-  void count(std::string_view metric) override { parts_.metrics.count(metric); }
+  void count(std::string_view metric, std::uint64_t times) override {
+    parts_.metrics.count(metric, {.sum = static_cast<double>(times), .times = times});
+  }
+  Backpressure& backpressure() override { return backpressure_; }
+
+  EventAdmission submit_event(const EventView& event,
+                              const std::shared_ptr<EventSender>& sender) override;
+  void flush_events() override { parts_.engine.flush_user_events(); }
+  std::shared_ptr<void> permit_large_request(const std::shared_ptr<EventSender>& sender) override {
+    return parts_.engine.user_events().permit_large_request(sender);
+  }
 
   void join(const JoinRequest& request, JoinDone done) override;
   void leave(Done done) override;
   void force_leave(const ForceLeaveRequest& request, Done done) override;
-  void send_event(const EventRequest& request, Done done) override;
   void publish(const PublishRequest& request, PublishDone done) override;
   std::vector<HandlerEvent> recent_events(const FollowRequest& request) override {
     return parts_.ordered_broadcast.ordering().lately(request);
@@ -107,7 +117,7 @@ class AgentBackend : public Backend {
 
  private:
   std::expected<StopRule, std::string> rule_for(std::string_view event,
-                                                const std::string& requested) const;
+                                                std::string_view requested) const;
   Stats stats_from(const starling::Stats& engine) const;
   Tags tags_for_file(Tags tags) const;
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
@@ -124,6 +134,8 @@ class AgentBackend : public Backend {
   KeyManager keys_;
   Hosting hosting_;
   PathQuery path_query_;
+  Backpressure backpressure_;
+  BurstCounter event_requests_, event_warnings_;  // limit the log lines
   const SwimOptions swim_;
   Tags tags_;
   // Set after a reload's tag change was rejected: the configured tags from before that reload.

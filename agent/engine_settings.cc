@@ -147,6 +147,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.serf.query_response_bytes_max =
       static_cast<std::size_t>(in.config.query_response_size_limit);
   options.serf.user_event_bytes_max = static_cast<std::size_t>(in.config.user_event_size_limit);
+  options.events.bytes_per_second_max = static_cast<std::uint64_t>(in.config.event_rate_limit);
+  options.capacity.log_store_bytes = static_cast<std::size_t>(in.config.event_retention);
 
   if (!in.config.sequencer.empty()) {
     Tags later = in.files.tags;

@@ -16,6 +16,9 @@ namespace {
 // The queue of events that await a delayed handler holds this many, or members_max if that is
 // larger.
 constexpr std::size_t delayed_capacity_min = 65'536;
+// Per second, this many user events get their own log line and metric update.
+constexpr unsigned single_user_events_max = 50;
+constexpr std::size_t reused_payload_bytes_max = 2U << 20;
 
 // Formats an event as in Serf's log.
 std::string event_text(const HandlerEvent& event) {
@@ -25,7 +28,7 @@ std::string event_text(const HandlerEvent& event) {
     case HandlerEvent::Kind::query:
       return "query: " + event.name;
     case HandlerEvent::Kind::gap:
-      return "gap in topic: " + event.position->topic;
+      return event.position ? "gap in topic: " + event.position->topic : "gap";
     case HandlerEvent::Kind::tentative:
     case HandlerEvent::Kind::voided:
       return std::string(event.kind_text()) + " event: " + event.name;
@@ -83,7 +86,18 @@ EventRouter::EventRouter(Parts parts)
       pipeline_(
           parts_.loop,
           [this](const HandlerEvent& event, bool coalesce) { publish(event, coalesce); },
-          EventPipeline::Limits{}) {
+          EventPipeline::Limits{}),
+      user_metrics_(parts_.loop, single_user_events_max,
+                    std::bind_front(&EventRouter::count_user_events, this)),
+      user_lines_(parts_.loop, single_user_events_max,
+                  [this](std::string_view, std::uint64_t count) {
+                    parts_.log.info("agent: Received further user events: count={}", count);
+                  }),
+      dropped_lines_(parts_.loop, LogLimiter::refused_lines_max,
+                     [this](std::string_view, std::uint64_t count) {
+                       parts_.log.warn(
+                           "agent: Handler queue full, dropped further events: count={}", count);
+                     }) {
   set_handlers(parts_.config.event_handlers);
 }
 
@@ -114,17 +128,40 @@ void EventRouter::on_event(const Event& event) {
   std::visit([this, &event](const auto& kind) { take(event.at, kind); }, event.what);
 }
 
+void EventRouter::flush() {
+  pipeline_.flush();
+  for (BurstCounter* sums : {&user_metrics_, &user_lines_, &dropped_lines_}) sums->flush();
+}
+
 void EventRouter::take(Instant, const events::User& event) {
+  if (event.benchmark) return;
   if (parts_.snapshot != nullptr) parts_.snapshot->on_user_event(to_number(event.time));
-  HandlerEvent user;
-  user.kind = HandlerEvent::Kind::user;
-  user.name = event.name;
-  user.time = event.time;
-  user.payload = as_text(event.payload);
-  parts_.metrics.count("serf.events");
-  parts_.metrics.count("serf.events." + user.name);
+  if (user_metrics_.add(event.name)) count_user_events(event.name, 1);
   if (parts_.ordered_broadcast.take(event)) return;
-  pipeline_.user(std::move(user), event.coalesce);
+  user_event_.kind = HandlerEvent::Kind::user;
+  if (user_event_.name != event.name) user_event_.name = event.name;
+  user_event_.time = event.time;
+  user_event_.payload = as_text(event.payload);
+  pipeline_.user(user_event_, event.coalesce);
+  if (event.payload.size() > reused_payload_bytes_max) std::string().swap(user_event_.payload);
+}
+
+void EventRouter::count_user_events(std::string_view name, std::uint64_t count) {
+  const Metrics::Sum sum{.sum = static_cast<double>(count), .times = count};
+  parts_.metrics.count("serf.events", sum);
+  parts_.metrics.count("serf.events." + std::string(name), sum);
+}
+
+void EventRouter::take(Instant, const events::Gap& gap) {
+  parts_.log.refused("event-gap")
+      .warn("agent: Missed user events: sender={} count={}",
+            gap.name.empty() ? "unknown" : gap.name, gap.count);
+  HandlerEvent event;
+  event.kind = HandlerEvent::Kind::gap;
+  event.name = gap.name;
+  event.missed = gap.count;
+  for (const Listener& listener : listeners_) listener(event, false);
+  run_handlers(event);
 }
 
 void EventRouter::take(Instant, const events::Query& event) {
@@ -229,8 +266,12 @@ void EventRouter::on_query(SeenQuery query) {
 }
 
 void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
-  parts_.log.routine("event-received").info("agent: Received event: {}", event_text(event));
+  const bool is_user = event.kind == HandlerEvent::Kind::user;
+  if (!is_user || user_lines_.add()) {
+    parts_.log.routine("event-received").info("agent: Received event: {}", event_text(event));
+  }
   for (const Listener& listener : listeners_) listener(event, coalesce);
+  if (is_user) return run_handlers(event);
   if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
     parts_.log.refused("delayed-event-dropped")
         .warn("agent: Delayed handler queue full, dropping member events: count={}", overflow);
@@ -255,12 +296,19 @@ bool EventRouter::still_applies(MemberEventKind change, std::string_view name) c
 }
 
 void EventRouter::run_handlers(const HandlerEvent& event) {
-  if (handlers_.submit(event, {.name = parts_.config.node_name, .tags = parts_.tags()})) return;
-  parts_.log.refused("handler-event-dropped")
-      .warn("agent: Handler queue full, dropping event: type={}", event.kind_text());
+  if (!handlers_.wants(event) || handlers_.submit(event, handler_self())) return;
+  if (!dropped_lines_.add()) return;
+  parts_.log.warn("agent: Handler queue full, dropping event: type={}", event.kind_text());
+}
+
+const HandlerSelf& EventRouter::handler_self() {
+  const Tags& tags = parts_.tags();
+  if (self_.name.empty() || self_.tags != tags) self_ = {parts_.config.node_name, tags};
+  return self_;
 }
 
 void EventRouter::on_report(const HandlerReport& report) {
+  handlers_.submit_gap(handler_self());
   parts_.metrics.sample("agent.invoke." + report.command,
                         std::chrono::duration<double, std::milli>(report.result.elapsed).count());
   if (report.responds) {

@@ -19,6 +19,7 @@
 #include "agent/log/log.h"
 #include "agent/members/history.h"
 #include "agent/members/mirror.h"
+#include "agent/metrics/burst_counter.h"
 #include "agent/metrics/metrics.h"
 #include "agent/ordered_broadcast.h"
 #include "agent/snapshot/snapshot.h"
@@ -61,8 +62,9 @@ class EventRouter {
   // Handles an ordered event that is ready for delivery, or a gap (a report of lost ordered
   // events).
   void on_ordered(const HandlerEvent& event) { publish(event, false); }
-  // Immediately delivers all events that are buffered for coalescing.
-  void flush() { pipeline_.flush(); }
+  // Immediately delivers all events that are buffered for coalescing, and reports the sums of
+  // metrics and log lines.
+  void flush();
   // Replaces the handlers after a configuration reload.
   void set_handlers(const std::vector<std::string>& handlers);
   EventHandlers& handlers() { return handlers_; }
@@ -70,6 +72,7 @@ class EventRouter {
  private:
   void take(Instant at, const events::Member& event);
   void take(Instant at, const events::User& event);
+  void take(Instant at, const events::Gap& gap);
   void take(Instant at, const events::Query& event);
   void take(Instant at, const events::QueryAck& event);
   void take(Instant at, const events::QueryResponse& event);
@@ -87,11 +90,13 @@ class EventRouter {
   // Returns the longest time for which coalescing may delay this event. Zero selects Serf's default
   // periods.
   Duration coalesce_delay(const events::Member& event, bool was_failed) const;
+  void count_user_events(std::string_view name, std::uint64_t count);
   void count_query(std::string_view name);
   EventHandlers::Options handler_options();
   // receives the events that leave `pipeline_`
   void publish(const HandlerEvent& event, bool coalesce);
   void run_handlers(const HandlerEvent& event);
+  const HandlerSelf& handler_self();
   bool still_applies(MemberEventKind change, std::string_view name) const;
   void on_report(const HandlerReport& report);  // called when a handler exits
 
@@ -101,6 +106,10 @@ class EventRouter {
   EventHandlers handlers_;
   DelayedEvents delayed_;
   EventPipeline pipeline_;
+  // Both are reused, so that a user event needs no allocation.
+  HandlerEvent user_event_;
+  HandlerSelf self_;
+  BurstCounter user_metrics_, user_lines_, dropped_lines_;
   PathLog path_log_{parts_.loop, parts_.log};
 };
 

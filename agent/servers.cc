@@ -37,7 +37,7 @@ Servers::Servers(const Parts& parts)
                     .history = parts_.history,
                     .accusations = accusations_,
                     .readings = stats_history_}),
-      streams_(parts.loop),
+      streams_(parts.loop, parts.backend.backpressure()),
       propagation_(parts.loop, parts.backend,
                    {.interval = parts.config.propagation_interval,
                     .own_name = parts.config.node_name,
@@ -99,28 +99,32 @@ void Servers::add_page() {
 }
 
 void Servers::add_metrics() {
-  routes_.add({.method = "GET",
-               .path = "/metrics",
-               .description = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
-               .right = HttpPermission::open,
-               .handler = [this](const HttpRequest& request, const HttpDone& done) {
-                 if (request.argument("names") == "serf") {
-                   return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
-                 }
-                 const auto& last = stats_history_.last();
-                 if (!last) return done(http_error(503, "statistics are not available yet"));
-                 const AgentProperties& facts = parts_.facts;
-                 done({.body = metrics_page(last->stats, changes_,
-                                            {.version = program_version,
-                                             .io = facts.io,
-                                             .shards = facts.shards,
-                                             .members_max = static_cast<std::uint64_t>(
-                                                 parts_.config.members_max),
-                                             .memory_reserved = facts.memory_reserved}) +
-                               path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
-                               propagation_.metrics() + discovery_->metrics() + process_metrics(),
-                       .type = metrics_type});
-               }});
+  routes_.add(
+      {.method = "GET",
+       .path = "/metrics",
+       .description = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
+       .right = HttpPermission::open,
+       .handler = [this](const HttpRequest& request, const HttpDone& done) {
+         if (request.argument("names") == "serf") {
+           return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
+         }
+         const auto& last = stats_history_.last();
+         if (!last) return done(http_error(503, "statistics are not available yet"));
+         const AgentProperties& facts = parts_.facts;
+         done({.body = metrics_page(
+                           last->stats, changes_,
+                           {.version = program_version,
+                            .io = facts.io,
+                            .shards = facts.shards,
+                            .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
+                            .memory_reserved = facts.memory_reserved}) +
+                       path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
+                       missed_event_metrics(
+                           {.by_streams = parts_.backend.backpressure().missed(),
+                            .by_handlers = parts_.handlers ? parts_.handlers->dropped() : 0}) +
+                       propagation_.metrics() + discovery_->metrics() + process_metrics(),
+               .type = metrics_type});
+       }});
 }
 
 void Servers::add_health() {

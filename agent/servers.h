@@ -12,6 +12,7 @@
 #include "agent/config/config.h"
 #include "agent/discovery/discovery.h"
 #include "agent/events/event.h"
+#include "agent/events/handlers.h"
 #include "agent/health.h"
 #include "agent/http/agent_pages.h"
 #include "agent/http/event_stream.h"
@@ -41,6 +42,7 @@ class Servers {
     const MemberHistory& history;
     Metrics& metrics;
     AgentProperties facts;
+    const EventHandlers* handlers = nullptr;  // for /metrics
   };
   // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);

@@ -34,21 +34,33 @@ bool write_whole(int descriptor, std::string_view text) {
   return true;
 }
 
-std::expected<std::string, std::string> read_text_file(const std::string& path) {
-  const io::File file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file.open()) return file_failure("open", path, errno);
+namespace {
+
+std::expected<std::string, std::string> read_to_end(int descriptor, const std::string& path) {
   std::string text;
   for (;;) {
     constexpr std::size_t chunk = 64 * 1024;
     const std::size_t before = text.size();
     text.resize(before + chunk);
-    const ssize_t count = read(file.descriptor(), text.data() + before, chunk);
+    const ssize_t count = read(descriptor, text.data() + before, chunk);
     const int error = errno;
     text.resize(before + static_cast<std::size_t>(count > 0 ? count : 0));
     if (count == 0) return text;
     if (count < 0 && error != EINTR) return file_failure("read", path, error);
     if (text.size() > file_bytes_max) return file_failure("read", path, EFBIG);
   }
+}
+
+}  // namespace
+
+std::expected<std::string, std::string> read_text_file(const std::string& path) {
+  const io::File file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.open()) return file_failure("open", path, errno);
+  return read_to_end(file.descriptor(), path);
+}
+
+std::expected<std::string, std::string> read_standard_input() {
+  return read_to_end(STDIN_FILENO, "standard input");
 }
 
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {

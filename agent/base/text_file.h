@@ -15,6 +15,8 @@ std::unexpected<std::string> file_failure(std::string_view call, const std::stri
 
 // Reads a whole file of at most 16 MiB. Errors have the format of file_failure().
 std::expected<std::string, std::string> read_text_file(const std::string& path);
+// Like read_text_file(), for standard input.
+std::expected<std::string, std::string> read_standard_input();
 
 // Replaces the file atomically: writes a temporary file with mode 0600 and renames it, so a crash
 // leaves the old or the new content. Overwrites the file in place if its directory is not writable

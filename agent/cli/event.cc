@@ -1,5 +1,6 @@
 #include "agent/base/durations.h"
 #include "agent/base/go_text.h"
+#include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/config/event_rules.h"
 
@@ -10,7 +11,8 @@ struct EventFlags {
   RpcFlags rpc;
   FormatFlag format;
   bool coalesce = true;
-  std::string gossip;
+  std::string gossip, file;
+  bool starling_only = false;
   std::string order, topic;
   Duration timeout = std::chrono::seconds(5);
   bool fallback = false, optimistic = false;
@@ -32,6 +34,14 @@ struct EventFlags {
                  "Allow coalescing: of several events with the same name in\n"
                  "a short period, handlers may receive only the last."},
                 coalesce);
+    set.text(
+        {"file", "path",
+         "Read the payload from a file, or from standard input if\nthe path is -. At most 16 MiB."},
+        file);
+    set.boolean({"starling-only", "",
+                 "Send the event even if it is too large for the cluster's\n"
+                 "Serf members, which then do not receive it."},
+                starling_only);
     format.define(set);
     rpc.define(set);
     return set;
@@ -105,7 +115,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   EventRequest request{.name = positional->front(),
                        .payload = {},
                        .coalesce = options.coalesce,
-                       .gossip = options.gossip};
+                       .gossip = options.gossip,
+                       .starling_only = options.starling_only};
   if (positional->size() == 2) {
     request.payload = positional->back();
     warn_if_option(positional->back(), flags, console);
@@ -125,12 +136,29 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   if (options.order.empty() && !options.topic.empty()) {
     return console.fail("-topic requires -order");
   }
+  if (options.starling_only && !options.order.empty()) {
+    return console.fail("-starling-only cannot be combined with -order");
+  }
+  if (!options.file.empty()) {
+    if (request.payload) return console.fail("-file cannot be combined with a payload argument");
+    auto payload = options.file == "-" ? read_standard_input() : read_text_file(options.file);
+    if (!payload) return console.fail("Error reading payload: " + payload.error());
+    request.payload = std::move(*payload);
+  }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (!options.order.empty()) return publish(*client, request, options, console);
-  if (const auto done = client->event(request); !done) {
-    return console.fail("Error sending event: " + done.error());
+  const auto warning = client->event(request);
+  if (!warning) {
+    const int status = console.fail("Error sending event: " + warning.error());
+    if (warning.error().contains("user event exceeds") && !options.starling_only &&
+        options.gossip.empty()) {
+      console.err << "Hint: a starling agent sends up to 16 MiB with -starling-only. Serf members "
+                     "do not receive such an event.\n";
+    }
+    return status;
   }
+  if (!warning->empty()) console.err << "Warning: " << printable_text(*warning) << "\n";
   if (options.format.json()) {
     print_json(console.out, {{"event", request.name}, {"coalesce", options.coalesce}});
     return 0;

@@ -205,7 +205,7 @@ std::expected<RpcClient::Response, std::string> RpcClient::call(std::string_view
     if (!header) return std::unexpected(header.error());
     const std::uint64_t sequence = (*header)->sequence;
     if (sequence != sequence_ && !subscriptions_.contains(sequence)) continue;
-    Response response{.error = (*header)->error, .body = {}};
+    Response response{.error = (*header)->error, .body = {}, .warning = (*header)->warning};
     const bool is_record = sequence != sequence_;
     // To an unauthenticated client the agent sends only a header, whatever the command.
     const bool has_body = body == Body::present && response.error != "Authentication required";
@@ -287,8 +287,11 @@ std::expected<void, std::string> RpcClient::hosted(const OnMember& on_member) {
   return list("hosted", NoRequest{}, on_member);
 }
 
-std::expected<void, std::string> RpcClient::event(const EventRequest& request) {
-  return call_plain("event", request);
+std::expected<std::string, std::string> RpcClient::event(const EventRequest& request) {
+  const auto response = call("event", request, Body::none);
+  if (!response) return std::unexpected(response.error());
+  if (!response->error.empty()) return std::unexpected(response->error);
+  return response->warning;
 }
 
 std::expected<void, std::string> RpcClient::force_leave(const ForceLeaveRequest& request) {

@@ -42,7 +42,8 @@ class RpcClient {
                                                     const OnMember& on_member);
   std::expected<void, std::string> members(const OnMember& on_member);
   std::expected<void, std::string> hosted(const OnMember& on_member);
-  std::expected<void, std::string> event(const EventRequest& request);
+  // Returns the agent's warning, which is empty if all members can receive the event.
+  std::expected<std::string, std::string> event(const EventRequest& request);
   std::expected<Published, std::string> publish(const PublishRequest& request);
   std::expected<Stats, std::string> topics(const TopicsRequest& request);
   std::expected<void, std::string> force_leave(const ForceLeaveRequest& request);
@@ -89,6 +90,7 @@ class RpcClient {
   struct Response {
     std::string error;
     std::string body;
+    std::string warning;
   };
 
   explicit RpcClient(int socket) : socket_(socket) {}

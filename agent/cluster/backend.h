@@ -9,13 +9,16 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "agent/cluster/event_sender.h"
 #include "agent/cluster/key_change.h"
 #include "agent/cluster/query_manager.h"
+#include "agent/events/backpressure.h"
 #include "agent/events/event.h"
 #include "agent/log/log.h"
 #include "agent/members/mirror.h"
@@ -44,13 +47,21 @@ class Backend {
   // true for a hosted member, false for the local one
   virtual bool hosts(std::string_view name) const = 0;
   virtual Log& log() = 0;
-  virtual void count(std::string_view metric) = 0;  // increments a counter
+  virtual void count(std::string_view metric, std::uint64_t times) = 0;  // increments a counter
+  virtual Backpressure& backpressure() = 0;
+
+  // User events. submit_event() copies the event. A batch of calls must end with flush_events().
+  virtual EventAdmission submit_event(const EventView& event,
+                                      const std::shared_ptr<EventSender>& sender) = 0;
+  virtual void flush_events() = 0;
+  // See EventQueue::permit_large_request.
+  virtual std::shared_ptr<void> permit_large_request(
+      const std::shared_ptr<EventSender>& sender) = 0;
 
   // Cluster operations.
   virtual void join(const JoinRequest& request, JoinDone done) = 0;
   virtual void leave(Done done) = 0;  // the agent exits after `done` returns
   virtual void force_leave(const ForceLeaveRequest& request, Done done) = 0;
-  virtual void send_event(const EventRequest& request, Done done) = 0;
   virtual void publish(const PublishRequest& request, PublishDone done) = 0;
   // Returns recently delivered ordered events, oldest first.
   virtual std::vector<HandlerEvent> recent_events(const FollowRequest& request) = 0;

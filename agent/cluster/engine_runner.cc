@@ -30,6 +30,7 @@ std::expected<std::unique_ptr<EngineRunner>, std::string> EngineRunner::start(
   auto engine = Engine::create(options, runner->memory_.bytes(), EventLoop::now());
   if (!engine) return std::unexpected(engine.error());
   runner->engine_ = std::make_unique<Engine>(std::move(*engine));
+  runner->user_events_.emplace(runner->engine_->commands());
   if (!runner->bell_.open())
     return std::unexpected("failed to create the engine's wakeup descriptor");
   loop.watch(runner->bell_.descriptor(), POLLIN, [self = runner.get()](short) { self->drain(); });
@@ -73,8 +74,21 @@ void EngineRunner::request_stats(OnStats on_stats) {
 }
 
 void EngineRunner::enqueue(const Command& command) {
+  if (std::holds_alternative<commands::UserEvent>(command.what)) {
+    user_events_->submit_record(record_of(command));
+    return flush_user_events();
+  }
   waiting_.push_back(record_of(command));
   send_waiting();
+}
+
+void EngineRunner::flush_user_events() {
+  if (user_events_->take_written()) transport_.front()->wake();
+}
+
+void EngineRunner::pause_logs(bool paused) {
+  engine_->events().pause_logs(paused);
+  if (!paused) bell_.ring();
 }
 
 void EngineRunner::send_waiting() {
@@ -87,6 +101,7 @@ void EngineRunner::send_waiting() {
 }
 
 void EngineRunner::answer(const events::Done& done) {
+  if (user_events_->complete(done)) return;
   waiting_for_reports_.erase(done.request_id);
   if (const auto at = waiting_for_done_.find(done.request_id); at != waiting_for_done_.end()) {
     const OnDone on_done = std::move(at->second);
@@ -121,6 +136,8 @@ void EngineRunner::drain() {
   });
   if (drained == events_max) bell_.ring();  // more events may be pending
   send_waiting();
+  user_events_->resume();
+  flush_user_events();
 }
 
 }  // namespace starling::agent

@@ -10,9 +10,11 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "agent/cluster/event_queue.h"
 #include "agent/loop/event_loop.h"
 #include "core/engine/engine.h"
 #include "io/mapped_memory.h"
@@ -44,6 +46,11 @@ class EngineRunner {
   // other commands are queued.
   void send_best_effort(const commands::Any& command);
   void request_stats(OnStats on_stats);
+  // The queue for clients' user events. flush_user_events() wakes the shard after a batch.
+  EventQueue& user_events() { return *user_events_; }
+  void flush_user_events();
+  // See EventReader::pause_logs. Delivery continues in the next loop iteration after a pause.
+  void pause_logs(bool paused);
   // Returns why a shard could not be pinned to its core, or an empty string.
   std::string pin_error() const { return threads_->pin_error(); }
   EventLoop& loop() { return loop_; }
@@ -62,6 +69,7 @@ class EngineRunner {
   std::vector<std::unique_ptr<io::Transport>> transport_;  // by shard
   io::MappedMemory memory_;
   std::unique_ptr<Engine> engine_;
+  std::optional<EventQueue> user_events_;  // set by start()
   io::Doorbell bell_;
   std::unique_ptr<io::ShardGroup> threads_;
 
@@ -73,7 +81,7 @@ class EngineRunner {
   std::map<std::uint64_t, OnDone> waiting_for_done_;
   std::map<std::uint64_t, OnReport> waiting_for_reports_;
   std::map<std::uint64_t, OnStats> waiting_for_stats_;
-  std::deque<std::vector<std::byte>> waiting_;  // serialized commands, see record_of
+  std::deque<std::vector<std::byte>> waiting_;  // serialized commands other than user events
 };
 
 }  // namespace starling::agent

@@ -3,6 +3,10 @@
 #include <cerrno>
 #include <utility>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include "io/errno_text.h"
 
 namespace starling::agent {
@@ -10,6 +14,17 @@ namespace {
 
 constexpr int accepts_per_iteration = 64;
 constexpr Duration accept_backoff = std::chrono::milliseconds(200);
+
+// Both options fail harmlessly on a UNIX socket.
+void tune_for_streaming(int socket) {
+  // The servers batch their output themselves.
+  const int on = 1;
+  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  // By default a socket becomes writable only after megabytes have been read, and a slow client
+  // would look stalled.
+  const int unsent_bytes_max = 256 << 10;
+  setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes_max, sizeof unsent_bytes_max);
+}
 
 }  // namespace
 
@@ -47,6 +62,7 @@ void Acceptor::accept_pending() {
       if (error != EAGAIN && error != EINTR && error != ECONNABORTED) back_off(error);
       return;
     }
+    tune_for_streaming(connection->socket.descriptor());
     on_connection_(std::move(*connection));
   }
 }

@@ -19,6 +19,7 @@
 #include "core/api/options.h"
 #include "core/node/node_view.h"
 #include "core/swim/detect_time.h"
+#include "core/swim/tree_position.h"
 
 namespace starling::agent {
 
@@ -82,6 +83,7 @@ void define_agent_flags(FlagSet& flags, AgentFlags& target) {
 Tags own_tags(const Config& config) {
   Tags tags = config.tags_file.empty() ? config.tags : Tags();
   if (!config.detect.empty()) tags.try_emplace(std::string(detect_tag), config.detect);
+  if (!config.zone.empty()) tags.try_emplace(std::string(zone_tag), config.zone);
   tags.merge(service_tags(config.services));
   // A service with a health check starts as down, even if a configured tag has the same key.
   for (const std::string& text : config.services) {

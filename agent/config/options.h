@@ -26,6 +26,7 @@ struct Config {
   std::string role;
   std::string tags_file;
   std::string detect, detect_others;  // see DetectTime
+  std::string zone;                   // see core/swim/tree_position.h
   std::string bind = "0.0.0.0";
   std::string advertise;
   std::string interface;
@@ -88,8 +89,11 @@ struct Config {
   std::string host_members;  // see hosted_members.h
   int hosted_max = 0;        // includes the local member; 0: derived from host_members
   std::vector<std::string> event_handlers;
-  Duration event_handler_timeout{};                    // zero: no timeout
-  std::vector<std::string> event_gossip;               // see event_rules.h
+  Duration event_handler_timeout{};       // zero: no timeout
+  std::vector<std::string> event_gossip;  // see event_rules.h
+  int event_rate_limit = 0;               // bytes per second; 0: no limit
+  int event_retention = 64 << 20;         // bytes
+  bool disable_bench = false;
   Duration order_gap_time = std::chrono::seconds(30);  // see order::HoldbackLimits
   std::string kv_file;                                 // see KvManager
   int kv_keys_max = 4096;
@@ -157,6 +161,12 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"tags-file", "path",
       "File that persists tags across restarts. Cannot be\n"
       "combined with -tag."}},
+    {"zone",
+     &Config::zone,
+     {"zone", "name",
+      "Network zone of this member, such as a data center. Sets\n"
+      "the tag 'zone'. An event crosses to each zone once."},
+     {.takes_effect = TakesEffect::at_reload}},
     {"detect",
      &Config::detect,
      {"detect", "1s",
@@ -222,7 +232,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::rpc_request_bytes_max,
      {"", "",
       "Maximum size in bytes of an RPC request header or body, 16\n"
-      "KiB to 64 MiB. Default: 1 MiB."},
+      "KiB to 64 MiB. An event may always have 16 MiB. Default: 1\n"
+      "MiB."},
      {.min = 16 << 10, .max = 64 << 20}},
     {"rpc_handshake_timeout",
      &Config::rpc_handshake_timeout,
@@ -460,8 +471,8 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"user_event_size_limit",
      &Config::user_event_size_limit,
      {"", "",
-      "Maximum size of a user event in bytes, up to 9216.\n"
-      "Default: 512."},
+      "Maximum size in bytes of a user event for Serf members, or\n"
+      "with a stop rule or an order, up to 9216. Default: 512."},
      {.zero_is_unset = true}},
     {"disable_name_resolution",
      &Config::disable_name_resolution,
@@ -534,6 +545,21 @@ inline constexpr auto all_options = std::to_array<Option>({
       "event -help' for the rules. May be repeated; the first\n"
       "match wins."},
      {.takes_effect = TakesEffect::at_reload}},
+    {"event_rate_limit",
+     &Config::event_rate_limit,
+     {"event-rate-limit", "bytes",
+      "Maximum bytes per second of the user events sent through\n"
+      "this agent. Further events wait. Default: 0 (no limit)."},
+     {.min = 0, .max = 1'000'000'000}},
+    {"event_retention",
+     &Config::event_retention,
+     {"event-retention", "bytes",
+      "Memory for recent user events, which serves repair and\n"
+      "slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."},
+     {.min = 256 << 10, .max = 1 << 30}},
+    {"disable_bench",
+     &Config::disable_bench,
+     {"disable-bench", "", "Refuse to send the test load of 'starling bench'."}},
     {"order_gap_time",
      &Config::order_gap_time,
      {"order-gap-time", "30s",

@@ -94,6 +94,10 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("SERF_QUERY_NAME=" + event.name);
     variables.push_back("SERF_QUERY_LTIME=" + time);
   }
+  if (event.missed > 0) {
+    variables.push_back("STARLING_SENDER=" + event.name);
+    variables.push_back("STARLING_MISSED=" + std::to_string(event.missed));
+  }
   if (event.position) {
     variables.push_back("STARLING_TOPIC=" + event.position->topic);
     variables.push_back("STARLING_ORDER=" + event.position->order);

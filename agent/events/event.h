@@ -36,7 +36,8 @@ struct EventPosition {
 };
 
 struct HandlerEvent {
-  // A gap represents ordered events that cannot be recovered; only `ordered` filters match it. With
+  // A gap represents events that cannot be recovered. For ordered events it has a position, and
+  // only `ordered` filters match it. For other user events, `missed` is set. With
   // optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
   // become void (order/optimistic.h); only `optimistic` filters match those two kinds.
   enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided };
@@ -54,7 +55,10 @@ struct HandlerEvent {
   LamportTime time{};
   std::string payload;
 
-  // set for ordered user events, gaps, and tentative and void events
+  // A gap without a position: the number of missing user events. `name` is their sender, if known.
+  std::uint64_t missed = 0;
+
+  // set for ordered user events, their gaps, and tentative and void events
   std::optional<EventPosition> position;
 
   // query: the agent's id for responding, and the response deadline

@@ -10,9 +10,17 @@ namespace starling::agent {
 
 namespace {
 
-constexpr std::array<std::string_view, 10> kinds = {
-    "member-join", "member-leave", "member-failed", "member-update", "member-reap",
-    "user",        "query",        "ordered",       "optimistic",    "*"};
+constexpr std::array<std::string_view, 11> kinds = {"member-join",
+                                                    "member-leave",
+                                                    "member-failed",
+                                                    "member-update",
+                                                    "member-reap",
+                                                    "user",
+                                                    "query",
+                                                    "ordered",
+                                                    "optimistic",
+                                                    "gap",
+                                                    "*"};
 
 EventFilter parse_one(std::string_view text) {
   for (const std::string_view kind : {"user", "query", "ordered", "optimistic", "early", "kv"}) {
@@ -51,7 +59,7 @@ bool EventFilter::matches(const HandlerEvent& event) const {
            (name.empty() || name == event.position->topic);
   }
   if (event.is_optimistic() || (event.position && event.position->already_delivered)) return false;
-  if (event.kind == HandlerEvent::Kind::gap) return false;
+  if (event.kind == HandlerEvent::Kind::gap) return kind == "gap" && !event.position;
   if (kind == "*") return true;
   const bool named = event.kind != HandlerEvent::Kind::member;
   return kind == event.kind_text() && (name.empty() || (named && name == event.name));

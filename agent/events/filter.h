@@ -15,6 +15,7 @@ namespace starling::agent {
 // One element of a filter list:
 // - "*", a member event, "user", "query", "user:NAME" or "query:NAME";
 // - "ordered" or "ordered:TOPIC": ordered events and gaps;
+// - "gap": missed user events. Streams also receive these gaps with "*" and "user" filters;
 // - "optimistic" or "optimistic:TOPIC": tentative and void events;
 // - streams only: "kv" or "kv:PREFIX", for changes of the KV store;
 // - handlers only: a delayed member event such as "member-failed+30s" (delayed_events.h).
@@ -24,6 +25,7 @@ struct EventFilter {
   Duration delay{};  // member events: the time for which the change must persist
 
   bool valid() const;  // whether a handler may use this filter
+  bool selects_user_events() const { return kind == "*" || kind == "user"; }
   bool matches_key(std::string_view key) const { return kind == "kv" && key.starts_with(name); }
   bool matches(const HandlerEvent& event) const;
   friend bool operator==(const EventFilter&, const EventFilter&) = default;

@@ -9,6 +9,13 @@
 #include "agent/events/shell.h"
 
 namespace starling::agent {
+namespace {
+
+bool in_user_queue(const HandlerEvent& event) {
+  return event.kind == HandlerEvent::Kind::user || event.missed > 0;
+}
+
+}  // namespace
 
 EventHandlers::EventHandlers(Options options) : options_(std::move(options)) {
   environment_ = own_environment();
@@ -21,6 +28,9 @@ EventHandlers::~EventHandlers() {
 
 void EventHandlers::set_scripts(std::vector<EventScript> scripts) {
   scripts_ = std::move(scripts);
+  has_gap_script_ = std::ranges::any_of(
+      scripts_, [](const EventScript& script) { return script.filter.kind == "gap"; });
+  if (!has_gap_script_) missed_ = 0;
 }
 
 bool EventHandlers::start_worker() {
@@ -32,21 +42,49 @@ bool EventHandlers::start_worker() {
   return true;
 }
 
-bool EventHandlers::submit(HandlerEvent event, const HandlerSelf& self) {
+bool EventHandlers::wants(const HandlerEvent& event) const {
+  return std::ranges::any_of(
+      scripts_, [&](const EventScript& script) { return script.filter.matches(event); });
+}
+
+bool EventHandlers::has_space(const HandlerEvent& event) const {
+  if (!in_user_queue(event)) return pending() < options_.events_max + user_events_;
+  return missed_ == 0 && user_events_ < options_.events_max && user_bytes_ < options_.bytes_max;
+}
+
+bool EventHandlers::submit(const HandlerEvent& event, const HandlerSelf& self) {
+  if (!wants(event)) return true;
+  submit_gap(self);
+  if (has_space(event) && enqueue(event, self)) return true;
+  if (has_gap_script_ && in_user_queue(event)) missed_ += std::max<std::uint64_t>(event.missed, 1);
+  if (event.missed > 0) return true;  // the next gap includes this one
+  ++dropped_;
+  return false;
+}
+
+void EventHandlers::submit_gap(const HandlerSelf& self) {
+  if (missed_ == 0 || user_events_ > options_.events_max / 2) return;
+  HandlerEvent gap;
+  gap.kind = HandlerEvent::Kind::gap;
+  gap.missed = missed_;
+  if (enqueue(gap, self)) missed_ = 0;
+}
+
+bool EventHandlers::enqueue(const HandlerEvent& event, const HandlerSelf& self) {
+  if (stopped_ || !start_worker()) return false;
   const auto work = std::make_shared<Work>();
   for (const EventScript& script : scripts_) {
     if (script.filter.matches(event)) work->commands.push_back(script.command);
   }
-  if (work->commands.empty()) return true;
-  if (stopped_ || pending() >= options_.events_max || !start_worker()) {
-    ++dropped_;
-    return false;
+  if (in_user_queue(event)) {
+    ++user_events_;
+    user_bytes_ += event.payload.size();
   }
   work->environment = environment_;
   for (std::string& entry : handler_environment(event, self)) {
     work->environment.push_back(std::move(entry));
   }
-  work->event = std::make_shared<const HandlerEvent>(std::move(event));
+  work->event = std::make_shared<const HandlerEvent>(event);
   ++pending_;
   ++unstarted_;
   loop_.post([this, work] { take(work); });
@@ -120,8 +158,14 @@ void EventHandlers::on_end(const std::shared_ptr<Work>& work, const std::string&
   report.responds = work->is_query() && !work->responded && report.result.succeeded() &&
                     !report.result.output.empty();
   work->responded = work->responded || report.responds;
+  const bool last = work->next == work->commands.size();
+  // The space must be free before the report, because the report triggers submit_gap().
+  if (last && in_user_queue(*work->event)) {
+    --user_events_;
+    user_bytes_ -= work->event->payload.size();
+  }
   if (options_.on_report) options_.on_report(report);
-  if (work->next < work->commands.size()) return run_next(work);
+  if (!last) return run_next(work);
   queue_.remove(work);
   --pending_;
   start_due();

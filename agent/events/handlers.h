@@ -10,8 +10,10 @@
 // `query_wait_max`.
 //
 // Owned by the agent; call from the control thread. `on_report` and `on_slow` run on the worker
-// thread. At most `events_max` events are queued or running; further events are dropped and
-// counted. At most `concurrent_queries_max` queries run concurrently.
+// thread. At most `events_max` user events and `events_max` other events are queued or running.
+// No user event is added while their payloads total `bytes_max`. Further events are dropped and
+// counted. `gap` handlers receive the number of dropped user events once half of the queue is free.
+// At most `concurrent_queries_max` queries run concurrently.
 #pragma once
 
 #include <atomic>
@@ -42,6 +44,7 @@ class EventHandlers {
  public:
   struct Options {
     std::size_t events_max = 1024;
+    std::size_t bytes_max = 64U << 20;
     std::size_t concurrent_queries_max = 16;
     Duration query_wait_max = std::chrono::milliseconds(500);
     bool adopt_orphans = false;  // see ScriptRunner::adopt_orphans
@@ -61,7 +64,12 @@ class EventHandlers {
 
   // Returns false and drops the event if the queue is full or the worker thread cannot be started.
   // Events that match no script are not queued.
-  bool submit(HandlerEvent event, const HandlerSelf& self);
+  bool submit(const HandlerEvent& event, const HandlerSelf& self);
+  // Returns true if a script matches the event.
+  bool wants(const HandlerEvent& event) const;
+  // Queues the gap for dropped user events, if there is one and the queue has space. Call it after
+  // each report.
+  void submit_gap(const HandlerSelf& self);
 
   std::uint64_t dropped() const { return dropped_; }
   // Returns the number of queued or running events.
@@ -83,6 +91,8 @@ class EventHandlers {
 
     bool is_query() const { return event->kind == HandlerEvent::Kind::query; }
   };
+  bool has_space(const HandlerEvent& event) const;
+  bool enqueue(const HandlerEvent& event, const HandlerSelf& self);
   bool start_worker();
   void run();
   // Worker thread only.
@@ -95,10 +105,13 @@ class EventHandlers {
   std::vector<std::string> environment_;
   std::vector<EventScript> scripts_;
   std::uint64_t dropped_ = 0;
+  std::uint64_t missed_ = 0;  // user events that the next gap reports
+  bool has_gap_script_ = false;
   bool stopped_ = false;
 
   // Counters read by the control thread; they publish no other data.
   std::atomic<std::size_t> pending_ = 0, unstarted_ = 0;
+  std::atomic<std::size_t> user_events_ = 0, user_bytes_ = 0;  // the part of pending_; with gaps
 
   EventLoop loop_;                        // worker thread only, except post()
   std::unique_ptr<ScriptRunner> runner_;  // worker thread only

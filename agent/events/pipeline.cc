@@ -8,7 +8,8 @@ EventPipeline::EventPipeline(EventLoop& loop, Sink sink, Limits limits)
     : loop_(loop),
       sink_(std::move(sink)),
       members_(limits.periods, {.members_max = limits.members_max}),
-      users_(limits.periods, limits.user_events_max) {}
+      users_(limits.periods, limits.user_events_max),
+      user_bytes_max_(limits.user_bytes_max) {}
 
 EventPipeline::~EventPipeline() {
   loop_.cancel(timer_);
@@ -24,16 +25,18 @@ void EventPipeline::member(MemberEventKind change, MemberInfo member, Duration w
   schedule();
 }
 
-void EventPipeline::user(HandlerEvent event, bool coalesce) {
+void EventPipeline::user(const HandlerEvent& event, bool coalesce) {
   if (!coalesce) return sink_(event, false);
-  const std::string name = event.name;
-  const LamportTime time = event.time;
   const Instant now = EventLoop::now();
-  if (!users_.add(time, name, event, now)) {
+  const bool was_scheduled = users_.due().has_value();
+  if (!users_.add(event.time, event.name, event, now)) {
     flush_users();
-    users_.add(time, name, std::move(event), now);
+    users_.add(event.time, event.name, event, now);
   }
-  schedule();
+  user_bytes_ += event.name.size() + event.payload.size();
+  if (user_bytes_ >= user_bytes_max_) flush_users();
+  // A further event only postpones the deadline, and a timer that fires early is set again.
+  if (!was_scheduled) schedule();
 }
 
 void EventPipeline::deliver_members(MemberEventKind change, std::vector<MemberInfo>&& members) {
@@ -49,6 +52,7 @@ void EventPipeline::flush_members() {
 }
 
 void EventPipeline::flush_users() {
+  user_bytes_ = 0;
   users_.flush([&](HandlerEvent&& event) { sink_(event, true); });
 }
 

@@ -22,6 +22,8 @@ class EventPipeline {
     CoalescePeriods periods;
     std::size_t members_max = 1024;
     std::size_t user_events_max = 1024;
+    // Waiting user events are delivered once this many bytes have arrived since the last delivery.
+    std::size_t user_bytes_max = 1U << 20;
   };
 
   EventPipeline(EventLoop& loop, Sink sink, Limits limits);
@@ -31,7 +33,7 @@ class EventPipeline {
 
   // `wait` is the maximum delay of a failure or recovery; zero uses the coalescing periods.
   void member(MemberEventKind change, MemberInfo member, Duration wait = {});
-  void user(HandlerEvent event, bool coalesce);
+  void user(const HandlerEvent& event, bool coalesce);
   // Delivers all pending events now.
   void flush();
 
@@ -50,6 +52,8 @@ class EventPipeline {
   Sink sink_;
   MemberCoalescer<MemberInfo, SameToHandlers> members_;
   UserCoalescer<HandlerEvent> users_;
+  const std::size_t user_bytes_max_;
+  std::size_t user_bytes_ = 0;
   EventLoop::TimerId timer_ = 0;
 };
 

@@ -11,6 +11,7 @@
 #include "agent/base/durations.h"
 #include "agent/base/go_text.h"
 #include "agent/cluster/command_error.h"
+#include "agent/cluster/single_event.h"
 #include "agent/http/member_json.h"
 
 namespace starling::agent {
@@ -217,12 +218,17 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
          }});
   };
   add("/v1/event", "Sends a user event.", [&backend](Fields& fields, const HttpDone& done) {
-    const EventRequest event{.name = fields.text("name", true),
-                             .payload = fields.text("payload"),
-                             .coalesce = fields.boolean("coalesce"),
-                             .gossip = fields.text("gossip")};
+    EventRequest event{.name = fields.text("name", true),
+                       .payload = fields.text("payload"),
+                       .coalesce = fields.boolean("coalesce"),
+                       .gossip = fields.text("gossip"),
+                       .starling_only = fields.boolean("starling_only")};
     if (reject_if_invalid(fields, done)) return;
-    backend.send_event(event, respond_when_done(done));
+    send_single_event(
+        backend, std::move(event), [done](std::string_view error, std::string_view warning) {
+          if (!error.empty()) return done(command_failure(std::string(error)));
+          done({.body = warning.empty() ? "{}\n" : "{\"warning\": " + json_quote(warning) + "}\n"});
+        });
   });
   add("/v1/query", "Sends a query and streams acks and responses until it times out.",
       [parts = QueryBody::Parts{backend, loop, keepalive_interval}](Fields& fields,

@@ -1,5 +1,6 @@
 #include "agent/http/event_stream.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 #include <vector>
@@ -12,19 +13,71 @@ namespace {
 constexpr std::string_view event_stream_type = "text/event-stream";
 // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
 constexpr std::string_view stream_preamble = "retry: 2000\n\n";
+constexpr std::size_t stream_piece_bytes = 64U << 10;
 
 }  // namespace
 
+void StreamOutput::append(std::string_view event, std::string_view data) {
+  const bool was_empty = waiting_.empty();
+  waiting_.append("event: ").append(event).append("\ndata: ").append(data).append("\n\n");
+  if (was_empty) wake();
+}
+
 void StreamOutput::send(std::string_view event, std::string_view data) {
   if (overflowed_) return;
-  waiting_.append("event: ").append(event).append("\ndata: ").append(data).append("\n\n");
-  if (waiting_.size() > waiting_bytes_max) return end_with_reload();
-  wake();
+  append(event, data);
+  if (buffered() > waiting_bytes_max + user_bytes_) end_with_reload();
+}
+
+bool StreamOutput::admit_user_event(std::size_t bytes) {
+  if (overflowed_) return false;
+  if (consumer_.admits(buffered(), bytes)) return true;
+  consumer_.missed();
+  ++missed_;
+  return false;
+}
+
+void StreamOutput::send_user_event(std::string_view data) {
+  const std::size_t before = buffered();
+  append("event", data);
+  user_bytes_ += buffered() - before;
+  consumer_.added(buffered(), buffered() - before);
+}
+
+void StreamOutput::send_gap(std::string_view sender, std::uint64_t count) {
+  if (overflowed_) return;
+  if (!consumer_.admits(buffered(), 0)) {
+    missed_ += count;
+    return;
+  }
+  const std::size_t before = buffered();
+  append("gap",
+         "{\"sender\": " + json_quote(sender) + ", \"count\": " + std::to_string(count) + "}");
+  user_bytes_ += buffered() - before;
+}
+
+// Long output is taken in pieces, so that Backpressure sees a slow client's progress.
+void StreamOutput::take(std::string& chunk) {
+  const bool whole = overflowed_ || user_bytes_ == 0;
+  chunk.assign(waiting_, taken_, whole ? std::string::npos : stream_piece_bytes);
+  taken_ += chunk.size();
+  if (buffered() == 0) {
+    waiting_.clear();
+    taken_ = 0;
+    if (waiting_.capacity() > 2 * waiting_bytes_max) waiting_.shrink_to_fit();
+  } else if (taken_ > buffered() + 1) {
+    // One byte stays, so that a nonzero taken_ still shows that an event may be incomplete.
+    waiting_.erase(0, std::exchange(taken_, 1) - 1);
+  }
+  user_bytes_ = std::min(user_bytes_, buffered());
+  if (consumer_.sent(buffered()) && missed_ > 0) send_gap("", std::exchange(missed_, 0));
 }
 
 void StreamOutput::end_with_reload() {
-  overflowed_ = true;
-  waiting_ = "event: reload\ndata: {}\n\n";
+  if (std::exchange(overflowed_, true)) return;
+  // The rest of an event that the server has begun to send must stay.
+  waiting_.resize(taken_ == 0 ? 0 : waiting_.find("\n\n", taken_ - 1) + 2);
+  waiting_ += "event: reload\ndata: {}\n\n";
   wake();
 }
 
@@ -39,8 +92,8 @@ void StreamOutput::wake() {
 
 class EventStreams::Stream : public HttpBody {
  public:
-  explicit Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open)
-      : open_(std::move(open)) {
+  Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open, Backpressure& backpressure)
+      : out(backpressure), open_(std::move(open)) {
     open_->emplace(this, &out);
   }
   ~Stream() override { open_->erase(this); }
@@ -52,9 +105,9 @@ class EventStreams::Stream : public HttpBody {
       if (topics[initial_topic_]->send_initial_batch()) break;
       ++initial_topic_;
     }
-    std::swap(chunk, out.waiting_);
+    out.take(chunk);
     if (!out.open()) return Then::end;
-    return initial_topic_ < topics.size() ? Then::more : Then::wait;
+    return initial_topic_ < topics.size() || out.buffered() > 0 ? Then::more : Then::wait;
   }
   void on_wake(std::function<void()> wake) override { out.wake_ = std::move(wake); }
 
@@ -76,7 +129,7 @@ void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
     busy.headers.emplace_back("Retry-After", "10");
     return done(std::move(busy));
   }
-  auto stream = std::make_unique<Stream>(open_);
+  auto stream = std::make_unique<Stream>(open_, backpressure_);
   std::set<std::string> named;
   for (const std::string& name : split(request.argument("topics"), ',')) {
     if (!named.insert(name).second)

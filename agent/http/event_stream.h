@@ -8,7 +8,9 @@
 //
 // Bounds: streams_max clients, and waiting_bytes_max buffered for each. On overflow the buffer is
 // dropped, the client receives a `reload` event, and the stream ends. A client that reconnects
-// receives the initial state again; there is no replay. Control thread only.
+// receives the initial state again; there is no replay. User events do not count towards that
+// bound. Backpressure limits them, and a `gap` event reports any that the client missed. Control
+// thread only.
 #pragma once
 
 #include <expected>
@@ -18,6 +20,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/events/backpressure.h"
 #include "agent/http/exchange.h"
 #include "agent/loop/event_loop.h"
 
@@ -28,8 +31,16 @@ class StreamOutput {
  public:
   static constexpr std::size_t waiting_bytes_max = std::size_t{1} << 20;
 
+  explicit StreamOutput(Backpressure& backpressure) : consumer_(backpressure, "http") {}
+
   // Queues an event; may be called at any time. `data` is JSON or other text without line breaks.
   void send(std::string_view event, std::string_view data);
+  // Returns true if a user event with a payload of `bytes` may be sent. Otherwise counts it as
+  // missed.
+  bool admit_user_event(std::size_t bytes);
+  void send_user_event(std::string_view data);
+  // Reports `count` user events that the agent did not receive. `sender` may be empty.
+  void send_gap(std::string_view sender, std::uint64_t count);
   // Returns false once the client lags too far. It then receives only a final `reload` event.
   bool open() const { return !overflowed_; }
   // Drops the buffered events and ends the stream with a `reload` event. Use it when a client is
@@ -41,7 +52,15 @@ class StreamOutput {
   void comment();  // keeps proxy connections open and detects a disconnected client
   void wake();
 
+  void append(std::string_view event, std::string_view data);
+  void take(std::string& chunk);
+  std::size_t buffered() const { return waiting_.size() - taken_; }
+
+  Backpressure::Consumer consumer_;
   std::string waiting_;
+  std::size_t taken_ = 0;       // bytes at the front of waiting_ that the server has read
+  std::size_t user_bytes_ = 0;  // at least the bytes of user events and gaps that are buffered
+  std::uint64_t missed_ = 0;    // user events that no gap has reported yet
   bool overflowed_ = false;
   std::function<void()> wake_;
 };
@@ -60,7 +79,8 @@ class EventStreams {
   static constexpr std::size_t streams_max = 16;
   static constexpr Duration comment_interval = std::chrono::seconds(15);
 
-  explicit EventStreams(EventLoop& loop) : loop_(loop) {}
+  EventStreams(EventLoop& loop, Backpressure& backpressure)
+      : loop_(loop), backpressure_(backpressure) {}
   ~EventStreams() { loop_.cancel(comment_timer_); }
   EventStreams(const EventStreams&) = delete;
   EventStreams& operator=(const EventStreams&) = delete;
@@ -80,6 +100,7 @@ class EventStreams {
   void comment_all();
 
   EventLoop& loop_;
+  Backpressure& backpressure_;
   std::map<std::string, MakeTopic, std::less<>> topics_;
   // Shared with the streams, which may outlive this object in the server.
   std::shared_ptr<std::map<const void*, StreamOutput*>> open_ =

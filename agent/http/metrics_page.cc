@@ -247,6 +247,17 @@ std::string path_metrics(const DegradedPaths& paths, Instant now) {
   return page;
 }
 
+std::string missed_event_metrics(const MissedEvents& missed) {
+  std::string page;
+  append_scalar(page, "starling_stream_events_missed_total", "counter",
+                "User events reported as a gap to an RPC or HTTP stream whose client was too slow.",
+                static_cast<double>(missed.by_streams));
+  append_scalar(page, "starling_handler_events_dropped_total", "counter",
+                "Events for which no handler ran because the handler queue was full.",
+                static_cast<double>(missed.by_handlers));
+  return page;
+}
+
 std::string process_metrics() {
   std::string page;
   const std::vector<std::string> fields = process_fields();

@@ -35,6 +35,11 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
                          const MetricsProperties& facts);
 // Returns the series of each degraded path, for at most DegradedPaths::paths_max members.
 std::string path_metrics(const DegradedPaths& paths, Instant now);
+// The events that reached this agent but not one of its consumers.
+struct MissedEvents {
+  std::uint64_t by_streams = 0, by_handlers = 0;
+};
+std::string missed_event_metrics(const MissedEvents& missed);
 // Returns the standard process metrics: resident memory, CPU time, open files and start time.
 std::string process_metrics();
 // Returns the agent's statsd metrics under the names that the Prometheus statsd exporter would give

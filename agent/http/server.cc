@@ -75,6 +75,7 @@ class HttpServer::Inside {
     bool suspended = false;  // the library does not poll the connection
     bool queued = false;     // waiting in queue_ for a time slice
     bool has_slice = false;
+    bool large_body = false;  // the body may exceed body_bytes_max
     std::optional<HttpResponse> response;
     EventLoop::TimerId token_timer = 0;
     // Used while the response is being sent.
@@ -97,6 +98,7 @@ class HttpServer::Inside {
 
   MHD_Result begin(MHD_Connection* connection, const char* path, const char* method,
                    void** context);
+  bool allows_body(Exchange& exchange, std::size_t bytes);
   void dispatch(Exchange& exchange);
   void admit(Exchange& exchange, const HttpRoute& route);
   void respond(Exchange& exchange, HttpResponse response);
@@ -299,7 +301,7 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   Exchange& exchange = *static_cast<Exchange*>(*context);
   if (*body_bytes > 0) {
     // An oversized body closes the connection.
-    if (exchange.request.body.size() + *body_bytes > body_bytes_max) return MHD_NO;
+    if (!self.allows_body(exchange, exchange.request.body.size() + *body_bytes)) return MHD_NO;
     exchange.request.body.append(body, *body_bytes);
     *body_bytes = 0;
     return MHD_YES;
@@ -316,6 +318,29 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   if (exchange.response) return send(exchange);
   suspend(exchange);
   return MHD_YES;
+}
+
+bool HttpServer::Inside::allows_body(Exchange& exchange, std::size_t bytes) {
+  if (bytes <= body_bytes_max || exchange.large_body) return bytes <= event_body_bytes_max;
+  if (exchange.request.path != "/v1/event") return false;
+  const HttpAccess::Decision decision = access_.authorize(
+      HttpPermission::actor,
+      {.host = header(exchange, "Host"), .authorization = header(exchange, "Authorization")});
+  // This comparison counts as an attempt, or it would bypass the throttle.
+  if (!decision.token ||
+      throttle_.record_attempt(exchange.from, EventLoop::now()) > Duration::zero() ||
+      !access_.is_token(*decision.token)) {
+    return false;
+  }
+  throttle_.right(exchange.from);
+  const auto is_large = [](const auto& entry) { return entry.second->large_body; };
+  exchange.large_body =
+      std::cmp_less(std::ranges::count_if(exchanges_, is_large), large_bodies_max);
+  if (exchange.large_body) return true;
+  log_.refused("http-large-body")
+      .warn("agent.http: Too many large events at once, closing connection: from={}",
+            io::to_text(exchange.from));
+  return false;
 }
 
 void HttpServer::Inside::dispatch(Exchange& exchange) {

@@ -175,14 +175,24 @@ std::string event_line(const HandlerEvent& event) {
   return line + '}';
 }
 
+void send_user_event_or_gap(const HandlerEvent& event, StreamOutput& out) {
+  if (event.missed > 0) return out.send_gap(event.name, event.missed);
+  // This event was sent earlier, when its order was not yet known.
+  if (event.position && event.position->already_delivered) return;
+  if (event.kind == HandlerEvent::Kind::user && out.admit_user_event(event.payload.size())) {
+    out.send_user_event(event_line(event));
+  }
+}
+
+void send_query_event(const HandlerEvent& event, StreamOutput& out) {
+  if (event.kind == HandlerEvent::Kind::query && out.open()) out.send("query", event_line(event));
+}
+
 EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,
-                                     HandlerEvent::Kind kind, std::string_view name) {
-  return [&events, kind, name](const HttpRequest&, StreamOutput& out) {
-    return std::make_unique<LiveTopic>(events.add([&out, kind, name](const HandlerEvent& event) {
-      if (event.position && event.position->already_delivered)
-        return;  // this event was sent earlier, when its order was not yet known
-      if (event.kind == kind && out.open()) out.send(name, event_line(event));
-    }));
+                                     void (*send)(const HandlerEvent&, StreamOutput&)) {
+  return [&events, send](const HttpRequest&, StreamOutput& out) {
+    return std::make_unique<LiveTopic>(
+        events.add([&out, send](const HandlerEvent& event) { send(event, out); }));
   };
 }
 
@@ -201,8 +211,8 @@ void add_topics(EventStreams& streams, const TopicSources& sources) {
         return std::make_unique<MembersTopic>(
             std::move(*cursor), request.argument("list") == "true", sources.members, out);
       });
-  streams.add("events", events_topic(sources.events, HandlerEvent::Kind::user, "event"));
-  streams.add("queries", events_topic(sources.events, HandlerEvent::Kind::query, "query"));
+  streams.add("events", events_topic(sources.events, send_user_event_or_gap));
+  streams.add("queries", events_topic(sources.events, send_query_event));
   streams.add("suspicions", [sources](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<LiveTopic>(
         sources.accusations.changes().add([sources, &out](const Accusations::Change& change) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "agent/members/info.h"
@@ -17,8 +18,25 @@ struct EventRequest {
   std::string name;
   std::optional<std::string> payload;
   bool coalesce = false;
-  std::string gossip = {};  // the stop rule; empty uses the agent's configured rule
+  std::string gossip = {};     // the stop rule; empty uses the agent's configured rule
+  bool starling_only = false;  // accept an event that is too large for Serf members
+  bool benchmark = false;      // test load, which no stream or handler receives
 };
+// An EventRequest that does not own its bytes.
+struct EventView {
+  std::string_view name, payload;
+  bool coalesce = false;
+  std::string_view gossip = {};
+  bool starling_only = false, benchmark = false;
+};
+inline EventView view_of(const EventRequest& request) {
+  return {.name = request.name,
+          .payload = request.payload ? std::string_view(*request.payload) : std::string_view(),
+          .coalesce = request.coalesce,
+          .gossip = request.gossip,
+          .starling_only = request.starling_only,
+          .benchmark = request.benchmark};
+}
 
 // An ordered event: docs/guides/ordered-events.md.
 struct PublishRequest {

@@ -66,6 +66,10 @@ inline void read_value(Reader& in, double& value) {
 inline void read_value(Reader& in, std::string& value) {
   value = std::string(msgpack::read_text(in));
 }
+// The view refers to the input.
+inline void read_value(Reader& in, std::string_view& value) {
+  value = msgpack::read_text(in);
+}
 inline void read_value(Reader& in, IpAddress& value) {
   Scratch scratch;
   value = IpAddress(msgpack::read_bytes(in, scratch));
@@ -157,6 +161,8 @@ struct AsBytes {
     Scratch scratch;
     value = std::string(as_text(msgpack::read_bytes(in, scratch)));
   }
+  // A view refers to the input, so it cannot accept an array of integers.
+  static void read(Reader& in, std::string_view& value) { read_value(in, value); }
   static void read(Reader& in, std::optional<std::string>& value) {
     value.reset();
     if (!msgpack::read_nil(in)) read(in, value.emplace());

@@ -4,6 +4,63 @@
 
 namespace starling::agent {
 
+namespace {
+
+// Appends at most `bytes_max` bytes with one capacity check and without clearing them first.
+template <class Write>
+void append_bounded(std::string& out, std::size_t bytes_max, Write&& write) {
+  const std::size_t before = out.size();
+  out.resize_and_overwrite(before + bytes_max, [&](char* data, std::size_t) {
+    Writer writer{std::as_writable_bytes(std::span(data + before, bytes_max))};
+    write(writer);
+    return before + writer.size();
+  });
+}
+
+void write_success_header(Writer& out, std::uint64_t sequence) {
+  out.put(
+      as_bytes("\x82\xa5"
+               "Error"
+               "\xa0\xa3"
+               "Seq"));
+  msgpack::write_unsigned(out, sequence);
+}
+
+// Exceeds the size of all keys, numbers and length fields of a header and a user event.
+constexpr std::size_t record_overhead_bytes_max = 96;
+
+}  // namespace
+
+void append_response(std::string& out, std::uint64_t sequence, std::string_view error,
+                     std::string_view warning) {
+  if (error.empty() && warning.empty()) {
+    return append_bounded(out, record_overhead_bytes_max,
+                          [&](Writer& writer) { write_success_header(writer, sequence); });
+  }
+  append(out,
+         ResponseHeader{
+             .error = std::string(error), .sequence = sequence, .warning = std::string(warning)});
+}
+
+void append_user_event(std::string& out, std::uint64_t stream, const UserEventView& event) {
+  const std::size_t bytes = record_overhead_bytes_max + event.name.size() + event.payload.size();
+  append_bounded(out, bytes, [&](Writer& writer) {
+    write_success_header(writer, stream);
+    writer.u8(0x85);  // a map of five pairs
+    msgpack::write_key(writer, "Coalesce");
+    msgpack::write_bool(writer, event.coalesce);
+    msgpack::write_key(writer, "Event");
+    msgpack::write_key(writer, "user");
+    msgpack::write_key(writer, "LTime");
+    msgpack::write_unsigned(writer, event.time);
+    msgpack::write_key(writer, "Name");
+    msgpack::write_str(writer, event.name);
+    msgpack::write_key(writer, "Payload");
+    if (event.payload.empty()) return msgpack::write_nil(writer);
+    msgpack::write_bin(writer, as_bytes(event.payload));
+  });
+}
+
 // The wire form of a coordinate. The vector is empty if the member has no coordinate.
 struct CoordinateBody {
   std::vector<double> vector;

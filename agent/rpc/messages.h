@@ -45,6 +45,17 @@ inline constexpr auto form_of<RequestHeader> = form("rpc header",
                                                     field("Command", &RequestHeader::command),
                                                     field("Seq", &RequestHeader::sequence));
 
+// A RequestHeader that does not own its bytes.
+struct RequestHeaderView {
+  std::string_view command;
+  std::uint64_t sequence = 0;
+};
+template <>
+inline constexpr auto form_of<RequestHeaderView> = form("rpc header",
+                                                        field("Command",
+                                                              &RequestHeaderView::command),
+                                                        field("Seq", &RequestHeaderView::sequence));
+
 struct HandshakeRequest {
   std::int32_t version = 0;
 };
@@ -58,12 +69,18 @@ struct AuthRequest {
 template <>
 inline constexpr auto form_of<AuthRequest> = form("auth", field("AuthKey", &AuthRequest::key));
 
+template <class Request>
+inline constexpr auto form_of_event =
+    form("event", field("Name", &Request::name), field("Payload", &Request::payload, AsBytes{}),
+         field("Coalesce", &Request::coalesce),
+         // Serf agents ignore the remaining fields.
+         field("Gossip", &Request::gossip, LeftOutWhenEmpty{}),
+         field("StarlingOnly", &Request::starling_only, LeftOutWhenZero{}),
+         field("Benchmark", &Request::benchmark, LeftOutWhenZero{}));
 template <>
-inline constexpr auto form_of<EventRequest> = form(
-    "event", field("Name", &EventRequest::name),
-    field("Payload", &EventRequest::payload, AsBytes{}), field("Coalesce", &EventRequest::coalesce),
-    // Serf agents ignore this field.
-    field("Gossip", &EventRequest::gossip, LeftOutWhenEmpty{}));
+inline constexpr auto form_of<EventRequest> = form_of_event<EventRequest>;
+template <>
+inline constexpr auto form_of<EventView> = form_of_event<EventView>;
 
 template <>
 inline constexpr auto form_of<PublishRequest> = form(
@@ -232,11 +249,15 @@ inline constexpr auto form_of<MemberView> = form_of_member<MemberView>;
 struct ResponseHeader {
   std::string error;  // empty: success
   std::uint64_t sequence = 0;
+  std::string warning = {};  // `event` only: some members will not receive the event
 };
 template <>
-inline constexpr auto form_of<ResponseHeader> = form("rpc response",
-                                                     field("Seq", &ResponseHeader::sequence),
-                                                     field("Error", &ResponseHeader::error));
+inline constexpr auto form_of<ResponseHeader> = form(
+    "rpc response", field("Seq", &ResponseHeader::sequence), field("Error", &ResponseHeader::error),
+    field("Warning", &ResponseHeader::warning, LeftOutWhenEmpty{}));
+// Appends the same bytes as append(out, ResponseHeader{...}), but faster.
+void append_response(std::string& out, std::uint64_t sequence, std::string_view error,
+                     std::string_view warning);
 
 struct JoinResponseBody {
   std::int64_t count = 0;  // number of addresses reached
@@ -324,6 +345,25 @@ inline constexpr auto form_of<UserEventRecord> = form(
     "user event", field("Event", AlwaysText{"user"}), field("LTime", &UserEventRecord::time),
     field("Name", &UserEventRecord::name), field("Payload", &UserEventRecord::payload, AsBytes{}),
     field("Coalesce", &UserEventRecord::coalesce));
+
+struct UserEventView {
+  std::uint64_t time = 0;
+  std::string_view name, payload;
+  bool coalesce = false;
+};
+// Appends the same bytes as a ResponseHeader and a UserEventRecord, but faster.
+void append_user_event(std::string& out, std::uint64_t stream, const UserEventView& event);
+
+// Takes the place of user events that a stream will never receive.
+struct MissedRecord {
+  std::string sender;  // empty if unknown, or if the client was too slow
+  std::uint64_t count = 0;
+};
+template <>
+inline constexpr auto form_of<MissedRecord> = form("missed events",
+                                                   field("Event", AlwaysText{"gap"}, OnlyWritten{}),
+                                                   field("Sender", &MissedRecord::sender),
+                                                   field("Count", &MissedRecord::count));
 
 // A record of an `ordered` stream or of the `follow` command.
 struct OrderedEventRecord {

@@ -53,7 +53,7 @@ void RpcServer::on_accept(RpcListenSocket::Connection connection) {
     return;
   }
   backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);
-  backend_.count("agent.ipc.accept");
+  backend_.count("agent.ipc.accept", 1);
   const int descriptor = connection.socket.descriptor();
   const auto on_output = [this, descriptor] {
     const auto at = clients_.find(descriptor);
@@ -134,7 +134,7 @@ void RpcServer::update_interest(const Client& client) {
   const bool to_send = !client.session->output().empty() || client.session->closing() ||
                        client.session->unfinished();
   const bool to_read =
-      !client.session->busy() && !client.session->closing() && !client.session->input_ended();
+      !client.session->busy() && !client.session->unfinished() && !client.session->input_ended();
   loop_.change(client.socket.descriptor(),
                static_cast<short>((to_read ? POLLIN : 0) | (to_send ? POLLOUT : 0)));
 }

@@ -5,15 +5,14 @@
 
 #include "agent/base/go_text.h"
 #include "agent/loop/event_loop.h"
-#include "agent/members/filter.h"
 
 namespace starling::agent {
 namespace {
 
-// Time budget per loop iteration for selecting members.
-constexpr Duration selection_time_max = std::chrono::milliseconds(5);
 // Time budget per loop iteration for pipelined requests.
 constexpr Duration requests_time_max = std::chrono::milliseconds(5);
+// A buffer above this capacity is freed when it is empty.
+constexpr std::size_t retained_bytes_max = 4U << 20;
 
 // Deduces a command's body type from its handler.
 template <class Request, class Done>
@@ -84,7 +83,7 @@ const RpcSession::Command* RpcSession::command_named(std::string_view name) {
   static constexpr std::array<Command, 30> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
-      Command::with_body<&Backend::send_event>("event"),
+      {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
       Command::with_body<&Backend::force_leave>("force-leave"),
       Command::with_body<&RpcSession::join>("join"),
       Command::bare<&RpcSession::members>("members"),
@@ -118,12 +117,14 @@ const RpcSession::Command* RpcSession::command_named(std::string_view name) {
 }
 
 RpcSession::~RpcSession() {
+  events_.session = nullptr;
   forget_queries();
   if (monitor_ != 0) backend_.log().forget(monitor_);
 }
 
 void RpcSession::receive(std::string_view bytes) {
   if (closing_) return;
+  input_.erase(0, std::exchange(consumed_, 0));
   input_.append(bytes);
   process();
 }
@@ -135,7 +136,7 @@ void RpcSession::end_input() {
 
 void RpcSession::end_requests() {
   input_.clear();
-  scanned_ = 0;
+  consumed_ = scanned_ = 0;
   scanner_.reset();
   end_input();
 }
@@ -144,6 +145,7 @@ void RpcSession::sent(std::size_t bytes) {
   output_sent_ += bytes;
   if (output_sent_ == output_.size()) {
     output_.clear();
+    if (output_.capacity() > retained_bytes_max) output_.shrink_to_fit();
     output_sent_ = 0;
     if (dropped_ > 0) {
       const std::uint64_t dropped = std::exchange(dropped_, 0);
@@ -151,11 +153,12 @@ void RpcSession::sent(std::size_t bytes) {
           .refused("rpc-slow-client")
           .warn("agent.ipc: Dropped records for slow client: client={} count={}", peer_, dropped);
     }
-  } else if (output_sent_ >= output_bytes_max) {
+  } else if (output_sent_ >= std::max(output().size(), listing_bytes_max)) {
     output_.erase(0, output_sent_);
     output_sent_ = 0;
   }
   if (listing_) continue_listing();
+  if (consumer_.sent(buffered())) streams_.report_missed();
   process();
 }
 
@@ -174,36 +177,49 @@ void RpcSession::close(std::string_view why) {
 void RpcSession::process() {
   if (processing_) return;
   processing_ = true;
-  waits_for_sending_ = false;
+  waits_for_sending_ = blocked_ = false;
   const Instant until = EventLoop::now() + requests_time_max;
-  while (!busy() && !closing_) {
-    if (requests_wait_) break;
-    const auto taken = scanner_.scan(as_bytes(input_).subspan(scanned_));
-    if (!taken) {
-      close("failed to decode request: " + std::string(to_text(taken.error().fault)));
-      break;
-    }
-    scanned_ += *taken;
-    if (scanned_ > access_.request_bytes_max) {
-      close(fmt::format("request exceeds limit of {} bytes", access_.request_bytes_max));
-      break;
-    }
-    if (!scanner_.complete()) break;
-    const std::string value = input_.substr(0, scanned_);
-    input_.erase(0, scanned_);
-    scanned_ = 0;
-    scanner_.reset();
-    if (const Command* const command = std::exchange(awaits_body_, nullptr)) {
-      command->run(*this, value);
-    } else {
-      on_header(value);
-    }
-    if (awaits_body_ == nullptr) ++requests_taken_;
-    requests_wait_ = !input_.empty() && EventLoop::now() >= until;
+  while (!busy() && !requests_wait_ && !input().empty()) {
+    // Events are not timed: the size of one read bounds their number.
+    if (scanned_ == 0 && awaits_body_ == nullptr && introduced() && take_whole_event()) continue;
+    if (!take_value()) break;
+    requests_wait_ = !input().empty() && EventLoop::now() >= until;
+  }
+  if (std::exchange(events_unflushed_, false)) backend_.flush_events();
+  if (commands_uncounted_ > 0) {
+    backend_.count("agent.ipc.command", std::exchange(commands_uncounted_, 0));
   }
   processing_ = false;
   if (requests_wait_) return on_output_();
   if (input_ended_ && !busy()) close("");
+}
+
+bool RpcSession::take_value() {
+  const auto taken = scanner_.scan(as_bytes(input()).subspan(scanned_));
+  if (!taken) {
+    close("failed to decode request: " + std::string(to_text(taken.error().fault)));
+    return false;
+  }
+  scanned_ += *taken;
+  if (!within_size_limit() || !scanner_.complete()) return false;
+  const std::string_view value = input().substr(0, scanned_);
+  if (const Command* const command = awaits_body_) {
+    command->run(*this, value);
+    if (!blocked_) awaits_body_ = nullptr;
+  } else {
+    on_header(value);
+  }
+  if (blocked_) return false;
+  // The bound matters if the command has shut the server down, which clears the input.
+  consumed_ = std::min(input_.size(), consumed_ + std::exchange(scanned_, 0));
+  scanner_.reset();
+  if (awaits_body_ == nullptr) ++requests_taken_;
+  if (large_permit_) {
+    large_permit_.reset();
+    input_.erase(0, std::exchange(consumed_, 0));
+    input_.shrink_to_fit();
+  }
+  return true;
 }
 
 void RpcSession::on_header(std::string_view value) {
@@ -211,7 +227,10 @@ void RpcSession::on_header(std::string_view value) {
     close("failed to decode request header: " + std::string(to_text(decoded.error().fault)));
     return;
   }
-  backend_.count("agent.ipc.command");
+  // Only events may start while events are pending.
+  blocked_ = events_.pending() && header_.command != "event";
+  if (blocked_) return;
+  ++commands_uncounted_;
   const bool greeting = header_.command == "handshake";
   if (!handshaken_ && !greeting) {
     respond("Handshake required");
@@ -243,11 +262,13 @@ void RpcSession::on_header(std::string_view value) {
 template <class Request>
 bool RpcSession::read_body(std::string_view body, Request& request) {
   const auto decoded = decode_into(as_bytes(body), request);
-  if (decoded) return true;
-  const WireError& error = decoded.error();
+  if (!decoded) close_invalid(decoded.error());
+  return decoded.has_value();
+}
+
+void RpcSession::close_invalid(const WireError& error) {
   close(fmt::format("failed to decode {} request, field {}: {}", header_.command,
                     go_quote(error.field), to_text(error.fault)));
-  return false;
 }
 
 Backend::Done RpcSession::begin() {
@@ -255,7 +276,7 @@ Backend::Done RpcSession::begin() {
 }
 
 void RpcSession::respond(std::string_view error) {
-  append(output_, ResponseHeader{.error = std::string(error), .sequence = header_.sequence});
+  append_response(output_, header_.sequence, error, {});
   on_output_();
 }
 
@@ -281,72 +302,6 @@ void RpcSession::compare_token(std::string_view key) {
   if (pace_.right) pace_.right();
   authenticated_ = true;
   respond("");
-}
-
-void RpcSession::members() {
-  listing_ = backend_.members().list();
-  begin_list();
-}
-
-void RpcSession::hosted() {
-  respond_with_members([this](const MemberView& member) { return backend_.hosts(member.name); });
-}
-
-void RpcSession::members_filtered(const MembersFilteredRequest& request) {
-  auto filter = MemberFilter::from(request);
-  if (!filter) return close("failed to compile a members-filtered expression");
-  // Shared, because std::function must be copyable.
-  const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
-  respond_with_members([shared](const MemberView& member) { return shared->matches(member); },
-                       [shared] { shared->clear_cache(); });
-}
-
-void RpcSession::respond_with_members(MemberSelector selector, std::function<void()> next_batch) {
-  listing_ = backend_.members().list();
-  selector_ = std::move(selector);
-  next_batch_ = std::move(next_batch);
-  continue_work();
-}
-
-void RpcSession::continue_work() {
-  if (closing_) selector_ = nullptr;
-  if (std::exchange(requests_wait_, false)) process();
-  if (!selector_) return;
-  if (listing_->lost()) return close_lost_list();
-  if (next_batch_) next_batch_();
-  const Instant until = EventLoop::now() + selection_time_max;
-  if (listing_->select(selector_, [&] { return EventLoop::now() >= until; })) return on_output_();
-  selector_ = nullptr;
-  next_batch_ = nullptr;
-  begin_list();
-}
-
-void RpcSession::close_lost_list() {
-  listing_.reset();
-  selector_ = nullptr;
-  close("too slow: the member list changed too much while it was sent");
-}
-
-void RpcSession::begin_list() {
-  append(output_, ResponseHeader{.error = "", .sequence = header_.sequence});
-  append_members_header(output_, listing_->size());
-  continue_listing();
-}
-
-// Encodes members until listing_bytes_max bytes are pending.
-void RpcSession::continue_listing() {
-  if (closing_ || selector_) return;
-  if (listing_->lost()) return close_lost_list();
-  if (output().size() >= listing_bytes_max / 2) return;
-  output_.erase(0, std::exchange(output_sent_, 0));
-  while (listing_->left() > 0 && output_.size() < listing_bytes_max) {
-    append(output_, listing_->next());
-  }
-  if (listing_->left() == 0) {
-    listing_.reset();
-    output_ += std::exchange(held_back_, {});
-  }
-  on_output_();
 }
 
 void RpcSession::join(const JoinRequest& request) {
@@ -466,7 +421,7 @@ void RpcSession::respond_to_query(const RespondRequest& request) {
 bool RpcSession::add_record(std::uint64_t sequence,
                             const std::function<void(std::string&)>& append_body) {
   if (closing_) return true;
-  if (output().size() + held_back_.size() >= output_bytes_max) {
+  if (consumer_.overflows(buffered())) {
     ++dropped_;
     return false;
   }

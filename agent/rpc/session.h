@@ -4,8 +4,9 @@
 // See protocol/serf section 17. A Backend executes requests strictly in order; while one is
 // pending, later ones stay in the input buffer. After an asynchronous request, the next one starts
 // only once part of the response has been sent, never inside the completion callback, so the
-// backend need not be reentrant. Owned by RpcServer through a shared_ptr; pending commands hold a
-// weak_ptr. Control thread only.
+// backend need not be reentrant. `event` requests are the exception: many may be pending at once,
+// and any other request waits until all of them are answered. Owned by RpcServer through a
+// shared_ptr; pending commands hold a weak_ptr. Control thread only.
 //
 // Member lists are encoded while they are sent. The MembersMirror retains the selected rows (4
 // bytes each), and the session encodes more of them as output drains. Filtering the members also
@@ -13,12 +14,15 @@
 // monitor records are held back until the list is complete.
 //
 // Bounds: a request has at most RpcAccess::request_bytes_max bytes and msgpack_nesting_max levels.
-// While output_bytes_max bytes are pending, records are dropped and no further requests are read. A
+// The body of an `event` may have event_request_bytes_max bytes, with a permit from the backend.
+// No input is read while a complete request waits. While the output overflows (Backpressure),
+// records are dropped and no further requests are read. A
 // list adds at most listing_bytes_max plus one member to the pending output. The engine bounds open
 // queries, and RpcStreams bounds streams.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -35,6 +39,7 @@
 #include "agent/rpc/auth_throttle.h"
 #include "agent/rpc/messages.h"
 #include "agent/rpc/streams.h"
+#include "wire/log_event.h"
 #include "wire/value_scanner.h"
 
 namespace starling::agent {
@@ -52,9 +57,11 @@ struct TokenThrottle {
   std::function<void()> right;  // called if the token was correct
 };
 
-class RpcSession : public std::enable_shared_from_this<RpcSession> {
+class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcStreams::Output {
  public:
-  static constexpr std::size_t output_bytes_max = 8U << 20;
+  static constexpr std::size_t output_bytes_max = Backpressure::overflow_bytes;
+  // The largest event, and space for the other fields of its request.
+  static constexpr std::size_t event_request_bytes_max = event_bytes_upper + 4096;
   static constexpr std::size_t listing_bytes_max = 64U << 10;
 
   // `backend` and `access` must outlive the session. `peer` names the client in the log.
@@ -67,7 +74,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
         peer_(std::move(peer)),
         on_output_(std::move(on_output)),
         pace_(std::move(pace)) {}
-  ~RpcSession();
+  ~RpcSession() override;
   RpcSession(const RpcSession&) = delete;
   RpcSession& operator=(const RpcSession&) = delete;
 
@@ -93,14 +100,16 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   bool unfinished() const { return selector_ != nullptr || requests_wait_; }
   void continue_work();
 
-  // Whether reading should pause: a request is pending, a list is being sent, or the output is
-  // full.
-  bool busy() const { return pending_ || listing_ || output().size() >= output_bytes_max; }
+  // Whether reading should pause: a request is pending or waits, a list is being sent, the output
+  // is full, or the session is closing.
+  bool busy() const {
+    return pending_ || blocked_ || listing_ || closing_ || consumer_.overflows(output().size());
+  }
   // Whether the client has completed the handshake and, if required, authenticated.
   bool introduced() const { return handshaken_ && (access_.token.empty() || authenticated_); }
   // Whether the session is waiting only for the rest of a partially received request.
   bool has_partial_request() const {
-    return !busy() && !waits_for_sending_ && (awaits_body_ != nullptr || !input_.empty());
+    return !busy() && !waits_for_sending_ && (awaits_body_ != nullptr || !input().empty());
   }
   // The number of complete requests received.
   std::uint64_t requests_taken() const { return requests_taken_; }
@@ -108,21 +117,52 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   void cut_off(std::string_view why) { close(why); }
   bool input_ended() const { return input_ended_; }
   // Whether to close the connection once the output has been sent.
-  bool closing() const { return closing_; }
+  bool closing() const { return closing_ && !events_.pending(); }
   const std::string& peer() const { return peer_; }
 
  private:
   struct Command;
+  // The pending `event` requests. The backend may keep this object longer than the session.
+  class Events final : public EventSender {
+   public:
+    explicit Events(RpcSession* owner) : session(owner) {}
+    void add(std::uint64_t sequence);
+    bool pending() const { return !runs_.empty(); }
+    void on_done(std::string_view error, std::string_view warning) override;
+    void on_space() override;
+
+    RpcSession* session;  // nullptr once the session is destroyed
+
+   private:
+    struct Run {  // consecutive sequence numbers
+      std::uint64_t first = 0, count = 0;
+    };
+    std::deque<Run> runs_;
+  };
+
+  std::string_view input() const { return std::string_view(input_).substr(consumed_); }
+  std::size_t buffered() const { return output().size() + held_back_.size(); }
   static const Command* command_named(std::string_view name);
   void process();
+  // Handles the next header or body. Returns false if it is incomplete, invalid or has to wait.
+  bool take_value();
+  // Returns false if the input does not begin with a complete and valid `event` request.
+  bool take_whole_event();
+  // Returns false, and closes or blocks the session, if the current value may not grow further.
+  bool within_size_limit();
+  // Returns false and blocks the session if the event has to wait.
+  bool submit(const EventView& event, std::uint64_t sequence);
   void on_header(std::string_view value);
   template <class Request>
   bool read_body(std::string_view body, Request& request);
   void respond(std::string_view error);
   void close_if_records_dropped();
-  // Returns false if the record was dropped.
-  bool add_record(std::uint64_t sequence, const std::function<void(std::string&)>& append_body);
+  bool add_record(std::uint64_t sequence,
+                  const std::function<void(std::string&)>& append_body) override;
+  bool add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) override;
+  bool add_gap(std::uint64_t stream, const MissedRecord& gap) override;
   void close(std::string_view why);
+  void close_invalid(const WireError& error);  // for a body that cannot be decoded
   // Marks a request as pending. The returned function completes it with its response.
   Backend::Done begin();
   template <class Respond>
@@ -132,6 +172,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   void handshake(const HandshakeRequest& request);
   void auth(const AuthRequest& request);
   void compare_token(std::string_view key);
+  void event(std::string_view body);
   void members();
   void members_filtered(const MembersFilteredRequest& request);
   using MemberSelector = std::function<bool(const MemberView&)>;
@@ -163,16 +204,24 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   TokenThrottle pace_;
 
   std::string input_;
-  std::size_t scanned_ = 0;
+  std::size_t consumed_ = 0;  // bytes at the front of input_ that have been handled
+  std::size_t scanned_ = 0;   // bytes of the next value
+  std::uint64_t commands_uncounted_ = 0;
   std::uint64_t requests_taken_ = 0;
   ValueScanner scanner_;
   const Command* awaits_body_ = nullptr;  // the command whose body comes next
   bool processing_ = false;
   bool requests_wait_ = false;  // deferred to the next loop iteration
   bool pending_ = false;
+  bool blocked_ = false;            // the next request waits for pending events or for the backend
   bool waits_for_sending_ = false;  // sent() resumes processing input_
   bool input_ended_ = false;
   bool closing_ = false;
+
+  const std::shared_ptr<EventSender> sender_ = std::make_shared<Events>(this);
+  Events& events_ = static_cast<Events&>(*sender_);
+  bool events_unflushed_ = false;
+  std::shared_ptr<void> large_permit_;
 
   RequestHeader header_;  // reused, so an omitted field keeps its last value, as in Serf
   bool handshaken_ = false;
@@ -180,7 +229,8 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
 
   std::string output_;
   std::size_t output_sent_ = 0;
-  std::uint64_t dropped_ = 0;
+  Backpressure::Consumer consumer_{backend_.backpressure(), peer_};
+  std::uint64_t dropped_ = 0;                      // records other than user events
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
   MemberSelector selector_;                        // empty once selection is complete
   std::function<void()> next_batch_;
@@ -189,9 +239,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession> {
   std::map<std::uint64_t, QueryTicket> queries_;  // open queries, by local number
   std::uint64_t last_query_ = 0;
 
-  RpcStreams streams_{[this](std::uint64_t stream, const auto& append_body) {
-    return add_record(stream, append_body);
-  }};
+  RpcStreams streams_{*this};
   std::uint64_t monitor_sequence_ = 0;
   Log::ListenerId monitor_ = 0;  // 0: none
 };

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "agent/loop/event_loop.h"
-#include "agent/rpc/messages.h"
 
 namespace starling::agent {
 
@@ -18,7 +17,10 @@ std::string_view RpcStreams::open(std::uint64_t stream, std::vector<EventFilter>
     return "Stream with given sequence exists";
   }
   if (streams_.size() >= streams_max) return "Too many streams";
-  streams_.push_back({stream, std::move(filters)});
+  const bool all_user_events = std::ranges::any_of(filters, [](const EventFilter& filter) {
+    return filter.selects_user_events() && filter.name.empty();
+  });
+  streams_.push_back({stream, std::move(filters), all_user_events});
   return "";
 }
 
@@ -31,9 +33,23 @@ std::optional<std::uint64_t> RpcStreams::query(std::uint64_t shown) const {
 }
 
 void RpcStreams::publish(const HandlerEvent& event, bool coalesce) {
-  for (const Stream& stream : streams_) {
-    const auto selects = [&](const EventFilter& filter) { return filter.matches(event); };
-    if (std::ranges::any_of(stream.filters, selects)) show(stream, event, coalesce);
+  const bool plain_user_event = event.kind == HandlerEvent::Kind::user && !event.position;
+  const auto selects = [&](const EventFilter& filter) {
+    return filter.matches(event) || (event.missed > 0 && filter.selects_user_events());
+  };
+  for (Stream& stream : streams_) {
+    if ((plain_user_event && stream.all_user_events) ||
+        std::ranges::any_of(stream.filters, selects)) {
+      show(stream, event, coalesce);
+    }
+  }
+}
+
+void RpcStreams::report_missed() {
+  for (Stream& stream : streams_) {
+    if (stream.missed > 0 && output_.add_gap(stream.number, {.count = stream.missed})) {
+      stream.missed = 0;
+    }
   }
 }
 
@@ -41,26 +57,32 @@ void RpcStreams::publish(const KvChange& change) {
   for (const Stream& stream : streams_) {
     const auto selects = [&](const EventFilter& filter) { return filter.matches_key(change.key); };
     if (!std::ranges::any_of(stream.filters, selects)) continue;
-    has_gaps_ |= !add_record_(stream.number, [&](std::string& out) { append(out, change); });
+    has_gaps_ |= !output_.add_record(stream.number, [&](std::string& out) { append(out, change); });
   }
 }
 
-void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coalesce) {
+void RpcStreams::show(Stream& stream, const HandlerEvent& event, bool coalesce) {
   // Topic subscribers receive ordering metadata. Other streams receive Serf's record format.
   const auto by_topic = [&](const EventFilter& filter) {
     return (filter.kind == "ordered" || filter.kind == "optimistic") && filter.matches(event);
   };
-  if (std::ranges::any_of(stream.filters, by_topic)) return show_ordered(stream.number, event);
-  add_record_(stream.number, [&](std::string& out) {
+  if (event.position && std::ranges::any_of(stream.filters, by_topic)) {
+    return show_ordered(stream.number, event);
+  }
+  if (event.kind == HandlerEvent::Kind::user) {
+    if (!output_.add_user_event(stream.number, event, coalesce)) ++stream.missed;
+    return;
+  }
+  if (event.missed > 0) {
+    const MissedRecord gap{.sender = event.name, .count = event.missed};
+    if (!output_.add_gap(stream.number, gap)) stream.missed += event.missed;
+    return;
+  }
+  output_.add_record(stream.number, [&](std::string& out) {
     switch (event.kind) {
       case HandlerEvent::Kind::member:
         return append(out, MemberEventRecord{.event = std::string(event.kind_text()),
                                              .members = event.members});
-      case HandlerEvent::Kind::user:
-        return append(out, UserEventRecord{.time = to_number(event.time),
-                                           .name = event.name,
-                                           .payload = event.payload,
-                                           .coalesce = coalesce});
       case HandlerEvent::Kind::query:
         // Each stream assigns its own id, as in Serf.
         return append(
@@ -68,17 +90,18 @@ void RpcStreams::show(const Stream& stream, const HandlerEvent& event, bool coal
                                   .time = to_number(event.time),
                                   .name = event.name,
                                   .payload = event.payload});
+      case HandlerEvent::Kind::user:
       case HandlerEvent::Kind::gap:
       case HandlerEvent::Kind::tentative:
       case HandlerEvent::Kind::voided:
-        return;  // only for topic subscribers
+        return;  // handled above
     }
   });
 }
 
 void RpcStreams::show_ordered(std::uint64_t stream, const HandlerEvent& event) {
   const EventPosition& position = *event.position;
-  has_gaps_ |= !add_record_(stream, [&](std::string& out) {
+  has_gaps_ |= !output_.add_record(stream, [&](std::string& out) {
     if (event.kind == HandlerEvent::Kind::gap) {
       return append(out, GapRecord{.topic = position.topic,
                                    .order = position.order,

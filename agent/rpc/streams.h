@@ -15,6 +15,7 @@
 #include "agent/events/event.h"
 #include "agent/events/filter.h"
 #include "agent/members/requests.h"
+#include "agent/rpc/messages.h"
 #include "agent/rpc/shown_queries.h"
 
 namespace starling::agent {
@@ -24,11 +25,20 @@ class RpcStreams {
   static constexpr std::size_t streams_max = 128;
   static constexpr std::size_t stream_filters_max = 256;  // per stream
 
-  // Sends a record on `stream`, with the body that `append_body` appends. Returns false if the
-  // record was dropped because the output is full.
-  using AddRecord = std::function<bool(std::uint64_t stream,
-                                       const std::function<void(std::string&)>& append_body)>;
-  explicit RpcStreams(AddRecord add_record) : add_record_(std::move(add_record)) {}
+  // The connection's output. Each function returns false if the record was dropped because the
+  // output is full.
+  class Output {
+   public:
+    virtual ~Output() = default;
+    // Sends a record on `stream`, with the body that `append_body` appends.
+    virtual bool add_record(std::uint64_t stream,
+                            const std::function<void(std::string&)>& append_body) = 0;
+    // Once one of these two has failed, both fail until the owner calls report_missed().
+    virtual bool add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) = 0;
+    virtual bool add_gap(std::uint64_t stream, const MissedRecord& gap) = 0;
+  };
+  // `output` must outlive the streams.
+  explicit RpcStreams(Output& output) : output_(output) {}
 
   // Opens a stream. Returns Serf's error text, or an empty string on success.
   std::string_view open(std::uint64_t stream, std::vector<EventFilter> filters);
@@ -37,6 +47,8 @@ class RpcStreams {
   // For `coalesce`, see EventPipeline::Sink.
   void publish(const HandlerEvent& event, bool coalesce);
   void publish(const KvChange& change);
+  // Sends a gap record to each stream that has missed user events because the output was full.
+  void report_missed();
   // Sends an ordered event to one stream only.
   void show_ordered(std::uint64_t stream, const HandlerEvent& event);
   // Whether a record was dropped from a stream that must be complete (ordered events, KV changes).
@@ -48,10 +60,12 @@ class RpcStreams {
   struct Stream {
     std::uint64_t number;
     std::vector<EventFilter> filters;
+    bool all_user_events = false;  // a shortcut for `filters`
+    std::uint64_t missed = 0;      // user events that no gap record has reported yet
   };
-  void show(const Stream& stream, const HandlerEvent& event, bool coalesce);
+  void show(Stream& stream, const HandlerEvent& event, bool coalesce);
 
-  const AddRecord add_record_;
+  Output& output_;
   std::vector<Stream> streams_;
   ShownQueries shown_;
   bool has_gaps_ = false;

@@ -72,9 +72,11 @@ TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
 
 TEST(AgentBackend, RejectsInvalidRequestsWithoutCallingEngine) {
   BackendFixture f("a");
-  EXPECT_EQ(f.answer(&Backend::send_event,
-                     EventRequest{.name = "e", .payload = std::string(20'000, 'x')}),
-            "user event exceeds configured limit of 512 bytes before encoding");
+  EXPECT_TRUE(f.service.submit_event({.name = "e", .gossip = "nonsense"}, nullptr)
+                  .error.starts_with("Unknown gossip rule"));
+  f.config.disable_bench = true;
+  EXPECT_TRUE(f.service.submit_event({.name = "e", .benchmark = true}, nullptr)
+                  .error.contains("-disable-bench"));
   f.config.validate_node_names = true;
   EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "not a name"}),
             validate_node_name("not a name").value_or("?"));

@@ -1,5 +1,7 @@
 #include "agent/event_router.h"
 
+#include <fstream>
+
 #include "tests/agent/member_event.h"
 #include "tests/agent/path_trace.h"
 #include "tests/agent/service_fixture.h"
@@ -207,6 +209,34 @@ TEST(EventRouter, LogsDegradedPathOnceAndAgainAfterMemberHasFailed) {
   f.router.on_event({.what = joined("b")});
   f.router.on_event(degraded);
   EXPECT_EQ(warnings(), 2);
+}
+
+TEST(EventRouter, BurstIsLoggedAsOneSumAndBenchmarkEventsAreNotDelivered) {
+  EventRouterFixture f;
+  f.router.on_event({.what = events::User{.name = "load", .benchmark = true}});
+  for (int i = 0; i < 1000; ++i) f.router.on_event(user_event_named("now", false));
+  f.router.flush();
+  EXPECT_EQ(f.delivered, std::vector<std::string>(1000, "user now"));
+  EXPECT_TRUE(f.logged("Received further user events: count=950"));
+}
+
+TEST(EventRouter, GapHandlersReceiveEngineGapsAndOverflowOfTheirQueue) {
+  const test::TemporaryDirectory directory;
+  const std::string seen = " >> " + directory.path("seen");
+  EventRouterFixture f(
+      {"gap=echo $SERF_EVENT $STARLING_MISSED $STARLING_SENDER" + seen,
+       "user=until [ -e " + directory.path("go") + " ]; do sleep 0.01; done; wc -c" + seen});
+  f.router.on_event({.what = events::Gap{.count = 3, .name = "b"}});
+  EXPECT_EQ(f.delivered, std::vector<std::string>{"gap b"});
+  EXPECT_TRUE(f.logged("[WARN] agent: Missed user events: sender=b count=3"));
+  const std::string payload(16U << 20, '\n');
+  for (int i = 0; i < 5; ++i) {
+    f.router.on_event({.what = events::User{.name = "large", .payload = as_bytes(payload)}});
+  }
+  EXPECT_EQ(f.router.handlers().dropped(), 1U);
+  std::ofstream(directory.path("go")).put('x');
+  EXPECT_TRUE(f.run_until([&] { return directory.read("seen").ends_with("gap 1\n"); }));
+  EXPECT_EQ(directory.read("seen"), "gap 3 b\n16777216\n16777216\n16777216\n16777216\ngap 1\n");
 }
 
 }  // namespace

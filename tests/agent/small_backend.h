@@ -14,6 +14,9 @@ struct FakeBackend : Backend {
   MembersMirror mirror;
   Log lines{LogLevel::err, [](std::string_view) {}};
   std::vector<std::string> asked;
+  EventLoop backpressure_loop;
+  bool logs_paused = false;
+  Backpressure consumers{backpressure_loop, lines, [this](bool paused) { logs_paused = paused; }};
 
   void record(std::string_view what, std::string_view about) {
     asked.push_back(std::string(what) + " " + std::string(about));
@@ -22,7 +25,18 @@ struct FakeBackend : Backend {
   MembersMirror& members() override { return mirror; }
   bool hosts(std::string_view name) const override { return name.ends_with('7'); }
   Log& log() override { return lines; }
-  void count(std::string_view) override {}
+  void count(std::string_view, std::uint64_t) override {}
+  Backpressure& backpressure() override { return consumers; }
+
+  EventAdmission submit_event(const EventView& event,
+                              const std::shared_ptr<EventSender>&) override {
+    record("event", event.name);
+    return {EventAdmission::Status::finished};
+  }
+  void flush_events() override {}
+  std::shared_ptr<void> permit_large_request(const std::shared_ptr<EventSender>&) override {
+    return std::make_shared<bool>();
+  }
 
   void join(const JoinRequest& request, JoinDone done) override {
     record("join", std::to_string(request.existing.size()));
@@ -31,10 +45,6 @@ struct FakeBackend : Backend {
   void leave(Done done) override { done(""); }
   void force_leave(const ForceLeaveRequest& request, Done done) override {
     record("force-leave", request.node);
-    done("");
-  }
-  void send_event(const EventRequest& request, Done done) override {
-    record("event", request.name);
     done("");
   }
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override {

@@ -57,5 +57,28 @@ TEST(EventCommand, RejectsInvalidGossipRule) {
   EXPECT_TRUE(number.out.starts_with("Invalid number in gossip rule decay:2: "));
 }
 
+TEST(EventCommand, PrintsWarningAndHintOnStandardError) {
+  const auto outcome = [](const ResponseHeader& response) {
+    std::string answers;
+    append(answers, ResponseHeader{.error = "", .sequence = 1});
+    append(answers, response);
+    OneShotServer server(answers, SIZE_MAX);
+    return run_command(event_command(), {"-rpc-addr=" + server.address(), "deploy"});
+  };
+  const Outcome warned = outcome({.error = "", .sequence = 2, .warning = "not for Serf"});
+  EXPECT_EQ(warned.status, 0);
+  EXPECT_EQ(warned.err, "Warning: not for Serf\n");
+  const Outcome refused = outcome({.error = "user event exceeds configured limit", .sequence = 2});
+  EXPECT_EQ(refused.status, 1);
+  EXPECT_TRUE(refused.err.contains("-starling-only"));
+}
+
+TEST(EventCommand, RejectsUnusableFile) {
+  EXPECT_EQ(run_command(event_command(), {"-file=/nonexistent", "deploy"}).out,
+            "Error reading payload: open /nonexistent: no such file or directory\n");
+  EXPECT_EQ(run_command(event_command(), {"-file=-", "deploy", "v1"}).out,
+            "-file cannot be combined with a payload argument\n");
+}
+
 }  // namespace
 }  // namespace starling::agent::cli

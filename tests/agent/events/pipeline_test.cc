@@ -85,5 +85,13 @@ TEST(EventPipeline, FlushesWhenFull) {
   EXPECT_EQ(f.seen.back(), "member-join c");
 }
 
+TEST(EventPipeline, CoalescedEventsAreDeliveredAtTheByteBound) {
+  EventPipelineFixture f;
+  HandlerEvent event = EventPipelineFixture::user("large", 5);
+  event.payload.resize(EventPipeline::Limits().user_bytes_max);
+  f.pipeline.user(event, true);
+  EXPECT_EQ(f.seen, std::vector<std::string>{"user large (coalesced)"});
+}
+
 }  // namespace
 }  // namespace starling::agent

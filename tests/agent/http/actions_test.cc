@@ -85,7 +85,9 @@ TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
 TEST(Actions, MapErrorsToStatusCodes) {
   struct Refusing : FakeBackend {
     std::string error;
-    void send_event(const EventRequest&, Done done) override { done(error); }
+    EventAdmission submit_event(const EventView&, const std::shared_ptr<EventSender>&) override {
+      return {EventAdmission::Status::finished, error};
+    }
   } backend;
   const ActionsFixture f(&backend);
   for (const char* const body :

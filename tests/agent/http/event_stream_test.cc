@@ -23,7 +23,10 @@ class Three : public StreamTopic {
 
 struct EventStreamFixture {
   EventLoop loop;
-  EventStreams streams{loop};
+  Log log{LogLevel::err, [](std::string_view) {}};
+  bool paused = false;
+  Backpressure backpressure{loop, log, [this](bool pause) { paused = pause; }};
+  EventStreams streams{loop, backpressure};
   HttpRoutes routes;
   StreamOutput* out = nullptr;
   EventStreamFixture() {
@@ -93,6 +96,43 @@ TEST(EventStreams, RejectInvalidTopicsAndExcessStreams) {
     EXPECT_EQ(open.back().status, 200U);
   }
   EXPECT_EQ(call_route(f.routes, "/s?topics=three").status, 503U);
+}
+
+TEST(EventStreams, OverflowOfUserEventsEndsInGapWithExactCount) {
+  EventStreamFixture f;
+  RecordedResponse stream = call_route(f.routes, "/s?topics=three");
+  const std::string data(100'000, 'x');
+  std::size_t sent = 0;
+  for (int i = 0; i < 200; ++i) {
+    if (!f.out->admit_user_event(data.size())) continue;
+    f.out->send_user_event(data);
+    ++sent;
+  }
+  f.out->send_gap("b", 7);
+  f.out->send("other", "{}");
+  EXPECT_TRUE(f.paused);
+  ASSERT_LT(sent, 200U);
+  stream.body.clear();
+  stream.read_available();
+  EXPECT_FALSE(f.paused);
+  EXPECT_FALSE(stream.ended);
+  EXPECT_EQ(std::ranges::count(stream.body, 'x'), sent * data.size());
+  EXPECT_TRUE(stream.body.ends_with(
+      fmt::format("event: gap\ndata: {{\"sender\": \"\", \"count\": {}}}\n\n", 207 - sent)));
+}
+
+TEST(EventStreams, ReloadCompletesPartlySentUserEvent) {
+  EventStreamFixture f;
+  RecordedResponse stream = call_route(f.routes, "/s?topics=three");
+  const std::string data(150'000, 'x');
+  f.out->send_user_event(data);
+  f.out->send_user_event("dropped");
+  stream.body.clear();
+  stream.rest->read(stream.body);
+  ASSERT_LT(stream.body.size(), data.size());
+  f.out->end_with_reload();
+  stream.read_available();
+  EXPECT_TRUE(stream.body == "event: event\ndata: " + data + "\n\nevent: reload\ndata: {}\n\n");
 }
 
 }  // namespace

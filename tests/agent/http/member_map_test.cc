@@ -67,7 +67,9 @@ class MemberMapTest : public testing::Test {
   EventLoop loop_;
   MembersMirror members_;
   MemberHistory history_;
-  EventStreams streams_{loop_};
+  Log log_{LogLevel::err, [](std::string_view) {}};
+  Backpressure backpressure_{loop_, log_, [](bool) {}};
+  EventStreams streams_{loop_, backpressure_};
   std::unique_ptr<HttpBody> body_;
 };
 

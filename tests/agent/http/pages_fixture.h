@@ -24,7 +24,7 @@ struct PagesFixture {
                     .accusations = accusations,
                     .readings = readings}};
   EventLoop loop;
-  EventStreams streams{loop};
+  EventStreams streams{loop, backend.consumers};
   HttpRoutes routes;
 
   PagesFixture() {

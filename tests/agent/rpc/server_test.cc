@@ -18,15 +18,17 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Optionally delays the completion of send_event().
+// Optionally delays the completion of events.
 struct SlowBackend : FakeBackend {
   EventLoop& loop;
   Duration event_takes{};
 
   explicit SlowBackend(EventLoop& runs_on) : loop(runs_on) {}
-  void send_event(const EventRequest& request, Done done) override {
-    if (event_takes == Duration::zero()) return FakeBackend::send_event(request, done);
-    loop.after(event_takes, [done] { done(""); });
+  EventAdmission submit_event(const EventView& event,
+                              const std::shared_ptr<EventSender>& sender) override {
+    if (event_takes == Duration::zero()) return FakeBackend::submit_event(event, sender);
+    loop.after(event_takes, [sender] { sender->on_done("", ""); });
+    return {};
   }
 };
 

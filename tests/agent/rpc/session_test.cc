@@ -308,12 +308,12 @@ TEST(RpcSession, MonitorStreamsLogLinesUntilStopped) {
   EXPECT_EQ(f.take(), "");
 }
 
-TEST(RpcSession, SlowConsumersLoseRecords) {
+TEST(RpcSession, SlowConsumersLoseQueriesWithWarning) {
   RpcSessionFixture f;
   f.greet();
   f.request("stream", StreamRequest{.type = "*"});
   HandlerEvent event;
-  event.kind = HandlerEvent::Kind::user;
+  event.kind = HandlerEvent::Kind::query;
   event.payload = std::string(1U << 20, 'x');
   for (int i = 0; i < 20; ++i) f.session->publish(event, false);
   EXPECT_LT(f.session->output().size(), RpcSession::output_bytes_max + (2U << 20));
@@ -360,10 +360,10 @@ TEST(RpcSession, HostileInputCloses) {
 TEST(RpcSession, OneMebibyteIsTheLimit) {
   RpcSessionFixture f;
   f.greet();
-  EventRequest event{.name = "e", .payload = std::string((1U << 20) - 200, 'x'), .coalesce = false};
-  EXPECT_EQ(f.request("event", event), header("", 9));
-  event.payload = std::string((1U << 20) + 1, 'x');
-  EXPECT_EQ(f.request("event", event), "");
+  ForceLeaveRequest request{.node = std::string((1U << 20) - 200, 'x')};
+  EXPECT_EQ(f.request("force-leave", request), header("", 9));
+  request.node = std::string((1U << 20) + 1, 'x');
+  EXPECT_EQ(f.request("force-leave", request), "");
   EXPECT_TRUE(f.session->closing());
 }
 

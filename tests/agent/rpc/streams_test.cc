@@ -6,16 +6,27 @@
 namespace starling::agent {
 namespace {
 
-struct StreamsFixture {
+struct StreamsFixture : RpcStreams::Output {
   std::vector<std::string> shown;  // the stream's number and the event
-  RpcStreams streams{[this](std::uint64_t stream, const auto& append_body) {
+  RpcStreams streams{*this};
+  bool has_space = true;
+
+  bool add_record(std::uint64_t stream,
+                  const std::function<void(std::string&)>& append_body) override {
     std::string body;
     append_body(body);
-    const auto record = nlohmann::json::from_msgpack(body);
-    shown.push_back(std::to_string(stream) + " " + record.value("Event", ""));
+    return show(stream, nlohmann::json::from_msgpack(body).value("Event", ""));
+  }
+  bool add_user_event(std::uint64_t stream, const HandlerEvent&, bool) override {
+    return show(stream, "user");
+  }
+  bool add_gap(std::uint64_t stream, const MissedRecord& gap) override {
+    return show(stream, "gap " + gap.sender + " " + std::to_string(gap.count));
+  }
+  bool show(std::uint64_t stream, const std::string& text) {
+    if (has_space) shown.push_back(std::to_string(stream) + " " + text);
     return has_space;
-  }};
-  bool has_space = true;
+  }
 };
 
 HandlerEvent ordered_event(std::string topic) {
@@ -86,6 +97,25 @@ TEST(RpcStreams, MapStreamedQueryIds) {
   f.streams.publish(query, false);
   EXPECT_EQ(f.streams.query(1), 77u);
   EXPECT_EQ(f.streams.query(2), std::nullopt);
+}
+
+TEST(RpcStreams, GapsReachEveryStreamThatSelectsUserEvents) {
+  StreamsFixture f;
+  std::uint64_t number = 0;
+  for (const char* filter : {"*", "user:deploy", "gap", "member-join", "ordered", "query"}) {
+    EXPECT_EQ(f.streams.open(++number, parse_event_filters(filter)), "");
+  }
+  const HandlerEvent gap{.kind = HandlerEvent::Kind::gap, .name = "b", .missed = 3};
+  f.streams.publish(gap, false);
+  EXPECT_EQ(f.shown, (std::vector<std::string>{"1 gap b 3", "2 gap b 3", "3 gap b 3"}));
+  f.shown.clear();
+  f.has_space = false;
+  f.streams.publish(gap, false);
+  f.streams.publish({.kind = HandlerEvent::Kind::user, .name = "other"}, false);
+  f.has_space = true;
+  f.streams.report_missed();
+  f.streams.report_missed();
+  EXPECT_EQ(f.shown, (std::vector<std::string>{"1 gap  4", "2 gap  3", "3 gap  3"}));
 }
 
 }  // namespace

@@ -1,0 +1,80 @@
+// RpcSession: member lists, which are selected and encoded in batches.
+#include "agent/loop/event_loop.h"
+#include "agent/members/filter.h"
+#include "agent/rpc/session.h"
+
+namespace starling::agent {
+namespace {
+
+// Time budget per loop iteration for selecting members.
+constexpr Duration selection_time_max = std::chrono::milliseconds(5);
+
+}  // namespace
+
+void RpcSession::members() {
+  listing_ = backend_.members().list();
+  begin_list();
+}
+
+void RpcSession::hosted() {
+  respond_with_members([this](const MemberView& member) { return backend_.hosts(member.name); });
+}
+
+void RpcSession::members_filtered(const MembersFilteredRequest& request) {
+  auto filter = MemberFilter::from(request);
+  if (!filter) return close("failed to compile a members-filtered expression");
+  // Shared, because std::function must be copyable.
+  const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
+  respond_with_members([shared](const MemberView& member) { return shared->matches(member); },
+                       [shared] { shared->clear_cache(); });
+}
+
+void RpcSession::respond_with_members(MemberSelector selector, std::function<void()> next_batch) {
+  listing_ = backend_.members().list();
+  selector_ = std::move(selector);
+  next_batch_ = std::move(next_batch);
+  continue_work();
+}
+
+void RpcSession::continue_work() {
+  if (closing_) selector_ = nullptr;
+  if (std::exchange(requests_wait_, false)) process();
+  if (!selector_) return;
+  if (listing_->lost()) return close_lost_list();
+  if (next_batch_) next_batch_();
+  const Instant until = EventLoop::now() + selection_time_max;
+  if (listing_->select(selector_, [&] { return EventLoop::now() >= until; })) return on_output_();
+  selector_ = nullptr;
+  next_batch_ = nullptr;
+  begin_list();
+}
+
+void RpcSession::close_lost_list() {
+  listing_.reset();
+  selector_ = nullptr;
+  close("too slow: the member list changed too much while it was sent");
+}
+
+void RpcSession::begin_list() {
+  append(output_, ResponseHeader{.error = "", .sequence = header_.sequence});
+  append_members_header(output_, listing_->size());
+  continue_listing();
+}
+
+// Encodes members until listing_bytes_max bytes are pending.
+void RpcSession::continue_listing() {
+  if (closing_ || selector_) return;
+  if (listing_->lost()) return close_lost_list();
+  if (output().size() >= listing_bytes_max / 2) return;
+  output_.erase(0, std::exchange(output_sent_, 0));
+  while (listing_->left() > 0 && output_.size() < listing_bytes_max) {
+    append(output_, listing_->next());
+  }
+  if (listing_->left() == 0) {
+    listing_.reset();
+    output_ += std::exchange(held_back_, {});
+  }
+  on_output_();
+}
+
+}  // namespace starling::agent
