@@ -160,6 +160,7 @@ struct LogTrigger {
 std::vector<LogTrigger> log_triggers() {
   constexpr unsigned few = agent::LogLimiter::refused_lines_max;
   constexpr unsigned lots = agent::LogLimiter::routine_lines_max;
+  constexpr unsigned singles = 50;  // further user events are logged as a sum
   const auto datagram = [](auto bytes_of) {
     return [bytes_of](LoggingAgent& target, int number) { target.datagram(bytes_of(number)); };
   };
@@ -170,7 +171,7 @@ std::vector<LogTrigger> log_triggers() {
   // The queries' Lamport times must increase. An input that also triggers another entry's kind of
   // line comes after that entry.
   return {
-      {"event-received", "agent: Received event: user-event: flood", lots, datagram([](int number) {
+      {"event-received", "agent: Received event: user-event: flood", singles, datagram([](int number) {
          return event_datagram("flood-" + std::to_string(number), number);
        })},
       {"query-seen", "serf: messageQueryType: seen", lots,
@@ -225,10 +226,10 @@ std::vector<LogTrigger> log_triggers() {
        [](LoggingAgent& target, int) { target.rpc_client(""); }},
       {"rpc-client-closed", "agent.ipc: closing client", few,
        [](LoggingAgent& target, int) { target.rpc_client("\xc1"); }},
-      {"event-request", "agent: Requesting user event send: asked", lots,
+      {"event-request", "agent: Requesting user event send: asked", singles,
        [=](LoggingAgent& target, int) {
          // Too large to be broadcast, so it has no other effect.
-         target.ask("event", agent::EventRequest{.name = "asked" + too_much, .payload = {}});
+         target.ask("event", agent::EventRequest{.name = "asked" + too_much, .payload = {}, .gossip = "count"});
        }},
       {"force-leave", "agent: Force leaving node: unknown", lots,
        [](LoggingAgent& target, int) {
@@ -267,6 +268,10 @@ TEST(HostilePeers, LogStaysBoundedUnderFloods) {
     if (const auto at = line.find(before); at != std::string::npos) {
       suppressed[line.substr(line.find(after) + after.size())] +=
           std::stoul(line.substr(at + before.size()));
+    }
+    for (const auto& [kind, sum] : {std::pair("event-received", "Received further user events"),
+                                    std::pair("event-request", "Requested further user events")}) {
+      if (line.contains(sum)) suppressed[kind] += std::stoul(line.substr(line.rfind('=') + 1));
     }
     std::set<std::string_view> counted;
     for (const LogTrigger& one : log_triggers()) {
