@@ -80,7 +80,6 @@ class EventRouter {
   void take(Instant at, const events::Conflict& event);
   void take(Instant at, const events::Trace& event);
   // EngineRunner routes this and the next two kinds to the command's callbacks
-  void take(Instant, const events::Gap&) {}
   void take(Instant, const events::Done&) {}
   void take(Instant, const events::Stats&) {}
   void take(Instant, const events::DeliveryReport&) {}

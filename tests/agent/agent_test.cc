@@ -135,11 +135,10 @@ TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
   EXPECT_EQ(client->tags({.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}}).error(),
             "Encoded length of tags exceeds limit of 512 bytes");
   EXPECT_EQ(
-      client->event({.name = "e", .payload = std::string(600, 'x'), .coalesce = true}).error(),
+      client->event({.name = "e", .payload = std::string(600, 'x'), .gossip = "count"}).error(),
       "user event exceeds configured limit of 512 bytes before encoding");
-  EXPECT_EQ(
-      client->event({.name = "e", .payload = std::string(20000, 'x'), .coalesce = true}).error(),
-      "user event exceeds configured limit of 512 bytes before encoding");
+  EXPECT_EQ(client->event({.name = "e", .payload = std::string(20000, 'x')}).value_or("failed"), "")
+      << "the limit does not apply to sender logs without Serf members";
   EXPECT_EQ(client->join({.existing = {"127.0.0.1:1"}, .replay = false}).error(),
             "1 error occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: "
             "connection refused\n\n");

@@ -46,6 +46,19 @@ TEST(EngineSettings, OptionsReflectConfiguration) {
   EXPECT_GE(options->capacity.hosted_max, 2U);
 }
 
+TEST(EngineSettings, EventOptionsAndZoneReachTheEngine) {
+  SettingsFixture f;
+  f.config.event_rate_limit = 5'000;
+  f.config.event_retention = 1 << 20;
+  f.config.zone = "east";
+  f.files = read_named_files(f.config).value();
+  EXPECT_EQ(f.files.tags, (Tags{{"zone", "east"}}));
+  const auto options = f.options();
+  ASSERT_TRUE(options) << options.error();
+  EXPECT_EQ(options->events.bytes_per_second_max, 5'000U);
+  EXPECT_EQ(options->capacity.log_store_bytes, 1U << 20);
+}
+
 TEST(EngineSettings, ResumesClocksAndIncarnationFromSnapshot) {
   SettingsFixture f;
   Recovered earlier;

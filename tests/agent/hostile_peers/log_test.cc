@@ -171,9 +171,9 @@ std::vector<LogTrigger> log_triggers() {
   // The queries' Lamport times must increase. An input that also triggers another entry's kind of
   // line comes after that entry.
   return {
-      {"event-received", "agent: Received event: user-event: flood", singles, datagram([](int number) {
-         return event_datagram("flood-" + std::to_string(number), number);
-       })},
+      {"event-received", "agent: Received event: user-event: flood", singles,
+       datagram(
+           [](int number) { return event_datagram("flood-" + std::to_string(number), number); })},
       {"query-seen", "serf: messageQueryType: seen", lots,
        datagram([](int number) { return query_datagram("seen", number, ""); })},
       {"packet-dropped", "memberlist: Packet rejected", few,
@@ -229,7 +229,8 @@ std::vector<LogTrigger> log_triggers() {
       {"event-request", "agent: Requesting user event send: asked", singles,
        [=](LoggingAgent& target, int) {
          // Too large to be broadcast, so it has no other effect.
-         target.ask("event", agent::EventRequest{.name = "asked" + too_much, .payload = {}, .gossip = "count"});
+         target.ask("event", agent::EventRequest{
+                                 .name = "asked" + too_much, .payload = {}, .gossip = "count"});
        }},
       {"force-leave", "agent: Force leaving node: unknown", lots,
        [](LoggingAgent& target, int) {
