@@ -113,9 +113,9 @@ def largest_event_reaches_streams_and_handlers(stage):
     path, token, digests = (stage.directory / name for name in ("payload", "token", "digests"))
     path.write_text(payload)
     token.write_text("secret")
-    sender, receiver = (stage.agent("starling", handle=None) for _ in range(2))
+    sender, receiver = (stage.agent("starling", handle=None, config={"http_auth_file": str(token)}) for _ in range(2))
     for agent in (sender, receiver):
-        agent.command += [f"-http-addr={agent.address}:7380", f"-http-auth-file={token}",
+        agent.command += [f"-http-addr={agent.address}:7380",
                           f"-event-handler=user=sha256sum >> '{digests}-{agent.name}'"]
     sender.start()
     receiver.start([sender])

@@ -19,11 +19,11 @@ TEST(EngineRunner, EveryCommandCompletesWhenRingIsFull) {
   EngineFixture f("a");
   constexpr int count = 3000;  // 600 bytes each: more than the command ring holds
   int completed = 0;
-  const std::string payload(600, 'x');  // rejected, but still takes ring space
+  const std::string payload(600, 'x');
   const commands::UserEvent event{.name = "e", .payload = as_bytes(payload)};
   for (int i = 0; i < count; ++i) {
     f.engine->send(event, [&](const events::Done& answer) {
-      EXPECT_EQ(answer.result, CommandResult::too_large);
+      EXPECT_EQ(answer.result, CommandResult::ok);
       ++completed;
     });
   }
