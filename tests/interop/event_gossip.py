@@ -107,26 +107,16 @@ def event_gossip_rules_reload_on_sighup(stage):
     two = stage.started("starling", "two", join=[one])
     stage.expect_all_alive([one, two])
 
-    def send_event(name):
-        """Sends an event and waits for its delivery. Returns the number of ids that the receiver had announced before."""
-        before, events = event_ids_sent(two), len(user_events(two))
-        one.do("event", "-coalesce=false", name.replace("_", "-"))
-        stage.wait(f"{name} arrives", lambda: (len(user_events(two)) > events, user_events(two)), 10)
-        return before
+    def log_events_sent():
+        return int(json.loads(one.do("info", "-format=json"))["starling"]["log_events_sent"])
 
-    def expect_announced(**by_id):
-        """For each event name, expects the receiver to announce the id (True) or to forward the event by `hops` (False)."""
-        for name, expected in by_id.items():
-            if expected:
-                before = send_event(name)
-                stage.wait(f"the id of {name} is announced", lambda: (event_ids_sent(two) > before, before), 10)
-                continue
-
-            def by_hops():  # retried, because ids of earlier events may still be announced at first
-                before = send_event(name)
-                time.sleep(0.5)
-                return (after := event_ids_sent(two)) == before, (before, after)
-            stage.wait(f"{name} is forwarded by the hops rule", by_hops, 5)
+    def expect_in_log(**in_log):
+        """For each event name, expects the event to arrive by the sender log (True) or by the rule `hops` (False)."""
+        for name, expected in in_log.items():
+            before, events = log_events_sent(), len(user_events(two))
+            one.do("event", "-coalesce=false", name.replace("_", "-"))
+            stage.wait(f"{name} arrives", lambda: (len(user_events(two)) > events, user_events(two)), 10)
+            expect_equal(log_events_sent() - before, int(expected), f"the events that {name} added to the sender log")
 
     def reload(rules, line):
         path = one.directory / "config.json"
@@ -134,8 +124,8 @@ def event_gossip_rules_reload_on_sighup(stage):
         one.signal(signal.SIGHUP)
         stage.wait(f"the agent logs {line}", lambda: (line in one.log(), one.log_tail()), 10)
 
-    expect_announced(alarm_fire=False, deploy=True)
+    expect_in_log(alarm_fire=False, deploy=True)
     reload(["deploy=hops"], "agent: Configuration changed: ")
-    expect_announced(alarm_fire=True, deploy=False)
+    expect_in_log(alarm_fire=True, deploy=False)
     reload(["alarm-*=nonsense"], "Failed to reload configs: event_gossip for alarm-*: Unknown gossip rule: nonsense. It must be auto,")
-    expect_announced(deploy=False)
+    expect_in_log(deploy=False)
