@@ -94,7 +94,7 @@ def starling_peers_discover_extensions_through_serf(stage):
             nonlocal pause
             pause *= 1.5  # gossip takes longer on a busy machine
             before = event_ids_sent(receiver)
-            sender.do("event", "-coalesce=false", "deploy")
+            sender.do("event", "-coalesce=false", "-gossip=compare", "deploy")
             time.sleep(pause)
             return event_ids_sent(receiver) > before, before
         stage.wait(f"{receiver.name} announces event ids to {sender.name}", probe, 15)
