@@ -14,6 +14,7 @@ agent_sources = files(
   'agent_backend.cc',
   'base/container_limits.cc',
   'base/durations.cc',
+  'base/histogram.cc',
   'base/humanize.cc',
   'base/file_saver.cc',
   'base/flags.cc',

@@ -5,7 +5,6 @@ swarm_sources = files(
   'faulty_transport.cc',
   'engine_plan.cc',
   'engine_pool.cc',
-  'histogram.cc',
   'event_tally.cc',
   'scenario_step.cc',
   'population.cc',

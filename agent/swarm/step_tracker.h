@@ -10,7 +10,7 @@
 #include <atomic>
 #include <vector>
 
-#include "agent/swarm/histogram.h"
+#include "agent/base/histogram.h"
 #include "core/serf/member_event.h"
 
 namespace starling::agent::swarm {

@@ -10,7 +10,7 @@
 
 #include "core/base/time.h"
 
-namespace starling::agent::swarm {
+namespace starling::agent {
 
 class Histogram {
  public:
@@ -19,8 +19,8 @@ class Histogram {
 
   Histogram();
 
-  // A negative duration counts as zero.
-  void record(Duration value);
+  // Records `value` `times` times. A negative duration counts as zero.
+  void record(Duration value, std::uint64_t times = 1);
 
   std::uint64_t count() const { return count_; }
   // min(), max() and mean() return zero for an empty histogram.
@@ -46,4 +46,4 @@ class Histogram {
   std::uint64_t max_us_ = 0;
 };
 
-}  // namespace starling::agent::swarm
+}  // namespace starling::agent

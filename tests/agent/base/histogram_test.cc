@@ -1,4 +1,4 @@
-#include "agent/swarm/histogram.h"
+#include "agent/base/histogram.h"
 
 #include <cmath>
 
@@ -6,7 +6,7 @@
 
 #include "core/base/rng.h"
 
-namespace starling::agent::swarm {
+namespace starling::agent {
 namespace {
 
 using std::chrono::microseconds;
@@ -21,6 +21,17 @@ TEST(Histogram, EmptyHistogramReturnsZero) {
   EXPECT_EQ(empty.percentile(0.5), Duration::zero());
   EXPECT_EQ(empty.mean(), Duration::zero());
   EXPECT_TRUE(empty.distribution(10).empty());
+}
+
+TEST(Histogram, RepeatedValueCountsOncePerRepetition) {
+  Histogram histogram;
+  histogram.record(us(10), 3);
+  histogram.record(us(50), 1);
+  histogram.record(us(90), 0);
+  EXPECT_EQ(histogram.count(), 4u);
+  EXPECT_EQ(histogram.percentile(0.75), us(10));
+  EXPECT_EQ(histogram.mean(), us(20));
+  EXPECT_EQ(histogram.max(), us(50));
 }
 
 TEST(Histogram, SmallValuesAreExact) {
@@ -89,4 +100,4 @@ TEST(Histogram, DistributionRisesToOne) {
 }
 
 }  // namespace
-}  // namespace starling::agent::swarm
+}  // namespace starling::agent

@@ -1,10 +1,10 @@
-#include "agent/swarm/histogram.h"
+#include "agent/base/histogram.h"
 
 #include <algorithm>
 #include <bit>
 #include <cmath>
 
-namespace starling::agent::swarm {
+namespace starling::agent {
 namespace {
 
 // `half` is the number of buckets per power of two.
@@ -34,15 +34,16 @@ Duration from_us(std::uint64_t us) {
 
 Histogram::Histogram() : buckets_(bucket_count) {}
 
-void Histogram::record(Duration value) {
+void Histogram::record(Duration value, std::uint64_t times) {
+  if (times == 0) return;
   value = std::clamp(value, Duration::zero(), longest);
   const auto us = static_cast<std::uint64_t>(
       std::chrono::duration_cast<std::chrono::microseconds>(value).count());
-  ++buckets_[bucket_of(us)];
+  buckets_[bucket_of(us)] += times;
   min_us_ = count_ == 0 ? us : std::min(min_us_, us);
   max_us_ = std::max(max_us_, us);
-  sum_us_ += us;
-  ++count_;
+  sum_us_ += us * times;
+  count_ += times;
 }
 
 Duration Histogram::min() const {
@@ -88,4 +89,4 @@ std::vector<Histogram::Point> Histogram::distribution(std::size_t points_max) co
   return points;
 }
 
-}  // namespace starling::agent::swarm
+}  // namespace starling::agent
