@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/bench/coordinator.h"
 #include "agent/cluster/backend.h"
 #include "agent/cluster/engine_runner.h"
 #include "agent/cluster/hosting.h"
@@ -70,6 +71,7 @@ class AgentBackend : public Backend {
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
   QueryManager& query_manager() { return query_manager_; }
   NameConflictResolver& conflict_resolver() { return conflict_resolver_; }
+  BenchTally& bench_tally() { return bench_participant_.tally(); }
 
   MembersMirror& members() override { return parts_.members; }
   bool is_hosted_member(std::string_view name) const { return hosting_.is_hosted_member(name); }
@@ -113,6 +115,9 @@ class AgentBackend : public Backend {
   void coordinate(const CoordinateRequest& request, CoordinateDone done) override;
   void explain(const ExplainRequest& request, ExplainDone done) override;
   void trace_event(const TraceEventRequest& request, TraceEventDone done) override;
+  void bench(const BenchRequest& request, BenchDone done) override {
+    bench_coordinator_.execute(request, std::move(done));
+  }
   void kv(const KvRequest& request, KvDone done) override;
 
  private:
@@ -136,6 +141,15 @@ class AgentBackend : public Backend {
   PathQuery path_query_;
   Backpressure backpressure_;
   BurstCounter event_requests_, event_warnings_;  // limit the log lines
+  BenchParticipant bench_participant_{{.engine = parts_.engine,
+                                       .dispatcher = parts_.ordered_broadcast.dispatcher(),
+                                       .members = parts_.members,
+                                       .own_name = parts_.config.node_name,
+                                       .disabled = parts_.config.disable_bench}};
+  BenchCoordinator bench_coordinator_{{.loop = parts_.engine.loop(),
+                                       .dispatcher = parts_.ordered_broadcast.dispatcher(),
+                                       .members = parts_.members,
+                                       .participant = bench_participant_}};
   const SwimOptions swim_;
   Tags tags_;
   // Set after a reload's tag change was rejected: the configured tags from before that reload.

@@ -115,6 +115,7 @@ agent_lib = static_library('starling_agent', agent_sources, include_directories:
   dependencies: [io, order, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
 
 # Separate libraries keep rebuilds small after a server change: unity builds compile 8 files as one.
+subdir('bench')
 subdir('http')
 subdir('web')
 servers_lib = static_library('starling_servers', files('servers.cc', 'health.cc'), http_sources, page_source,
@@ -132,7 +133,7 @@ discovery_lib = static_library('starling_discovery',
   'discovery/service_index.cc',
   'discovery/service_pages.cc',
   include_directories: root, dependencies: [io, fmt, nlohmann_json, libcurl])
-agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib], include_directories: root,
+agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib, load_lib], include_directories: root,
   dependencies: [io, order, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
   compile_args: agent_arguments)
 

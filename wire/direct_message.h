@@ -3,7 +3,8 @@
 // (wire/extension.h).
 //
 // The first byte of a direct message is its kind. The layout of each kind is defined in order/,
-// except for the path kinds (agent/cluster/path_query.h).
+// except for the path kinds (agent/cluster/path_query.h) and the bench kinds
+// (agent/bench/messages.h).
 #pragma once
 
 #include <cstddef>
@@ -33,6 +34,9 @@ enum class DirectMessageKind : std::uint8_t {
   // Path states, for `explain`.
   path_request = 32,  // asks an observer for the state of its path to a member
   path_report = 33,
+  // `starling bench`.
+  bench_call = 34,
+  bench_reply = 35,
 };
 
 // Maximum size of a direct message. Leaves space in a packet for a label and encryption.

@@ -122,6 +122,7 @@ std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console);
 int refuse(std::string_view message, std::string_view help, Console& console);
 
 Command agent_command();
+Command bench_command();
 Command completion_command();
 Command config_command();
 Command decode_command();

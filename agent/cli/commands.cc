@@ -27,6 +27,7 @@ void print_usage(const std::vector<Command>& commands, std::ostream& out) {
 std::vector<Command> all_commands() {
   std::vector<Command> commands;
   commands.push_back(agent_command());
+  commands.push_back(bench_command());
   commands.push_back(completion_command());
   commands.push_back(config_command());
   commands.push_back(decode_command());

@@ -1,5 +1,7 @@
 cli_sources = files(
   'agent.cc',
+  'bench.cc',
+  'bench_run.cc',
   'color.cc',
   'columns.cc',
   'config.cc',

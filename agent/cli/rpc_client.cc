@@ -12,6 +12,7 @@
 
 #include "agent/config/listen_socket.h"
 #include "agent/dns/addresses.h"
+#include "agent/rpc/bench_messages.h"
 #include "agent/rpc/members_decoder.h"
 #include "io/address.h"
 #include "io/errno_text.h"
@@ -355,6 +356,10 @@ std::expected<Stats, std::string> RpcClient::stats() {
 
 std::expected<Stats, std::string> RpcClient::explain(const ExplainRequest& request) {
   return call_decoded<Stats>("explain", request);
+}
+
+std::expected<BenchResponse, std::string> RpcClient::bench(const BenchRequest& request) {
+  return call_decoded<BenchResponse>("bench", request);
 }
 
 std::expected<EventTrace, std::string> RpcClient::trace_event(const TraceEventRequest& request) {

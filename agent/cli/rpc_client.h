@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "agent/cluster/key_change.h"
+#include "agent/members/bench_requests.h"
 #include "agent/rpc/messages.h"
 
 namespace starling::agent::cli {
@@ -34,6 +35,8 @@ class RpcClient {
   // Makes every later wait fail with the error "interrupted" once this descriptor is readable. The
   // connection is unusable after that.
   void interrupt_by(int descriptor) { interrupt_ = descriptor; }
+  // Returns the non-blocking socket, for a caller that pipelines its own requests.
+  int socket() const { return socket_; }
 
   // Member lists are decoded incrementally: `on_member` is called once per member, in the order
   // sent. A call that fails may already have delivered some members.
@@ -58,6 +61,7 @@ class RpcClient {
   std::expected<Stats, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
   std::expected<KvResponse, std::string> kv(const KvRequest& request);
+  std::expected<BenchResponse, std::string> bench(const BenchRequest& request);
   // Returns nullopt if the agent has no coordinate for the member.
   std::expected<std::optional<Coordinate>, std::string> coordinate(
       const CoordinateRequest& request);

@@ -21,6 +21,7 @@
 #include "agent/events/backpressure.h"
 #include "agent/events/event.h"
 #include "agent/log/log.h"
+#include "agent/members/bench_requests.h"
 #include "agent/members/mirror.h"
 #include "agent/members/requests.h"
 #include "wire/ping_payload.h"
@@ -37,6 +38,7 @@ class Backend {
   using PublishDone = std::function<void(const Published&, const std::string& error)>;
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
   using KvDone = std::function<void(const KvResponse&, const std::string& error)>;
+  using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;
   // The outcome is valid even when there is an error.
   using KeysDone = std::function<void(const KeyOutcome&, const std::string& error)>;
 
@@ -89,6 +91,8 @@ class Backend {
   virtual void explain(const ExplainRequest& request, ExplainDone done) = 0;
   // Reports how an event reached the members. Fails if the event is no longer recorded.
   virtual void trace_event(const TraceEventRequest& request, TraceEventDone done) = 0;
+  // Executes one operation of a benchmark run (docs/reference/bench.md).
+  virtual void bench(const BenchRequest& request, BenchDone done) = 0;
 
   // The KV store.
   virtual void kv(const KvRequest& request, KvDone done) = 0;

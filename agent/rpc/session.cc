@@ -5,6 +5,7 @@
 
 #include "agent/base/go_text.h"
 #include "agent/loop/event_loop.h"
+#include "agent/rpc/bench_messages.h"
 
 namespace starling::agent {
 namespace {
@@ -80,7 +81,7 @@ struct RpcSession::Command {
 };
 
 const RpcSession::Command* RpcSession::command_named(std::string_view name) {
-  static constexpr std::array<Command, 30> commands{{
+  static constexpr std::array<Command, 31> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
@@ -111,6 +112,7 @@ const RpcSession::Command* RpcSession::command_named(std::string_view name) {
       Command::with_answer<&Backend::explain>("explain"),
       Command::with_answer<&Backend::trace_event>("trace-event"),
       Command::with_answer<&Backend::kv>("kv"),
+      Command::with_answer<&Backend::bench>("bench"),
   }};
   const auto at = std::ranges::find(commands, name, &Command::name);
   return at == commands.end() ? nullptr : &*at;

@@ -43,6 +43,7 @@ LAYERS = [
     "agent/snapshot",
     "agent/metrics",
     "agent/rpc",
+    "agent/bench",
     "agent/http agent/web",
     "agent/discovery",
     "agent/render",

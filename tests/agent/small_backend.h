@@ -111,6 +111,9 @@ struct FakeBackend : Backend {
     if (request.name != "known") return done({}, "no such event");
     done({.members = request.sample}, "");
   }
+  void bench(const BenchRequest& request, BenchDone done) override {
+    done({.run = request.run}, "");
+  }
   void kv(const KvRequest& request, KvDone done) override {
     if (request.key != "known") return done({}, "no such key");
     done({.entries = {{.key = request.key, .value = "v", .writer = "x", .id = 5}}}, "");

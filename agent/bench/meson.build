@@ -1,0 +1,10 @@
+load_lib = static_library('starling_load',
+  'coordinator.cc',
+  'generator.cc',
+  'messages.cc',
+  'participant.cc',
+  'result.cc',
+  'rpc_load.cc',
+  'schedule.cc',
+  'tally.cc',
+  include_directories: root, dependencies: [io, order, fmt])
