@@ -54,3 +54,5 @@ benchmark('order', order_bench, timeout: 300)
 event_bench = executable('event_bench', files('bench_node.cc', 'event_bench.cc', 'samples.cc'),
   dependencies: [core, io, sim], build_by_default: false)
 benchmark('events', event_bench, timeout: 120)
+# The load client of bench/peers/events, which compiles its own copy.
+executable('event_load', 'event_load.cc', build_by_default: false)
