@@ -66,7 +66,8 @@ std::string_view refusal_text(std::optional<BenchStatus> status) {
 BenchCoordinator::BenchCoordinator(const Parts& parts) : parts_(parts) {
   parts_.dispatcher.read({DirectMessageKind::bench_reply},
                          [this](const order::ReplyTo& from, Bytes message) {
-                           if (auto reply = decode_bench_reply(message)) on_reply(from, std::move(*reply));
+                           if (auto reply = decode_bench_reply(message))
+                             on_reply(from, std::move(*reply));
                          });
 }
 
@@ -159,7 +160,8 @@ void BenchCoordinator::send_calls() {
     call_.sender = static_cast<std::uint16_t>(i);
     if (call_.operation == BenchOperation::open) call_.offset_ns = -member.clock.offset().count();
     if (i == 0) {
-      parts_.participant.execute(call_, [this](BenchReply reply) { on_reply({}, std::move(reply)); });
+      parts_.participant.execute(call_,
+                                 [this](BenchReply reply) { on_reply({}, std::move(reply)); });
     } else if (member.address) {
       parts_.dispatcher.reply(*member.address, as_bytes(encode_bench_call(call_)));
     } else {

@@ -16,7 +16,8 @@ BenchGenerator::BenchGenerator(EngineRunner& engine, const BenchSchedule& schedu
     : engine_(engine),
       loop_(engine.loop()),
       schedule_(schedule),
-      window_(std::clamp<std::uint64_t>(pending_bytes_max / schedule.payload_bytes(), 1, pending_max)),
+      window_(
+          std::clamp<std::uint64_t>(pending_bytes_max / schedule.payload_bytes(), 1, pending_max)),
       payload_(random_payload(schedule.payload_bytes())),
       timer_(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {
   if (!timer_.open()) {

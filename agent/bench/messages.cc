@@ -25,16 +25,19 @@ bool is_clock_difference(std::int64_t ns) {
 }  // namespace
 
 template <>
-inline constexpr auto form_of<BenchCall> = form(
-    "bench call", field("ID", &BenchCall::id), field("Op", &BenchCall::operation, AsEnumByte{}),
-    field("Run", &BenchCall::run), field("Offset", &BenchCall::offset_ns),
-    field("Senders", &BenchCall::sender_hashes), field("Sender", &BenchCall::sender),
-    field("Load", &BenchCall::load));
+inline constexpr auto form_of<BenchCall> = form("bench call", field("ID", &BenchCall::id),
+                                                field("Op", &BenchCall::operation, AsEnumByte{}),
+                                                field("Run", &BenchCall::run),
+                                                field("Offset", &BenchCall::offset_ns),
+                                                field("Senders", &BenchCall::sender_hashes),
+                                                field("Sender", &BenchCall::sender),
+                                                field("Load", &BenchCall::load));
 
 template <>
-inline constexpr auto form_of<BenchReply> = form(
-    "bench reply", field("ID", &BenchReply::id), field("Status", &BenchReply::status, AsEnumByte{}),
-    field("Now", &BenchReply::now_ns), field("Report", &BenchReply::report));
+inline constexpr auto form_of<BenchReply> = form("bench reply", field("ID", &BenchReply::id),
+                                                 field("Status", &BenchReply::status, AsEnumByte{}),
+                                                 field("Now", &BenchReply::now_ns),
+                                                 field("Report", &BenchReply::report));
 
 std::string encode_bench_call(const BenchCall& call) {
   std::string message(1, static_cast<char>(DirectMessageKind::bench_call));

@@ -11,8 +11,9 @@ constexpr Duration counts_retention = std::chrono::minutes(1);
 }  // namespace
 
 BenchParticipant::BenchParticipant(Parts parts) : parts_(std::move(parts)) {
-  parts_.dispatcher.read({DirectMessageKind::bench_call},
-                         [this](const order::ReplyTo& from, Bytes message) { on_call(from, message); });
+  parts_.dispatcher.read(
+      {DirectMessageKind::bench_call},
+      [this](const order::ReplyTo& from, Bytes message) { on_call(from, message); });
 }
 
 void BenchParticipant::on_call(const order::ReplyTo& from, Bytes message) {
@@ -57,11 +58,12 @@ BenchStatus BenchParticipant::apply(const BenchCall& call) {
   // Sender 0 is the RPC client.
   if (call.operation == BenchOperation::start && run_->leased && !run_->generator &&
       call.sender > 0 && call.sender < run_->senders) {
-    run_->generator = std::make_shared<BenchGenerator>(parts_.engine, BenchSchedule({.load = call.load,
-                                                                          .run = run_->id,
-                                                                          .sender = call.sender,
-                                                                          .senders = run_->senders,
-                                                                          .offset = run_->offset}));
+    run_->generator =
+        std::make_shared<BenchGenerator>(parts_.engine, BenchSchedule({.load = call.load,
+                                                                       .run = run_->id,
+                                                                       .sender = call.sender,
+                                                                       .senders = run_->senders,
+                                                                       .offset = run_->offset}));
   }
   if (call.operation == BenchOperation::close || !run_->leased) {
     release();

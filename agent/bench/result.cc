@@ -105,8 +105,8 @@ BenchResult evaluate(const BenchMeasurement& measurement) {
   result.offered = std::max(result.offered, result.accepted + result.refused);
   result.held_back = result.offered - result.accepted - result.refused;
 
-  const double offered_seconds =
-      static_cast<double>(std::max<std::uint64_t>(result.offered, 1)) / static_cast<double>(result.load.rate);
+  const double offered_seconds = static_cast<double>(std::max<std::uint64_t>(result.offered, 1)) /
+                                 static_cast<double>(result.load.rate);
   std::optional<double> slowest;
   Histogram latencies;
   for (const BenchReport& report : measurement.after) {
@@ -116,7 +116,8 @@ BenchResult evaluate(const BenchMeasurement& measurement) {
     add_latencies(report, latencies);
     if (!report.responded) continue;
     const double seconds =
-        (static_cast<double>(report.last_received_ns) - static_cast<double>(result.load.start_ns)) / 1e9;
+        (static_cast<double>(report.last_received_ns) - static_cast<double>(result.load.start_ns)) /
+        1e9;
     const double rate = static_cast<double>(report.received) / std::max(seconds, offered_seconds);
     slowest = std::min(slowest.value_or(rate), rate);
   }

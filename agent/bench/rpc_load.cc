@@ -87,7 +87,8 @@ void RpcLoad::run(const std::stop_token& stop) {
       const Instant wake = std::max(schedule_.due(requested_), next_batch);
       wait = std::clamp(wake - EventLoop::now(), Duration::zero(), wait);
     }
-    pollfd entry{.fd = socket_, .events = static_cast<short>(POLLIN | (output_.empty() ? 0 : POLLOUT))};
+    pollfd entry{.fd = socket_,
+                 .events = static_cast<short>(POLLIN | (output_.empty() ? 0 : POLLOUT))};
     const timespec time{.tv_nsec = wait.count()};
     if (ppoll(&entry, 1, &time, nullptr) > 0 && entry.revents != POLLOUT) read_responses();
     if (completed() != completed_before) progressed = EventLoop::now();

@@ -31,7 +31,8 @@ std::optional<std::string> validate(const BenchLoad& load) {
   if (load.events < 1 || load.events > load.rate * seconds_max) {
     return fmt::format("benchmark time out of range: min_events=1 max_seconds={}", seconds_max);
   }
-  if (load.start_ns < 0 || load.start_ns > bench_clock_ns_max) return "benchmark start out of range";
+  if (load.start_ns < 0 || load.start_ns > bench_clock_ns_max)
+    return "benchmark start out of range";
   return std::nullopt;
 }
 

@@ -52,8 +52,11 @@ struct BenchHeader {
   static std::optional<BenchHeader> read(Bytes payload) {
     if (payload.size() < bytes) return std::nullopt;
     Reader in(payload.first(bytes));
-    return BenchHeader{.run = in.u32(), .sender = in.u16(), .tail = in.u16() != 0,
-                       .sequence = in.u64(), .due_ns = in.u64()};
+    return BenchHeader{.run = in.u32(),
+                       .sender = in.u16(),
+                       .tail = in.u16() != 0,
+                       .sequence = in.u64(),
+                       .due_ns = in.u64()};
   }
 };
 

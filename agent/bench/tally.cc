@@ -11,8 +11,8 @@ namespace {
 constexpr unsigned events_per_clock_read_max = 64;
 
 std::uint64_t latency_in_us(Duration latency) {
-  return static_cast<std::uint64_t>(
-      std::clamp(latency, Duration::zero(), Histogram::longest) / std::chrono::microseconds(1));
+  return static_cast<std::uint64_t>(std::clamp(latency, Duration::zero(), Histogram::longest) /
+                                    std::chrono::microseconds(1));
 }
 
 }  // namespace

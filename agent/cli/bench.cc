@@ -27,37 +27,55 @@ struct BenchFlags {
     FlagSet set;
     set.integer({"size", "64", "Payload size in bytes, at least 24."}, size);
     set.integer({"rate", "1000", "Events per second, of all senders together."}, rate);
-    set.boolean({"find", "", "Search for the highest rate without loss or a\ngrowing backlog, and name its limit."}, find);
-    set.duration({"time", "10s", "Duration of the load. With -find, the duration of\neach run; the default is then 2s."}, time);
-    set.integer({"senders", "1", "Number of agents that send, at most 64. This\ncommand sends through the first; the others\ngenerate their share themselves."}, senders);
-    set.integer({"sample", "32", "Number of members to measure, at most 250. The\nsample includes all senders."}, sample);
-    set.integer({"budget", "8192", "Maximum payload of all events, in MiB. Every\nstarling member receives all of it."}, budget_mib);
+    set.boolean(
+        {"find", "",
+         "Search for the highest rate without loss or a\ngrowing backlog, and name its limit."},
+        find);
+    set.duration(
+        {"time", "10s",
+         "Duration of the load. With -find, the duration of\neach run; the default is then 2s."},
+        time);
+    set.integer({"senders", "1",
+                 "Number of agents that send, at most 64. This\ncommand sends through the first; "
+                 "the others\ngenerate their share themselves."},
+                senders);
+    set.integer({"sample", "32",
+                 "Number of members to measure, at most 250. The\nsample includes all senders."},
+                sample);
+    set.integer(
+        {"budget", "8192",
+         "Maximum payload of all events, in MiB. Every\nstarling member receives all of it."},
+        budget_mib);
     format.define(set);
     rpc.define(set);
     return set;
   }
 
   BenchLoad load_at(std::uint64_t events_per_second) const {
-    const double events = std::ceil(in_seconds(time) * static_cast<double>(events_per_second) - 1e-6);
+    const double events =
+        std::ceil(in_seconds(time) * static_cast<double>(events_per_second) - 1e-6);
     return {.rate = events_per_second,
             .events = static_cast<std::uint64_t>(std::max(events, 1.0)),
             .payload_bytes = static_cast<std::uint64_t>(size)};
   }
   // A search starts at no more than 1 MB/s, which is safe on a slow network.
   std::uint64_t first_rate() const {
-    return static_cast<std::uint64_t>(find ? std::clamp(1'000'000 / std::max(size, 1), 1, 1'000) : rate);
+    return static_cast<std::uint64_t>(find ? std::clamp(1'000'000 / std::max(size, 1), 1, 1'000)
+                                           : rate);
   }
   std::uint64_t events_budget() const {
     return (static_cast<std::uint64_t>(budget_mib) << 20) / static_cast<std::uint64_t>(size);
   }
   std::optional<std::string> usage_error() const {
-    if (senders < 1 || senders > int{bench_senders_max}) return "-senders must be between 1 and 64.";
+    if (senders < 1 || senders > int{bench_senders_max})
+      return "-senders must be between 1 and 64.";
     if (sample < 1 || sample > int{bench_sample_max}) return "-sample must be between 1 and 250.";
     if (size < int{BenchHeader::bytes} || size > int{bench_payload_bytes_max}) {
       return "-size must be between 24 and 16777216.";
     }
     if (rate < 1 || rate > int{bench_rate_max}) return "-rate must be between 1 and 100000000.";
-    if (time <= Duration::zero() || time > bench_time_max) return "-time must be positive and at most 1h.";
+    if (time <= Duration::zero() || time > bench_time_max)
+      return "-time must be positive and at most 1h.";
     if (budget_mib < 1 || load_at(first_rate()).events > events_budget()) {
       return "The load exceeds -budget. Lower -rate, -size or -time, or raise -budget.";
     }
@@ -86,7 +104,8 @@ struct BenchSeries {
 
   // A search only raises the sustained rate, so the last sustained run is the fastest.
   const BenchResult* best() const {
-    const auto run = std::find_if(runs.rbegin(), runs.rend(), [](const BenchResult& each) { return !each.limit; });
+    const auto run = std::find_if(runs.rbegin(), runs.rend(),
+                                  [](const BenchResult& each) { return !each.limit; });
     return run == runs.rend() ? nullptr : &*run;
   }
   // The first run that was not sustained had the highest overload, and shows the limit best.
@@ -132,8 +151,10 @@ void add_delivery_json(nlohmann::ordered_json& shown, const BenchDelivery& deliv
   shown["lost_without_gap"] = delivery.lost_without_gap;
   shown["duplicates"] = delivery.duplicates;
   shown["reordered"] = delivery.reordered;
-  shown["latency_ms"] = {{"p50", bench_ms(latency.p50)}, {"p90", bench_ms(latency.p90)},
-                         {"p99", bench_ms(latency.p99)}, {"p999", bench_ms(latency.p999)},
+  shown["latency_ms"] = {{"p50", bench_ms(latency.p50)},
+                         {"p90", bench_ms(latency.p90)},
+                         {"p99", bench_ms(latency.p99)},
+                         {"p999", bench_ms(latency.p999)},
                          {"max", bench_ms(latency.max)}};
   shown["backlog_ms"] = bench_ms(delivery.backlog);
   shown["clock_uncertainty_ms"] = bench_ms(delivery.clock_uncertainty);
@@ -147,9 +168,9 @@ nlohmann::ordered_json series_json(const BenchSeries& series, const BenchFlags& 
                                {"limit", limit_json(series.limit())},
                                {"stopped", series.stopped}};
   for (const BenchResult& run : series.runs) {
-    nlohmann::ordered_json entry{{"rate", run.load.rate}, {"offered", run.offered},
-                                 {"accepted", run.accepted}, {"held_back", run.held_back},
-                                 {"refused", run.refused}, {"throughput", run.throughput},
+    nlohmann::ordered_json entry{{"rate", run.load.rate},         {"offered", run.offered},
+                                 {"accepted", run.accepted},      {"held_back", run.held_back},
+                                 {"refused", run.refused},        {"throughput", run.throughput},
                                  {"limit", limit_json(run.limit)}};
     add_delivery_json(entry, run.total);
     for (const BenchDelivery& member : run.members) {
@@ -167,30 +188,47 @@ Cell problem_cell(std::uint64_t count) {
 }
 
 void print_series(const BenchSeries& series, const BenchFlags& options, const Console& console) {
-  console.out << fmt::format("{} bytes per event, {} sending, {} of {} members sampled\n\n", options.size,
-                             options.senders, series.runs.back().members.size(), grouped(series.cluster_members));
+  console.out << fmt::format("{} bytes per event, {} sending, {} of {} members sampled\n\n",
+                             options.size, options.senders, series.runs.back().members.size(),
+                             grouped(series.cluster_members));
   Columns columns;
-  columns.add({{"rate"}, {"throughput"}, {"p50 ms"}, {"p99 ms"}, {"max ms"}, {"held back"}, {"refused"},
-               {"lost with gap"}, {"lost without gap"}, {"sustained"}});
+  columns.add({{"rate"},
+               {"throughput"},
+               {"p50 ms"},
+               {"p99 ms"},
+               {"max ms"},
+               {"held back"},
+               {"refused"},
+               {"lost with gap"},
+               {"lost without gap"},
+               {"sustained"}});
   Duration uncertainty{};
   std::string defects;
   for (const BenchResult& run : series.runs) {
     const auto ms = [](Duration time) { return Cell{fmt::format("{:.2f}", bench_ms(time))}; };
-    columns.add({{grouped(run.load.rate)}, {grouped(static_cast<std::uint64_t>(std::llround(run.throughput)))},
-                 ms(run.total.latency.p50), ms(run.total.latency.p99), ms(run.total.latency.max),
-                 {grouped(run.held_back)}, problem_cell(run.refused), problem_cell(run.total.lost_with_gap),
-                 problem_cell(run.total.lost_without_gap), {run.limit ? "no" : "yes"}});
+    columns.add({{grouped(run.load.rate)},
+                 {grouped(static_cast<std::uint64_t>(std::llround(run.throughput)))},
+                 ms(run.total.latency.p50),
+                 ms(run.total.latency.p99),
+                 ms(run.total.latency.max),
+                 {grouped(run.held_back)},
+                 problem_cell(run.refused),
+                 problem_cell(run.total.lost_with_gap),
+                 problem_cell(run.total.lost_without_gap),
+                 {run.limit ? "no" : "yes"}});
     uncertainty = std::max(uncertainty, run.total.clock_uncertainty);
     for (const BenchDelivery& member : run.members) {
       if (member.intact()) continue;
       defects += fmt::format(
-          "incomplete delivery: rate={} member={} responded={} lost_with_gap={} lost_without_gap={} duplicates={} reordered={}\n",
+          "incomplete delivery: rate={} member={} responded={} lost_with_gap={} "
+          "lost_without_gap={} duplicates={} reordered={}\n",
           run.load.rate, go_quote(member.member), member.responded, member.lost_with_gap,
           member.lost_without_gap, member.duplicates, member.reordered);
     }
   }
   columns.print(console.out, console.colored);
-  console.out << fmt::format("\n\nclock uncertainty: {:.2f} ms\n", bench_ms(uncertainty)) << defects;
+  console.out << fmt::format("\n\nclock uncertainty: {:.2f} ms\n", bench_ms(uncertainty))
+              << defects;
   if (options.find) {
     console.out << "highest sustained rate: "
                 << (series.best() ? grouped(series.best()->load.rate) + " events/s\n" : "none\n");
@@ -204,7 +242,8 @@ int run_bench(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, bench_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty()) return refuse("Too many command line arguments.", bench_help(), console);
+  if (!positional->empty())
+    return refuse("Too many command line arguments.", bench_help(), console);
   if (options.find && flags.given("rate")) {
     return refuse("-rate and -find cannot be combined.", bench_help(), console);
   }
@@ -222,15 +261,18 @@ int run_bench(std::span<const std::string> arguments, Console& console) {
     const BenchLoad load = options.load_at(*search.next());
     series.budget_spent = load.events > events_left;
     if (series.budget_spent) break;
-    console.err << fmt::format("Sending {} events/s for {}\n", grouped(load.rate), format_duration(options.time))
+    console.err << fmt::format("Sending {} events/s for {}\n", grouped(load.rate),
+                               format_duration(options.time))
                 << std::flush;
-    auto run = run_benchmark({.control = *control, .load = *sender},
-                             {.load = load,
-                              .sample = static_cast<std::size_t>(std::max(options.sample, options.senders)),
-                              .senders = static_cast<std::size_t>(options.senders),
-                              .interrupted = [&] { return interrupt.interrupted(); }},
-                             console.err);
-    if (!run && series.runs.empty()) return console.fail("Error running the benchmark: " + run.error());
+    auto run = run_benchmark(
+        {.control = *control, .load = *sender},
+        {.load = load,
+         .sample = static_cast<std::size_t>(std::max(options.sample, options.senders)),
+         .senders = static_cast<std::size_t>(options.senders),
+         .interrupted = [&] { return interrupt.interrupted(); }},
+        console.err);
+    if (!run && series.runs.empty())
+      return console.fail("Error running the benchmark: " + run.error());
     series.stopped = run ? run->stopped : run.error();
     if (!run) break;
     if (!run->refusal.empty()) series.stopped = "agent refused an event: " + run->refusal;
@@ -240,7 +282,8 @@ int run_bench(std::span<const std::string> arguments, Console& console) {
     series.runs.push_back(std::move(run->result));
     if (!options.find || !series.stopped.empty()) break;
   }
-  if (series.budget_spent) console.err << "The search ended early, because the next run exceeds -budget\n";
+  if (series.budget_spent)
+    console.err << "The search ended early, because the next run exceeds -budget\n";
   if (options.format.json()) {
     print_json(console.out, series_json(series, options));
   } else {

@@ -87,7 +87,8 @@ class BenchRunner {
                     .before = opened->reports,
                     .after = opened->reports,
                     .senders = options_.senders};
-    BenchSchedule::Options share{.load = options_.load, .run = static_cast<std::uint32_t>(id_), .offset = clock->offset()};
+    BenchSchedule::Options share{
+        .load = options_.load, .run = static_cast<std::uint32_t>(id_), .offset = clock->offset()};
     const BenchSchedule whole(share);
     share.senders = static_cast<std::uint16_t>(options_.senders);
     RpcLoad load(clients_.load.socket(), BenchSchedule(share), event_response_timeout);
@@ -107,7 +108,8 @@ class BenchRunner {
  private:
   // Updates the reports. On failure, returns false and keeps the first error.
   bool call(const std::string& operation) {
-    auto response = clients_.control.bench({.operation = operation, .run = id_, .load = options_.load});
+    auto response =
+        clients_.control.bench({.operation = operation, .run = id_, .load = options_.load});
     if (response && response->reports.size() == measurement_.before.size()) {
       measurement_.after = std::move(response->reports);
       return true;
@@ -135,13 +137,15 @@ class BenchRunner {
       const BenchProgress state(measurement_.after, load);
       if (!state.sending && state.settled_min >= state.accepted) return true;
       if (std::exchange(settled, state.settled) != state.settled || !load.finished()) changed = now;
-      if (now - std::max(changed, stopped_.empty() ? whole.deadline() : changed) > bench_quiet_time) return true;
+      if (now - std::max(changed, stopped_.empty() ? whole.deadline() : changed) > bench_quiet_time)
+        return true;
       if (now < next_line) continue;
       next_line += std::chrono::seconds(1);
       progress_ << fmt::format("{:>4} s: due {}, accepted {}, at the slowest member {}\n",
                                (now - start_) / std::chrono::seconds(1),
                                grouped(std::min(whole.due_by(now), measurement_.offered)),
-                               grouped(state.accepted), grouped(std::min(state.settled_min, state.settled)))
+                               grouped(state.accepted),
+                               grouped(std::min(state.settled_min, state.settled)))
                 << std::flush;
     }
   }

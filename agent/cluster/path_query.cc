@@ -17,22 +17,31 @@ constexpr Duration path_request_interval = std::chrono::milliseconds(250);
 // No engine reports a longer time. The bound keeps arithmetic on reported times from overflowing.
 constexpr std::uint64_t reported_nanoseconds_max = Duration(std::chrono::hours(24)).count();
 
-std::string encode_path_request(std::uint64_t id, std::string_view member) {
-  std::array<std::byte, direct_message_bytes_max> buffer{};
-  Writer out(buffer);
-  out.u8(std::to_underlying(DirectMessageKind::path_request));
-  out.u64(id);
-  out.u8(static_cast<std::uint8_t>(member.size()));
-  out.put(as_bytes(member));
-  return std::string(as_text(Bytes(buffer).first(std::max(out.size(), path_report_bytes_max))));
-}
-
 bool has_all_reports(const std::vector<ObserverPath>& paths) {
   return std::ranges::all_of(paths,
                              [](const ObserverPath& path) { return path.report.has_value(); });
 }
 
 }  // namespace
+
+std::string encode_path_request(const PathRequestMessage& request) {
+  std::array<std::byte, direct_message_bytes_max> buffer{};
+  Writer out(buffer);
+  out.u8(std::to_underlying(DirectMessageKind::path_request));
+  out.u64(request.id);
+  out.u8(static_cast<std::uint8_t>(request.member.size()));
+  out.put(as_bytes(request.member));
+  return std::string(as_text(Bytes(buffer).first(std::max(out.size(), path_report_bytes_max))));
+}
+
+std::optional<PathRequestMessage> decode_path_request(Bytes message) {
+  Reader in(message);
+  in.skip(1);
+  const std::uint64_t id = in.u64();
+  const std::string_view member = as_text(in.take(in.u8()));
+  if (!in.ok() || member.empty() || message.size() < path_report_bytes_max) return std::nullopt;
+  return PathRequestMessage{.id = id, .member = member};
+}
 
 std::string encode_path_report(const PathReportMessage& message) {
   const PathReport& report = message.report;
@@ -106,7 +115,7 @@ void PathQuery::send_requests(std::list<Open>::iterator query) {
   if (now >= query->deadline) return finish(query);
   for (std::size_t i = 0; i < query->paths.size(); ++i) {
     if (query->paths[i].report) continue;
-    const std::string request = encode_path_request(query->ids[i], query->member);
+    const std::string request = encode_path_request({.id = query->ids[i], .member = query->member});
     dispatcher_.send(query->paths[i].observer, as_bytes(request));
   }
   query->timer = engine_.loop().at(std::min<Instant>(now + path_request_interval, query->deadline),
@@ -121,21 +130,18 @@ void PathQuery::finish(std::list<Open>::iterator query) {
 }
 
 void PathQuery::on_request(const order::ReplyTo& from, Bytes message) {
-  Reader in(message);
-  in.skip(1);
-  const std::uint64_t id = in.u64();
-  const std::string_view member = as_text(in.take(in.u8()));
-  if (!in.ok() || member.empty() || message.size() < path_report_bytes_max) return;
-  if (lookups_ == lookups_max) return;
+  const std::optional<PathRequestMessage> request = decode_path_request(message);
+  if (!request || lookups_ == lookups_max) return;
   ++lookups_;
-  engine_.send(commands::Explain{.name = member}, [this, from, id](const events::Done& answer) {
-    --lookups_;
-    const std::optional<Explanation> explanation = decode_explanation(answer.payload);
-    if (!explanation) return;
-    const std::string report =
-        encode_path_report({.id = id, .report = path_report_of(*explanation)});
-    dispatcher_.reply(from, as_bytes(report));
-  });
+  engine_.send(commands::Explain{.name = request->member},
+               [this, from, id = request->id](const events::Done& answer) {
+                 --lookups_;
+                 const std::optional<Explanation> explanation = decode_explanation(answer.payload);
+                 if (!explanation) return;
+                 const std::string report =
+                     encode_path_report({.id = id, .report = path_report_of(*explanation)});
+                 dispatcher_.reply(from, as_bytes(report));
+               });
 }
 
 void PathQuery::on_report(Bytes message) {

@@ -27,6 +27,14 @@
 
 namespace starling::agent {
 
+struct PathRequestMessage {
+  std::uint64_t id = 0;
+  std::string_view member;  // 1 to 255 bytes
+};
+std::string encode_path_request(const PathRequestMessage& request);
+// Returns nullopt if `message` is truncated or not padded. The result refers to `message`.
+std::optional<PathRequestMessage> decode_path_request(Bytes message);
+
 struct PathReportMessage {
   std::uint64_t id = 0;
   PathReport report;

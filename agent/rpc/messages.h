@@ -16,8 +16,9 @@
 //   explain        {"Node"}                          responds like stats (agent/members/explain.h)
 //   trace-event    {"Name", "Sample"}                responds with an EventTrace
 //   kv             {"Op", "Key", "Value"}            responds with a KvResponse
-//   bench          {"Op", "Run", ...}                responds with a BenchResponse (bench_messages.h)
-//   publish, follow, topics                          ordered events (docs/guides/ordered-events.md)
+//   bench          {"Op", "Run", ...}                responds with a BenchResponse
+//   (bench_messages.h) publish, follow, topics                          ordered events
+//   (docs/guides/ordered-events.md)
 // A stream of type "kv:PREFIX" receives a KvChange for each write under the prefix.
 #pragma once
 

@@ -189,6 +189,19 @@ discovery_test = executable('discovery_test',
   'members/service_tag_test.cc',
   dependencies: [agent, gtest, json], cpp_args: test_arguments)
 test('discovery', discovery_test)
+load_test = executable('load_test',
+  'bench/coordinator_test.cc',
+  'bench/generator_test.cc',
+  'bench/messages_test.cc',
+  'bench/participant_test.cc',
+  'bench/result_test.cc',
+  'bench/rpc_load_test.cc',
+  'bench/schedule_test.cc',
+  'bench/tally_test.cc',
+  'cli/bench_run_test.cc',
+  'cli/bench_test.cc',
+  dependencies: [cli, gtest, json], cpp_args: test_arguments)
+test('load', load_test, timeout: 120)
 render_test = executable('render_test',
   'cli/render_test.cc',
   'render/debouncer_test.cc',

@@ -13,6 +13,7 @@ decoding = declare_dependency(dependencies: [io, json, fmt, resolv],
     '../../agent/decode/message_json.cc', '../../agent/decode/serf_json.cc', '../../agent/decode/tcp_flows.cc',
     '../../agent/decode/values.cc', '../../agent/dns/addresses.cc', '../../agent/dns/srv_lookup.cc'))
 fuzz_targets = {
+  'bench_messages': agent,
   'compound': wire,
   'config': agent,
   'decode': decoding,
@@ -32,6 +33,7 @@ fuzz_targets = {
   'node': node_support,
   'order_batch': order,
   'order_messages': order,
+  'path_query': agent,
   'push_pull': wire,
   'rpc_answers': agent,
   'rpc_session': agent,
