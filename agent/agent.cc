@@ -253,6 +253,7 @@ void Agent::start_components(const EngineOptions& options) {
       .query_manager = backend_->query_manager(),
       .conflict_resolver = backend_->conflict_resolver(),
       .ordered_broadcast = *ordered_broadcast_,
+      .bench_tally = backend_->bench_tally(),
       .snapshot = snapshot_.get(),
       .tags = [this]() -> const Tags& { return backend_->tags(); },
       .on_lost =

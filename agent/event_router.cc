@@ -133,8 +133,8 @@ void EventRouter::flush() {
   for (BurstCounter* sums : {&user_metrics_, &user_lines_, &dropped_lines_}) sums->flush();
 }
 
-void EventRouter::take(Instant, const events::User& event) {
-  if (event.benchmark) return;
+void EventRouter::take(Instant at, const events::User& event) {
+  if (event.benchmark) return parts_.bench_tally.take(at, event);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_user_event(to_number(event.time));
   if (user_metrics_.add(event.name)) count_user_events(event.name, 1);
   if (parts_.ordered_broadcast.take(event)) return;
@@ -153,6 +153,7 @@ void EventRouter::count_user_events(std::string_view name, std::uint64_t count) 
 }
 
 void EventRouter::take(Instant, const events::Gap& gap) {
+  parts_.bench_tally.take(gap);
   parts_.log.refused("event-gap")
       .warn("agent: Missed user events: sender={} count={}",
             gap.name.empty() ? "unknown" : gap.name, gap.count);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/bench/tally.h"
 #include "agent/cluster/name_conflict.h"
 #include "agent/cluster/query_manager.h"
 #include "agent/config/config.h"
@@ -45,6 +46,7 @@ class EventRouter {
     QueryManager& query_manager;
     NameConflictResolver& conflict_resolver;
     OrderedBroadcast& ordered_broadcast;
+    BenchTally& bench_tally;
     Snapshot* snapshot;                                     // nullptr if not configured
     std::function<const Tags&()> tags;                      // the local member's current tags
     std::function<void(const Endpoint& endpoint)> on_lost;  // a failed member was reaped

@@ -559,7 +559,9 @@ inline constexpr auto all_options = std::to_array<Option>({
      {.min = 256 << 10, .max = 1 << 30}},
     {"disable_bench",
      &Config::disable_bench,
-     {"disable-bench", "", "Refuse to send the test load of 'starling bench'."}},
+     {"disable-bench", "",
+      "Refuse to send the test load of 'starling bench', and stop\n"
+      "any run that samples this agent from starting."}},
     {"order_gap_time",
      &Config::order_gap_time,
      {"order-gap-time", "30s",

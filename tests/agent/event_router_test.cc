@@ -29,6 +29,7 @@ struct EventRouterFixture : BackendFixture {
                 .query_manager = service.query_manager(),
                 .conflict_resolver = service.conflict_resolver(),
                 .ordered_broadcast = ordered_broadcast,
+                .bench_tally = service.bench_tally(),
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); },
                 .on_lost = [this](const Endpoint& endpoint) { lost.push_back(endpoint); }}) {
@@ -218,6 +219,16 @@ TEST(EventRouter, BurstIsLoggedAsOneSumAndBenchmarkEventsAreNotDelivered) {
   f.router.flush();
   EXPECT_EQ(f.delivered, std::vector<std::string>(1000, "user now"));
   EXPECT_TRUE(f.logged("Received further user events: count=950"));
+}
+
+TEST(EventRouter, BenchmarkEventsAndGapsReachTally) {
+  EventRouterFixture f;
+  f.service.bench_tally().open(0, {}, std::array<std::uint64_t, 1>{7});
+  const std::array<std::byte, BenchHeader::bytes> payload{};
+  f.router.on_event({.what = events::User{.payload = payload, .benchmark = true}});
+  f.router.on_event({.what = events::Gap{.count = 3, .sender = 7}});
+  EXPECT_EQ(f.service.bench_tally().report().received, 1U);
+  EXPECT_EQ(f.service.bench_tally().report().in_gaps, 3U);
 }
 
 TEST(EventRouter, GapHandlersReceiveEngineGapsAndOverflowOfTheirQueue) {
