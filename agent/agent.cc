@@ -218,9 +218,8 @@ void Agent::start_components(const EngineOptions& options) {
       options.keyring, std::exchange(files_.map, std::nullopt));
   const auto add_stats = [this](Tags& numbers) {
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
-    if (servers_ && servers_->http()) {
-      numbers["http_clients"] = std::to_string(servers_->http()->clients());
-    }
+    const auto* const http = servers_ ? servers_->http() : nullptr;
+    if (http != nullptr) numbers["http_clients"] = std::to_string(http->clients());
     numbers["handler_events_dropped"] = std::to_string(router_->handlers().dropped());
   };
   const auto on_leave = [this] {

@@ -137,8 +137,9 @@ void RateSearch::add(const BenchResult& result) {
   if (result.limit && below_capacity > 1.05 * low && below_capacity < 0.8 * high) {
     guess = below_capacity;
   }
-  next_ = std::min(static_cast<std::uint64_t>(guess), bench_rate_max);
-  if (*next_ <= sustained_ || (failed_ != 0 && high <= 1.1 * low)) next_.reset();
+  next_ = std::max(std::min(static_cast<std::uint64_t>(guess), bench_rate_max), sustained_ + 1);
+  const bool found = failed_ != 0 && (*next_ >= failed_ || high <= 1.1 * low);
+  if (found || *next_ > bench_rate_max) next_.reset();
 }
 
 }  // namespace starling::agent

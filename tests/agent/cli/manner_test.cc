@@ -29,12 +29,12 @@ SubcommandResult run_subcommand(const std::string& command, ArgumentList argumen
 // The commands that connect to an agent, each with the positional arguments that it requires.
 const std::map<std::string, ArgumentList>& rpc_commands() {
   static const std::map<std::string, ArgumentList> all{
-      {"event", {"deploy"}}, {"explain", {"x"}},    {"follow", {}},       {"force-leave", {"x"}},
-      {"host", {"x"}},       {"hosted", {}},        {"info", {}},         {"join", {"x"}},
-      {"keys", {}},          {"kv", {"list"}},      {"leave", {}},        {"members", {}},
-      {"monitor", {}},       {"query", {"uptime"}}, {"reachability", {}}, {"rtt", {"x"}},
-      {"tags", {}},          {"top", {}},           {"topics", {}},       {"trace", {}},
-      {"unhost", {"x"}},
+      {"bench", {}},          {"event", {"deploy"}}, {"explain", {"x"}},    {"follow", {}},
+      {"force-leave", {"x"}}, {"host", {"x"}},       {"hosted", {}},        {"info", {}},
+      {"join", {"x"}},        {"keys", {}},          {"kv", {"list"}},      {"leave", {}},
+      {"members", {}},        {"monitor", {}},       {"query", {"uptime"}}, {"reachability", {}},
+      {"rtt", {"x"}},         {"tags", {}},          {"top", {}},           {"topics", {}},
+      {"trace", {}},          {"unhost", {"x"}},
   };
   return all;
 }
