@@ -53,20 +53,16 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
   return file;
 }
 
-// Sets the largest receive buffer that the kernel grants, halving the request as memberlist does.
-// SO_RCVBUFFORCE lets a privileged process exceed the system limit. getsockopt() reports twice the
-// usable size.
-void enlarge_receive_buffer(const File& file, std::size_t requested_bytes) {
-  for (std::size_t bytes = requested_bytes; bytes >= 65'536; bytes /= 2) {
-    const int value = static_cast<int>(std::min<std::size_t>(bytes, 1u << 30));
-    if (::setsockopt(file.descriptor(), SOL_SOCKET, SO_RCVBUFFORCE, &value, sizeof value) == 0) {
-      return;
+// Sets the largest buffers that the kernel grants. The FORCE options let a privileged process
+// exceed the system limits; the plain options reduce the request to them. Sends never block, so the
+// send buffer must hold the output of several polls while the device transmits it.
+void enlarge_buffers(const File& file, std::size_t requested_bytes) {
+  const int value = static_cast<int>(std::min<std::size_t>(requested_bytes, 1u << 30));
+  for (const auto& [forced, plain] :
+       {std::pair{SO_RCVBUFFORCE, SO_RCVBUF}, std::pair{SO_SNDBUFFORCE, SO_SNDBUF}}) {
+    if (::setsockopt(file.descriptor(), SOL_SOCKET, forced, &value, sizeof value) != 0) {
+      set_option(file, SOL_SOCKET, plain, value);
     }
-    set_option(file, SOL_SOCKET, SO_RCVBUF, value);
-    int granted = 0;
-    socklen_t granted_bytes = sizeof granted;
-    ::getsockopt(file.descriptor(), SOL_SOCKET, SO_RCVBUF, &granted, &granted_bytes);
-    if (granted >= value) return;
   }
 }
 
@@ -79,7 +75,7 @@ std::expected<BoundSockets, BindError> attempt(const TransportOptions& options) 
     auto datagrams = bound_socket(options.bind, sockets.family, options.zone, SOCK_DGRAM, true);
     if (!datagrams) return std::unexpected(datagrams.error());
     sockets.datagrams = std::move(*datagrams);
-    enlarge_receive_buffer(sockets.datagrams, options.socket_buffer_bytes);
+    enlarge_buffers(sockets.datagrams, options.socket_buffer_bytes);
     return sockets;
   }
   auto listener = bound_socket(options.bind, sockets.family, options.zone, SOCK_STREAM);
@@ -101,7 +97,7 @@ std::expected<BoundSockets, BindError> attempt(const TransportOptions& options) 
       bound_socket(sockets.bound, sockets.family, options.zone, SOCK_DGRAM, options.shards > 1);
   if (!datagrams) return std::unexpected(datagrams.error());
   sockets.datagrams = std::move(*datagrams);
-  enlarge_receive_buffer(sockets.datagrams, options.socket_buffer_bytes);
+  enlarge_buffers(sockets.datagrams, options.socket_buffer_bytes);
   return sockets;
 }
 

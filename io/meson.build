@@ -11,6 +11,7 @@ io_sources = files(
   'memory/transport.cc',
   'memory/streams.cc',
   'open.cc',
+  'receive_queue.cc',
   'transport_options.cc',
   'segmentation.cc',
   'sockets/datagrams.cc',

@@ -48,11 +48,13 @@ struct TransportOptions {
   // Size limit for received datagrams. Larger ones are dropped and counted. The default accepts any
   // UDP datagram, as memberlist does; only the pages that datagrams fill take physical memory.
   std::size_t datagram_bytes_max = 65'536;
-  // Maximum datagrams received and not yet released. io_uring rounds it up to a power of two, and
+  // Number of receive buffers. Each holds one datagram or one run (receive_queue.h).
+  // io_uring rounds it up to a power of two, and
   // lowers it if the limit on locked memory (RLIMIT_MEMLOCK) requires that.
   std::size_t receive_slots = 512;
-  std::size_t send_slots = 256;  // maximum transmit buffers lent at a time
-  // Requested size of the kernel's UDP receive buffer. The request is halved until it is granted.
+  std::size_t send_slots = 384;  // maximum transmit buffers lent at a time
+  // Requested size of the kernel's UDP receive buffer, and of its send buffer. Without
+  // CAP_NET_ADMIN, net.core.rmem_max and net.core.wmem_max limit them.
   std::size_t socket_buffer_bytes = 8u << 20;
 
   // Maximum concurrent outbound streams, and separately the maximum accepted streams. Further

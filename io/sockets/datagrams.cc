@@ -12,6 +12,7 @@ std::expected<std::unique_ptr<SocketDatagrams>, std::string> SocketDatagrams::cr
   if (!rx) return std::unexpected(std::move(rx.error()));
   auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));
+  enable_gro(socket.descriptor(), options.datagram_bytes_max);
   return std::unique_ptr<SocketDatagrams>(new SocketDatagrams(
       std::move(socket), family, options.zone, std::move(*rx), std::move(*tx), counters));
 }
@@ -23,25 +24,21 @@ SocketDatagrams::SocketDatagrams(File socket, int family, Zone zone, SlotPool rx
       zone_(zone),
       rx_slots_(std::move(rx)),
       tx_slots_(std::move(tx)),
-      counters_(&counters) {
-  for (std::size_t i = 0; i < batch_max; ++i) {
-    msghdr& header = headers_[i].msg_hdr;
-    header.msg_iov = &vectors_[i];
-    header.msg_iovlen = 1;
-    header.msg_name = addresses_[i].get();
-  }
-}
+      counters_(&counters),
+      queue_(rx_slots_.slots()) {}
 
 std::size_t SocketDatagrams::receive(std::span<RxPacket> burst) {
-  std::size_t received = 0;
-  while (received < burst.size() && receive_batch(burst, received)) {
+  std::size_t received = queue_.take(burst);
+  for (bool more = true; more && received < burst.size();) {
+    more = receive_batch(burst.size() - received);
+    received += queue_.take(burst.subspan(received));
   }
   count(counters_->datagrams_received, received);
   return received;
 }
 
-bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& received) {
-  const std::size_t requested = std::min({batch_max, burst.size() - received, rx_slots_.free()});
+bool SocketDatagrams::receive_batch(std::size_t messages_max) {
+  const std::size_t requested = std::min({batch_max, messages_max, rx_slots_.free()});
   if (requested == 0) {
     count(counters_->receive_pauses);
     return false;
@@ -51,7 +48,12 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
     slots[i] = rx_slots_.take();
     const MutableBytes buffer = rx_slots_.at(slots[i]);
     vectors_[i] = {buffer.data(), buffer.size()};
-    headers_[i].msg_hdr.msg_namelen = sizeof(sockaddr_storage);
+    headers_[i].msg_hdr = {.msg_name = addresses_[i].get(),
+                           .msg_namelen = sizeof(sockaddr_storage),
+                           .msg_iov = &vectors_[i],
+                           .msg_iovlen = 1,
+                           .msg_control = controls_[i].bytes.data(),
+                           .msg_controllen = gro_control_bytes};
   }
   const int result = ::recvmmsg(socket_.descriptor(), headers_.data(),
                                 static_cast<unsigned>(requested), MSG_DONTWAIT, nullptr);
@@ -62,9 +64,11 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
       rx_slots_.give(slots[i]);
       continue;
     }
-    burst[received++] = {.from = to_endpoint(addresses_[i].storage),
-                         .bytes = rx_slots_.at(slots[i]).first(headers_[i].msg_len),
-                         .user_data = slots[i]};
+    const Bytes control = Bytes(controls_[i].bytes).first(headers_[i].msg_hdr.msg_controllen);
+    queue_.push({.from = to_endpoint(addresses_[i].storage),
+                 .buffer = static_cast<std::uint32_t>(slots[i]),
+                 .segment_bytes = static_cast<std::uint32_t>(gro_segment_bytes(control)),
+                 .payload = rx_slots_.at(slots[i]).first(headers_[i].msg_len)});
   }
   // Free the unused slots in reverse order, so that the next batch takes the same slots, which are
   // still in the CPU cache.
@@ -73,7 +77,9 @@ bool SocketDatagrams::receive_batch(std::span<RxPacket> burst, std::size_t& rece
 }
 
 void SocketDatagrams::release(std::span<const RxPacket> burst) {
-  for (const RxPacket& packet : burst) rx_slots_.give(packet.user_data);
+  for (const RxPacket& packet : burst) {
+    if (queue_.release(packet)) rx_slots_.give(packet.user_data);
+  }
 }
 
 std::size_t SocketDatagrams::borrow(std::span<TxPacket> tx_buffers) {
@@ -92,10 +98,8 @@ void SocketDatagrams::send(std::span<const TxPacket> filled) {
       ++at;
       continue;
     }
-    // Each datagram needs an iovec, and a batch has only batch_max of them.
-    const std::size_t space = batch_max - datagrams_;
-    const std::size_t run =
-        segmentation_.run(filled.subspan(at).first(std::min(space, filled.size() - at)));
+    const std::size_t run = segmentation_.run(filled.subspan(at));
+    if (datagrams_ + run > vectors_max) send_batch();
     const std::span<const TxPacket> packets = filled.subspan(at, run);
     at += run;
     if (!to_socket_address(first.to, family_, zone_, addresses_[messages_])) {
@@ -103,16 +107,17 @@ void SocketDatagrams::send(std::span<const TxPacket> filled) {
       continue;
     }
     msghdr& header = headers_[messages_].msg_hdr;
-    header.msg_namelen = addresses_[messages_].bytes;
-    header.msg_iov = &vectors_[datagrams_];
-    header.msg_iovlen = run;
+    header = {.msg_name = addresses_[messages_].get(),
+              .msg_namelen = addresses_[messages_].bytes,
+              .msg_iov = &vectors_[datagrams_],
+              .msg_iovlen = run};
     if (run > 1) segment_headers_[messages_].attach(header, first.bytes);
     for (const TxPacket& packet : packets) {
       CHECK(packet.bytes <= packet.buffer.size());
       vectors_[datagrams_++] = {packet.buffer.data(), packet.bytes};
     }
     ++messages_;
-    if (datagrams_ == batch_max) send_batch();
+    if (messages_ == batch_max) send_batch();
   }
   send_batch();
   for (const TxPacket& packet : filled) tx_slots_.give(packet.user_data);
@@ -141,14 +146,6 @@ void SocketDatagrams::send_batch() {
       count(counters_->datagrams_send_failed, refused.msg_iovlen);
     }
     ++done;
-  }
-  // Restore the headers to the layout that receive_batch() expects.
-  for (std::size_t i = 0; i < messages_; ++i) {
-    msghdr& header = headers_[i].msg_hdr;
-    header.msg_iov = &vectors_[i];
-    header.msg_iovlen = 1;
-    header.msg_control = nullptr;
-    header.msg_controllen = 0;
   }
   messages_ = 0;
   datagrams_ = 0;

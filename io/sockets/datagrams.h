@@ -1,5 +1,6 @@
 // SocketDatagrams: UDP with recvmmsg and sendmmsg, one batch per system call. Consecutive datagrams
-// of equal size to one peer (a run) are sent as one message; see segmentation.h.
+// of equal size to one peer (a run) are sent and received as one message; see segmentation.h and
+// receive_queue.h.
 //
 // Owned by SocketTransport and used only by the shard's thread. Never blocks. io/transport.h
 // documents the overrides.
@@ -11,6 +12,7 @@
 #include <array>
 
 #include "io/bind.h"
+#include "io/receive_queue.h"
 #include "io/segmentation.h"
 #include "io/slot_pool.h"
 #include "io/transport.h"
@@ -19,7 +21,7 @@ namespace starling::io {
 
 class SocketDatagrams final : public DatagramTransport {
  public:
-  // Maximum datagrams per system call. Measured: larger batches do not lower the cost per datagram.
+  // Maximum messages per system call. Measured: larger batches do not lower the cost per datagram.
   static constexpr std::size_t batch_max = 64;
 
   // Takes ownership of `socket`, a bound UDP socket of `family` (AF_INET or AF_INET6). `counters`
@@ -32,15 +34,23 @@ class SocketDatagrams final : public DatagramTransport {
   std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
+  // Returns true if datagrams that were read from the socket are waiting for receive().
+  bool received() const { return !queue_.empty(); }
   // Returns the socket, which this object still owns, for registration with epoll.
   int descriptor() const { return socket_.descriptor(); }
 
  private:
+  // Maximum datagrams per sendmmsg.
+  static constexpr std::size_t vectors_max = 4 * Segmentation::segments_max;
+  struct alignas(cmsghdr) Control {
+    std::array<std::byte, gro_control_bytes> bytes;
+  };
+
   SocketDatagrams(File socket, int family, Zone zone, SlotPool rx, SlotPool tx,
                   TransportCounters& counters);
-  // Appends up to batch_max datagrams to `burst` at index `received`, and advances `received`.
-  // Returns false if the socket may be empty or no slot is free.
-  bool receive_batch(std::span<RxPacket> burst, std::size_t& received);
+  // Reads up to `messages_max` messages into the queue. Returns false if the socket may be empty or
+  // no slot is free.
+  bool receive_batch(std::size_t messages_max);
   // Sends the prepared messages. A run that the kernel rejects is resent as single datagrams.
   void send_batch();
   void send_alone(const msghdr& run);
@@ -52,8 +62,10 @@ class SocketDatagrams final : public DatagramTransport {
   SlotPool tx_slots_;
   TransportCounters* counters_;
   std::array<mmsghdr, batch_max> headers_{};
-  std::array<iovec, batch_max> vectors_{};
+  std::array<iovec, vectors_max> vectors_{};
   std::array<SocketAddress, batch_max> addresses_{};
+  std::array<Control, batch_max> controls_{};
+  ReceiveQueue queue_;
   // Send state. A message holds one or more datagrams, each with its own iovec.
   Segmentation segmentation_;
   std::array<SegmentHeader, batch_max> segment_headers_{};

@@ -35,7 +35,7 @@ std::expected<std::unique_ptr<SocketTransport>, std::string> SocketTransport::cr
 }
 
 void SocketTransport::wait(Duration at_most) {
-  const bool ready_now = woken_ || ready_count_ > 0 || streams_->due();
+  const bool ready_now = woken_ || ready_count_ > 0 || datagrams_->received() || streams_->due();
   woken_ = false;
   if (ready_now || at_most <= Duration::zero()) return;
   if (const Instant due = streams_->next_due(); due != Instant::max()) {

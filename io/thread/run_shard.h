@@ -13,6 +13,20 @@
 
 namespace starling::io {
 
+// Datagrams per poll. Each batch holds several full runs (segmentation.h). One poll of another
+// shard takes at most rx_batch_max forwarded messages (core/shard/shard_messages_in.cc).
+inline constexpr std::size_t rx_batch_max = 4 * Shard::rx_burst_preferred;
+inline constexpr std::size_t tx_batch_max = 6 * Shard::tx_buffers_preferred;
+
+// Borrows buffers to replace the first `sent` of the `lent` buffers at the front of `tx`, and to
+// fill the rest of `tx`. Returns the new number of buffers. Unused buffers stay in place, so the
+// cost is proportional to `sent`, and an idle shard keeps writing to the same few pages.
+inline std::size_t refill_tx(DatagramTransport& datagrams, std::span<TxPacket> tx,
+                             std::size_t lent, std::size_t sent) {
+  for (std::size_t at = datagrams.borrow(tx.first(sent)); at < sent; --sent) tx[sent - 1] = tx[--lent];
+  return lent + datagrams.borrow(tx.subspan(lent));
+}
+
 // Settings for run_shard().
 struct RunOptions {
   // How long to keep polling after the last I/O before sleeping. With zero, an idle shard uses no
@@ -68,10 +82,10 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
 
   DatagramTransport& datagrams = transport.datagrams();
   StreamTransport& streams = transport.streams();
-  std::array<RxPacket, Shard::rx_burst_preferred> rx;
-  std::array<TxPacket, 2 * Shard::tx_buffers_preferred> tx;
+  std::array<RxPacket, rx_batch_max> rx;
+  std::array<TxPacket, tx_batch_max> tx;
   std::size_t held = 0;  // packets received and not yet consumed by the shard
-  std::size_t lent = 0;  // transmit buffers borrowed and not yet sent
+  std::size_t lent = datagrams.borrow(tx);  // transmit buffers borrowed and not yet sent
   Instant busy_at = MonotonicClock::now();
   const bool has_interval = options.application_interval > Duration::zero();
   const Duration application_interval =
@@ -81,7 +95,6 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
   // Pairs with the store in ShardThread::stop().
   while (!stop.load(std::memory_order_acquire)) {
     held += datagrams.receive(std::span(rx).subspan(held));
-    lent += datagrams.borrow(std::span(tx).subspan(lent));
 
     const Instant now = MonotonicClock::now();  // the loop's only clock read per iteration
     ToShard sink(shard, now);
@@ -104,9 +117,7 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
     }
 
     const bool more = held == rx.size() && result.rx_consumed > 0;
-    std::shift_left(tx.begin(), tx.begin() + static_cast<std::ptrdiff_t>(lent),
-                    static_cast<std::ptrdiff_t>(result.tx_count));
-    lent -= result.tx_count;
+    lent = refill_tx(datagrams, tx, lent, result.tx_count);
     std::shift_left(rx.begin(), rx.begin() + static_cast<std::ptrdiff_t>(held),
                     static_cast<std::ptrdiff_t>(result.rx_consumed));
     held -= result.rx_consumed;

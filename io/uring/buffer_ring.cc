@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cerrno>
+#include <numeric>
 
 #include "io/errno_text.h"
 
@@ -43,16 +44,34 @@ std::expected<BufferRing, std::string> BufferRing::create(Ring& ring, const Opti
   if (!memory) return std::unexpected(std::move(memory.error()));
   made.memory_ = std::move(*memory);
   io_uring_buf_ring_init(made.entries());
-  for (std::size_t buffer = 0; buffer < made.buffers_; ++buffer) made.give(buffer);
+  made.provided_max_ = options.provided_max;
+  made.spares_.resize(made.buffers_);
+  std::iota(made.spares_.rbegin(), made.spares_.rend(), std::uint16_t{0});
+  made.provide_spares();
   return made;
 }
 
+std::size_t BufferRing::take(unsigned completion_flags) {
+  CHECK(provided_ > 0);
+  --provided_;
+  provide_spares();
+  return completion_flags >> IORING_CQE_BUFFER_SHIFT;
+}
+
 void BufferRing::give(std::size_t buffer) {
-  const MutableBytes bytes = at(buffer);
-  io_uring_buf_ring_add(entries(), bytes.data(), static_cast<unsigned>(bytes.size()),
-                        static_cast<unsigned short>(buffer),
-                        io_uring_buf_ring_mask(static_cast<unsigned>(buffers_)), 0);
-  io_uring_buf_ring_advance(entries(), 1);
+  CHECK(provided_ + spares_.size() < buffers_);
+  spares_.push_back(static_cast<std::uint16_t>(buffer));
+  provide_spares();
+}
+
+void BufferRing::provide_spares() {
+  for (; provided_ < provided_max_ && !spares_.empty(); ++provided_, spares_.pop_back()) {
+    const MutableBytes bytes = at(spares_.back());
+    io_uring_buf_ring_add(entries(), bytes.data(), static_cast<unsigned>(bytes.size()),
+                          spares_.back(), io_uring_buf_ring_mask(static_cast<unsigned>(buffers_)),
+                          0);
+    io_uring_buf_ring_advance(entries(), 1);
+  }
 }
 
 }  // namespace starling::io

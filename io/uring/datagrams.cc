@@ -10,7 +10,12 @@ namespace {
 
 // Space for an IPv4 or IPv6 address before the payload, sized to keep the payload aligned.
 constexpr std::size_t name_bytes = 32;
-constexpr std::size_t header_bytes = sizeof(io_uring_recvmsg_out) + name_bytes;
+constexpr std::size_t control_offset = sizeof(io_uring_recvmsg_out) + name_bytes;
+constexpr std::size_t header_bytes = control_offset + gro_control_bytes;
+
+// Receive buffers that the kernel has at a time; see BufferRing::Options::provided_max. One system
+// call can fill all of them, which must be enough for the shard to notice a backlog.
+constexpr std::size_t receive_buffers_provided = 2 * rx_burst_size;
 
 }  // namespace
 
@@ -19,7 +24,8 @@ std::expected<std::unique_ptr<UringDatagrams>, std::string> UringDatagrams::crea
   auto buffers =
       BufferRing::create(ring, {.group = buffer_group,
                                 .buffers = options.receive_slots,
-                                .buffer_bytes = header_bytes + options.datagram_bytes_max});
+                                .buffer_bytes = header_bytes + options.datagram_bytes_max,
+.provided_max = receive_buffers_provided});
   if (!buffers) return std::unexpected(std::move(buffers.error()));
   auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));
@@ -35,9 +41,10 @@ UringDatagrams::UringDatagrams(const TransportOptions& options, Ring& ring, int 
       buffers_(std::move(buffers)),
       tx_slots_(std::move(tx)),
       counters_(&counters),
-      arrivals_(buffers_.buffers()) {
+      queue_(buffers_.buffers()) {
   runs_.reserve(tx_slots_.slots() / 2);
   receive_header_.msg_namelen = name_bytes;
+  receive_header_.msg_controllen = gro_control_bytes;
 }
 
 void UringDatagrams::arm() {
@@ -50,49 +57,37 @@ void UringDatagrams::arm() {
 
 void UringDatagrams::on_received(int result, unsigned flags) {
   if ((flags & IORING_CQE_F_MORE) == 0) armed_ = false;
-  if (result == -ENOBUFS) count(counters_->receive_pauses);
+  if (result == -ENOBUFS && !buffers_.available()) count(counters_->receive_pauses);
   if ((flags & IORING_CQE_F_BUFFER) == 0) return;
-  const auto buffer = static_cast<std::uint32_t>(BufferRing::of(flags));
+  const std::size_t buffer = buffers_.take(flags);
   if (result < 0) return buffers_.give(buffer);
-  CHECK(pending() < arrivals_.size());
-  arrivals_[arrived_++ % arrivals_.size()] = {buffer, static_cast<std::uint32_t>(result)};
+  const Bytes record = buffers_.at(buffer).first(static_cast<std::size_t>(result));
+  io_uring_recvmsg_out out;
+  CHECK(record.size() >= header_bytes);
+  std::memcpy(&out, record.data(), sizeof out);
+  if ((out.flags & MSG_TRUNC) != 0) {
+    count(counters_->datagrams_too_large);
+    return buffers_.give(buffer);
+  }
+  sockaddr_storage from{};
+  std::memcpy(&from, record.data() + sizeof out, std::min<std::size_t>(out.namelen, name_bytes));
+  const Bytes control = record.subspan(control_offset, out.controllen);
+  queue_.push({.from = to_endpoint(from),
+               .buffer = static_cast<std::uint32_t>(buffer),
+               .segment_bytes = static_cast<std::uint32_t>(gro_segment_bytes(control)),
+               .payload = record.subspan(header_bytes, out.payloadlen)});
 }
 
 std::size_t UringDatagrams::receive(std::span<RxPacket> burst) {
-  std::size_t received = 0;
-  while (received < burst.size() && pending() > 0) {
-    const Arrival arrival = arrivals_[taken_++ % arrivals_.size()];
-    if (unpack(arrival, burst[received])) {
-      ++received;
-      ++held_;
-    } else {
-      count(counters_->datagrams_too_large);
-      buffers_.give(arrival.buffer);
-    }
-  }
+  const std::size_t received = queue_.take(burst);
   count(counters_->datagrams_received, received);
   return received;
 }
 
-// Returns false if the datagram was truncated.
-bool UringDatagrams::unpack(const Arrival& arrival, RxPacket& packet) {
-  const Bytes record = buffers_.at(arrival.buffer).first(arrival.bytes);
-  io_uring_recvmsg_out out;
-  CHECK(record.size() >= header_bytes);
-  std::memcpy(&out, record.data(), sizeof out);
-  if ((out.flags & MSG_TRUNC) != 0) return false;
-  sockaddr_storage from{};
-  std::memcpy(&from, record.data() + sizeof out, std::min<std::size_t>(out.namelen, name_bytes));
-  packet = {.from = to_endpoint(from),
-            .bytes = record.subspan(header_bytes, out.payloadlen),
-            .user_data = arrival.buffer};
-  return true;
-}
-
 void UringDatagrams::release(std::span<const RxPacket> burst) {
-  CHECK(held_ >= burst.size());
-  for (const RxPacket& packet : burst) buffers_.give(packet.user_data);
-  held_ -= burst.size();
+  for (const RxPacket& packet : burst) {
+    if (queue_.release(packet)) buffers_.give(packet.user_data);
+  }
 }
 
 std::size_t UringDatagrams::borrow(std::span<TxPacket> tx_buffers) {

@@ -1,7 +1,7 @@
 // UringDatagrams: UDP with one multishot receive into a buffer ring, and batched sends.
 //
-// A multishot receive is submitted once and then produces one completion per datagram, without
-// further system calls. Sends use MSG_DONTWAIT, so the kernel is done with their buffers when
+// A multishot receive is submitted once and then produces one completion per datagram or run
+// (receive_queue.h), without further system calls. Sends use MSG_DONTWAIT, so the kernel is done with their buffers when
 // submit() returns. Only failed sends produce a completion. Consecutive datagrams of equal size to
 // one peer (a run) are one send; see segmentation.h. Zero-copy is not used: measurements show that
 // it is slower at the size of a gossip packet.
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "io/bind.h"
+#include "io/receive_queue.h"
 #include "io/segmentation.h"
 #include "io/slot_pool.h"
 #include "io/transport.h"
@@ -51,21 +52,17 @@ class UringDatagrams {
   // Prepares the multishot receive. The caller submits the ring.
   void arm();
   // Returns true if the receive has ended and a buffer is free, so arm() should be called.
-  bool needs_arming() const { return !armed_ && held_ + pending() < buffers_.buffers(); }
+  bool needs_arming() const { return !armed_ && buffers_.available(); }
   // Handlers for completions of the kinds `receive`, `send` and `send_run`, in that order.
   void on_received(int result, unsigned flags);
   void on_send_failed() { ++failed_; }
   void on_run_failed(RingTag tag, int result);
   // Returns true if datagrams are waiting for receive().
-  bool received() const { return pending() > 0; }
+  bool received() const { return !queue_.empty(); }
   // Returns the number of receive buffers.
   std::size_t buffers() const { return buffers_.buffers(); }
 
  private:
-  struct Arrival {
-    std::uint32_t buffer;
-    std::uint32_t bytes;  // size of the whole record: header, address and payload
-  };
   // Maximum sends per submission. The address and the iovecs of each send must stay valid until the
   // submission is made.
   static constexpr std::size_t batch_max = 64;
@@ -78,8 +75,6 @@ class UringDatagrams {
 
   UringDatagrams(const TransportOptions& options, Ring& ring, int family, BufferRing buffers,
                  SlotPool tx, TransportCounters& counters);
-  std::size_t pending() const { return arrived_ - taken_; }
-  bool unpack(const Arrival& arrival, RxPacket& packet);
   void prepare_send(const TxPacket& packet);
   void prepare_run(std::span<const TxPacket> packets, std::size_t first);
   void submit_batch();
@@ -92,10 +87,7 @@ class UringDatagrams {
   TransportCounters* counters_;
   msghdr receive_header_{};
   bool armed_ = false;
-  std::size_t held_ = 0;           // buffers returned by receive() and not yet released
-  std::vector<Arrival> arrivals_;  // circular queue; each entry holds one buffer
-  std::size_t arrived_ = 0;
-  std::size_t taken_ = 0;
+  ReceiveQueue queue_;
   // State of the current send(). The counts are in datagrams.
   std::uint32_t send_serial_ = 0;
   std::size_t submitted_ = 0;

@@ -216,7 +216,7 @@ void UringStreams::on_read(std::size_t row, int result, unsigned flags) {
   link.reading = false;
   if ((flags & IORING_CQE_F_BUFFER) != 0) {
     link.has_chunk = true;
-    link.chunk = BufferRing::of(flags);
+    link.chunk = buffers_.take(flags);
     ++chunks_held_;
   }
   const bool gone = rows_[row].phase == StreamRows::Phase::gone;

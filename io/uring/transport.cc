@@ -46,6 +46,7 @@ std::expected<std::unique_ptr<UringTransport>, std::string> UringTransport::crea
   const int result = io_uring_register_files(transport->ring_->get(), &descriptor, 1);
   if (result < 0) return std::unexpected("register the socket: " + errno_text(-result));
 
+  enable_gro(descriptor, options.datagram_bytes_max);
   transport->sockets_ = std::move(sockets);
   set_blocking(transport->sockets_.datagrams);
   if (transport->sockets_.listener.open()) set_blocking(transport->sockets_.listener);

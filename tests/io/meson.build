@@ -13,6 +13,7 @@ io_test_sources = files(
   'memory/transport_test.cc',
   'memory/streams_test.cc',
   'open_test.cc',
+  'receive_queue_test.cc',
   'transport_options_test.cc',
   'segmentation_test.cc',
   'sockets/datagrams_test.cc',

@@ -128,6 +128,49 @@ TEST_P(DatagramConformance, PreservesOrderAndSizesToOnePeer) {
             has_kernel(*a.transport) ? sizes.size() - 2 : 0U);
 }
 
+TEST_P(DatagramConformance, RunSharesOneBufferAndWaitDoesNotBlockOnItsRest) {
+  Side a, b;
+  OPEN(a);
+  if (!has_kernel(*a.transport)) GTEST_SKIP() << "this transport does not use UDP_GRO";
+  OPEN(b, {.bind = loopback_v4(), .receive_slots = 1});
+  for (int round = 0; round < 3; ++round) {
+    const auto sent = send_sizes(*a.transport, b.transport->bound(), std::vector(40, 1400uz));
+    std::array<RxPacket, 40> burst;
+    const Instant give_up = MonotonicClock::now() + io_test_timeout / 2;
+    for (std::size_t held = 0; held < burst.size();) {
+      b.transport->wait(io_test_timeout / 2);
+      ASSERT_LT(MonotonicClock::now(), give_up);
+      held += b.transport->datagrams().receive(std::span(burst).subspan(held, 8));
+    }
+    for (std::size_t i = 0; i < burst.size(); ++i) EXPECT_EQ(as_text(burst[i].bytes), sent[i]);
+    b.transport->datagrams().release(burst);
+  }
+}
+
+TEST_P(DatagramConformance, RunArrivesWholeWhenBuffersHoldOnlyOneDatagram) {
+  Side a, b;
+  OPEN(a);
+  OPEN(b, {.bind = loopback_v4(), .datagram_bytes_max = 1500});
+  const auto sent = send_sizes(*a.transport, b.transport->bound(), std::vector(40, 1400uz));
+  EXPECT_EQ(texts_of(receive_texts(*b.transport, sent.size())), sent);
+}
+
+TEST_P(DatagramConformance, SparseDatagramsUseOnlySomeReceiveBuffers) {
+  Side a, b;
+  OPEN(a);
+  if (!has_kernel(*a.transport)) GTEST_SKIP() << "only kernel transports map buffers on demand";
+  OPEN(b);
+  std::set<const std::byte*> used;
+  for (int i = 0; i < 600; ++i) {
+    send_text(*a.transport, b.transport->bound(), "probe");
+    std::array<RxPacket, 1> burst;
+    ASSERT_TRUE(until([&] { return b.transport->datagrams().receive(burst) == 1; }, [] {}));
+    used.insert(burst[0].bytes.data());
+    b.transport->datagrams().release(burst);
+  }
+  EXPECT_LE(used.size(), 2 * rx_burst_size + 1);
+}
+
 TEST_P(DatagramConformance, InterleavedDestinationsReceiveOnlyTheirDatagrams) {
   Side a, b, c;
   OPEN(a);

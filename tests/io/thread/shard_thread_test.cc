@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "io/open.h"
 #include "io/thread/doorbell.h"
 #include "tests/io/conformance/harness.h"
@@ -54,6 +56,34 @@ TEST(ShardThread, OffersUnconsumedPacketsAgain) {
   }
   for (const Received& received : receive_texts(*client, 500)) seen.push_back(received.text);
   EXPECT_EQ(seen, expected);  // also checks the order
+}
+
+TEST(RefillTx, ReusesSentBufferAndLeavesOthersInPlace) {
+  const std::unique_ptr<Transport> transport = loopback_transport();
+  DatagramTransport& datagrams = transport->datagrams();
+  std::array<TxPacket, tx_batch_max> tx;
+  ASSERT_EQ(refill_tx(datagrams, tx, 0, 0), tx.size());
+  const auto before = tx;
+  datagrams.send(std::span(tx).first(1));
+  ASSERT_EQ(refill_tx(datagrams, tx, tx.size(), 1), tx.size());
+  EXPECT_TRUE(std::ranges::equal(tx, before, {}, &TxPacket::user_data, &TxPacket::user_data));
+}
+
+TEST(RefillTx, KeepsOnlyLentBuffersWhenTransportRunsShort) {
+  for (const std::size_t sent : {3uz, tx_batch_max - 1, tx_batch_max}) {
+    const std::unique_ptr<Transport> transport = loopback_transport();
+    DatagramTransport& datagrams = transport->datagrams();
+    std::array<TxPacket, tx_batch_max> tx;
+    ASSERT_EQ(datagrams.borrow(tx), tx.size());
+    datagrams.send(std::span(tx).first(sent));
+    std::array<TxPacket, 2> elsewhere;
+    ASSERT_EQ(datagrams.borrow(elsewhere), 2U);
+    const std::size_t lent = refill_tx(datagrams, tx, tx.size(), sent);
+    std::set<std::uintptr_t> buffers{elsewhere[0].user_data, elsewhere[1].user_data};
+    for (const TxPacket& packet : std::span(tx).first(lent)) buffers.insert(packet.user_data);
+    EXPECT_EQ(lent, tx.size() - 2);
+    EXPECT_EQ(buffers.size(), tx.size());
+  }
 }
 
 TEST(ShardThread, AnIdleShardSleeps) {

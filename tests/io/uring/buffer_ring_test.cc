@@ -30,7 +30,7 @@ TEST(BufferRing, BufferIsNotReusedUntilGivenBack) {
     (*ring)->submit();
     int got = 0;
     (*ring)->take([&](RingTag, int result, unsigned flags) {
-      got = result < 0 ? result : static_cast<int>(BufferRing::of(flags));
+      got = result < 0 ? result : static_cast<int>(buffers->take(flags));
     });
     return got;
   };
