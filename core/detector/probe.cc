@@ -373,12 +373,13 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
       shard.report.trace(now, TraceKind::probe_acked,
                          {.name = shard.members.name(member->probe.target), .number = trip},
                          shard.counters);
-      if (read_digest_summary(ack.digest_summary)) {
+      if (const std::optional<DigestSummary> theirs = read_digest_summary(ack.digest_summary)) {
         learn_abilities(shard, member->probe.target, ability_extensions);
         const std::uint8_t abilities = shard.members.versions(member->probe.target).abilities;
         if (abilities == ability_extensions && shard.row_listener != nullptr) {
           shard.row_listener->on_abilities_unknown(member->probe.target);
         }
+        on_probe_summary(shard, now, member->probe.target, *theirs);
       }
       // Only a direct ack measures the round-trip time to the target.
       if (member->probe.stage == Probe::Stage::direct) {

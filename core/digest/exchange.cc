@@ -30,7 +30,7 @@ constexpr std::uint32_t wants_max = 4;
 // exempt, because packet loss may be the cause.
 constexpr std::uint32_t found_small = 64;
 // One failed attempt is tolerated: rows may have been in flight when the roots were compared.
-constexpr std::uint32_t failed_attempts_max = 2;
+constexpr std::uint32_t exchange_failures_max = 2;
 // Base value of found_ after streaming. It exceeds any number of decoded symbols.
 constexpr std::uint32_t found_streaming = UINT32_MAX / 2;
 
@@ -403,9 +403,9 @@ void Exchange::on(Instant now, const SyncFinished& message, SyncOutbox& out) {
 
 void Exchange::next_round(Instant now, SyncOutbox& out) {
   if (found_ >= found_before_ && found_ > found_small) {
-    failed_attempts_ += found_ < found_streaming ? 1 : failed_attempts_max;
+    failed_attempts_ += found_ < found_streaming ? 1 : exchange_failures_max;
   }
-  if (outcome_.rounds >= options_.rounds_max || failed_attempts_ >= failed_attempts_max) {
+  if (outcome_.rounds >= options_.rounds_max || failed_attempts_ >= exchange_failures_max) {
     return end(ExchangeEnd::differing);
   }
   open(now, out);

@@ -242,6 +242,11 @@ void join_by_digests(ShardState& shard, Instant now, const SyncState::SummaryReq
 void finish_summary_request(ShardState& shard, Instant now, SyncState::SummaryRequest& request,
                             const std::optional<DigestSummary>& theirs) {
   request.used = false;
+  if (request.tables_only) {
+    if (!theirs || shard.view->root() == Root{theirs->root, theirs->count}) return;
+    if (!shard.sync->waiting) begin_exchange(shard, now, request.peer, theirs->cookie);
+    return;
+  }
   const bool streams = shard.options.swim.streams;
   if (!request.periodic && !streams) return join_without_streams(shard, now, request, theirs);
   if (!theirs && request.tries_left > 0) {
@@ -291,6 +296,24 @@ void sync_tick(ShardState& shard, Instant now) {
 
 void compare_with(ShardState& shard, Instant now, std::string_view name, const Endpoint& peer) {
   request_summary(shard, now, name, {.periodic = true, .peer = peer});
+}
+
+void on_probe_summary(ShardState& shard, Instant now, Slot target, const DigestSummary& theirs) {
+  if (!digests_complete(shard) || now < shard.sync->quiet_until || shard.is_overloaded()) return;
+  if (!shard.sync->trigger.on_ack(
+          now, {.ours = shard.view->root(), .theirs = {theirs.root, theirs.count}})) {
+    return;
+  }
+  const std::string_view name = shard.members.name(target);
+  const Endpoint& at = shard.members.endpoint(target);
+  if (shard.id == shard_zero) return compare_tables_with(shard, now, name, at);
+  post(shard, shard_zero, shard_messages::DigestDiffers{.at = at, .name = name});
+}
+
+void compare_tables_with(ShardState& shard, Instant now, std::string_view name,
+                         const Endpoint& peer) {
+  if (shard.sync->exchange.running() || shard.sync->waiting) return;
+  request_summary(shard, now, name, {.periodic = true, .tables_only = true, .peer = peer});
 }
 
 void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options) {

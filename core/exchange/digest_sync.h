@@ -7,6 +7,9 @@
 // treated as a Serf peer and gets a full push/pull at memberlist's interval. In a small cluster
 // starling peers get one too, because digests omit left and failed members. Shard 0 runs the
 // comparison; digest_shards.h describes the role of the other shards.
+//
+// The acks of regular probes carry the summary too. A difference there can start a comparison
+// early; core/digest/sync_trigger.h decides.
 #pragma once
 
 #include "core/node/shard_state.h"
@@ -21,6 +24,12 @@ inline constexpr std::uint32_t small_cluster_max = 1'024;
 void sync_tick(ShardState& shard, Instant now);
 // Requests a member's digest summary and reconciles if it differs.
 void compare_with(ShardState& shard, Instant now, std::string_view name, const Endpoint& peer);
+// Handles the digest summary in the ack of this node's probe of `target`. Any shard. Summaries in
+// pings start nothing, because their source can be spoofed.
+void on_probe_summary(ShardState& shard, Instant now, Slot target, const DigestSummary& theirs);
+// Like compare_with(), but reconciles only the member tables, and only if no exchange is running.
+void compare_tables_with(ShardState& shard, Instant now, std::string_view name,
+                         const Endpoint& peer);
 // Starts a join. A node with a large table first checks whether the peer is a starling peer, to
 // avoid sending the whole table to a peer that reconciles by digest.
 void dial_join(ShardState& shard, Instant now, const Endpoint& peer, const DialOptions& options);

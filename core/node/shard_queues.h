@@ -126,6 +126,13 @@ struct Peer {
   std::string_view name;
   static constexpr auto views = std::tuple(&Peer::name);
 };
+// Asks shard 0 to compare tables with a member whose ack had a different digest.
+struct DigestDiffers {
+  Endpoint at;
+  std::string_view name;
+  static constexpr auto views = std::tuple(&DigestDiffers::name);
+  static constexpr bool low_priority = true;
+};
 
 // ---- the failure detector -----------------------------------------------------------------------
 
@@ -294,7 +301,7 @@ struct KeysApplied {
 using Any =
     std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Extension,
                  PeerEventChecksum, TracePeersRequest, TracePeer, Detector, DetectorBulk, Logs,
-                 ResponseRelays, PeerRequest, Peer, Dial, LocalStateRequest, LocalState, Measured,
+                 ResponseRelays, PeerRequest, Peer, DigestDiffers, Dial, LocalStateRequest, LocalState, Measured,
                  OwnCoordinate, ForgetCoordinate, SyncPart, SyncUnseen, SyncFailed, SyncBarrier,
                  SyncBarrierAck, CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest,
                  LeaveBegun, Leaving, Announce, Health, StatsRequest, StatsPart, Keys, KeysApplied>;

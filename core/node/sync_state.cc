@@ -39,6 +39,9 @@ SyncState::SyncState(Arena& arena, const EngineOptions& options, Instant start)
              DigestKey(options.keyring.empty() ? Bytes{} : options.keyring.primary().bytes()),
              coded_symbols_for(options)),
       exchange(arena, exchange_options(options)),
+      trigger({.probe_interval = options.swim.probe_interval,
+               .push_pull_interval = options.swim.push_pull_interval,
+               .shards = options.shards}),
       gossip_allowance(synced_rows_rate, start) {
   // A single shard builds the symbols of a small table in the poll that needs them. Several shards
   // take longer, so they start with symbols to avoid delaying the first exchange.

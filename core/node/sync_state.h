@@ -11,6 +11,7 @@
 #include "core/api/options.h"
 #include "core/base/token_bucket.h"
 #include "core/digest/exchange.h"
+#include "core/digest/sync_trigger.h"
 #include "core/node/session_pool.h"
 #include "core/swim/slot.h"
 #include "wire/digest_summary.h"
@@ -28,6 +29,7 @@ struct SyncState {
 
   DigestTable digest;
   Exchange exchange;
+  SyncTrigger trigger;
   // Limits the gossip of rows learned in an exchange. Peers find large differences through their
   // own exchanges.
   TokenBucket gossip_allowance;
@@ -53,6 +55,7 @@ struct SyncState {
   struct SummaryRequest {
     bool used = false;
     bool periodic = false;
+    bool tables_only = false;  // started by SyncTrigger; compares neither events nor left members
     // retries; set for a starling peer, whose silence implies packet loss
     std::uint8_t tries_left = 0;
     SequenceNumber sequence{};

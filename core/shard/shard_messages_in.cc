@@ -161,6 +161,9 @@ struct ShardMessageVisitor {
   void operator()(const shard_messages::ForgetCoordinate& incoming) {
     forget_coordinate(shard, incoming.name);
   }
+  void operator()(const shard_messages::DigestDiffers& incoming) {
+    compare_tables_with(shard, now, incoming.name, incoming.at);
+  }
   void operator()(const shard_messages::SyncPart& incoming) {
     handle_sync_part(shard, now, incoming);
   }

@@ -55,6 +55,35 @@ Cost cost_of_changes(WorldOptions options, std::size_t changes) {
           .median = times[times.size() / 2]};
 }
 
+// Starts eight nodes in quick succession. Returns the time from the last join until each node has
+// reported all members.
+Duration convergence_after_quick_joins(std::uint64_t seed, std::uint32_t shards) {
+  WorldOptions options = probed_world({.nodes = 8, .shards = shards}, seed);
+  options.contacts = 1;
+  World world(options);
+  std::size_t joins = 0;
+  world.set_event_hook([&](Instant, NodeId, const Event& event) {
+    const auto* member = event.as<events::Member>();
+    joins += member != nullptr && member->change == MemberEventKind::join ? 1u : 0u;
+  });
+  for (const NodeId node : world.all_nodes()) {
+    world.run_until(world.now() + milliseconds(5 + seed % 20 * 5));
+    world.start(node);
+  }
+  const NodeId last = world.all_nodes().back();
+  EXPECT_TRUE(world.run_until(world.now() + seconds(5), [&] { return world.joined(last); }));
+  const Instant joined = world.now();
+  world.run_until(joined + seconds(90), [&] { return joins == options.nodes * options.nodes; });
+  EXPECT_EQ(world.checkers().violations().count(), 0u);
+  return world.now() - joined;
+}
+
+TEST(MemberGossip, ViewsConvergeWithinTwoSecondsOfQuickJoins) {
+  for (std::uint64_t seed = 1; seed <= 400; ++seed) {
+    EXPECT_LE(convergence_after_quick_joins(seed, seed % 4 == 0 ? 2 : 1), seconds(2)) << seed;
+  }
+}
+
 TEST(MemberGossip, CostsHalfOfSerfAndSpreadsFaster) {
   WorldOptions options = probed_world({.nodes = 64}, 1);
   options.compress = false;

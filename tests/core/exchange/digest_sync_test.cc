@@ -174,6 +174,33 @@ TEST(DigestSync, AckHasSummaryOnlyIfPingHasOne) {
   }
 }
 
+TEST(DigestSync, DifferingSummaryStartsComparisonFromAckButNotFromPing) {
+  EngineOptions options = NodePair::options_at("a", 1);
+  options.swim.probe_interval = seconds(1);
+  options.swim.push_pull_interval = seconds(30);
+  LoneNode node(options);
+  node.receive_message(Peer{.name = "b"}.alive(1));
+  DigestSummaryBuffer buffer;
+  const Bytes differing = write_digest_summary({.root = 5, .count = 3}, buffer);
+  node.receive_message(
+      Ping{.sequence = SequenceNumber{5}, .node = "a", .source = {}, .digest_summary = differing});
+  EXPECT_TRUE(node.take_messages(MessageType::ping).empty());
+  const auto ack_pings = [&] {
+    const std::vector<ByteVector> pings = node.take_messages(MessageType::ping);
+    for (const ByteVector& message : pings) {
+      Scratch scratch;
+      node.receive_message(Ack{.sequence = decode_ping(body_of(message), scratch)->sequence,
+                               .payload = {},
+                               .digest_summary = differing});
+    }
+    return pings.size();
+  };
+  for (int slice = 0; slice < 30 && ack_pings() == 0; ++slice) node.advance(milliseconds(100));
+  EXPECT_EQ(ack_pings(), 1u) << "the request for a cookie";
+  EXPECT_EQ(node.stats().counters.syncs_started, 1u);
+  EXPECT_EQ(node.stats().counters.streams_dialled, 0u);
+}
+
 TEST(DigestSync, DisabledNodeSendsNoSummaryAndDropsSyncMessages) {
   EngineOptions options = NodePair::options_at("a", 1);
   options.swim.digests = false;
