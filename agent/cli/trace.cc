@@ -98,6 +98,7 @@ class Summary {
     for (const auto& [way, count] : sources_)
       sources.push_back(fmt::format("{}: {}", way, grouped(count)));
     out << fmt::format("received via     {}\n", fmt::join(sources, ", "));
+    out << "hops             " << hops_.text(ages_.size()) << "\n";
     out << "copies received  " << copies_.text(ages_.size()) << "\n";
     out << "ids received     " << ids_.text(ages_.size()) << "\n";
     out << "pushed           " << sent_.text(received_) << "\n";
@@ -117,6 +118,7 @@ class Summary {
     }
     ages_.push_back(age_of(delivery_report));
     ++sources_[printable(delivery_report.source)];
+    hops_.add(delivery_report.hops);
     copies_.add(delivery_report.copies);
     ids_.add(delivery_report.ids);
   }
@@ -140,7 +142,7 @@ class Summary {
   std::vector<std::chrono::microseconds> ages_;
   std::vector<std::string> unaware_;
   std::map<std::string, std::size_t> sources_;
-  Count copies_, ids_, sent_, served_;
+  Count hops_, copies_, ids_, sent_, served_;
   std::size_t received_ = 0;
   std::chrono::microseconds uncertainty_{};
 };

@@ -27,6 +27,8 @@ std::string_view source_name(EventSource source) {
       return "tree";
     case EventSource::repaired:
       return "repair";
+    case EventSource::tree:
+      return "tree";
   }
   return "otherwise";  // a value from a newer version
 }

@@ -6,6 +6,7 @@ decode_sources = files(
   'capture.cc',
   'decoder.cc',
   'frames.cc',
+  'log_json.cc',
   'message_json.cc',
   'serf_json.cc',
   'tcp_flows.cc',

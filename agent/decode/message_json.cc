@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <variant>
 
+#include "agent/decode/log_json.h"
 #include "agent/decode/serf_json.h"
 #include "wire/extension.h"
 #include "wire/liveness.h"
@@ -416,6 +417,7 @@ DescribedMessage datagram_message_json(Bytes message) {
   const Bytes body = message.subspan(1);
   if (message[0] == std::byte{sync_message_type}) return describe_sync(body);
   if (message[0] == std::byte{extension_message_type}) return describe_extension(body);
+  if (message[0] == std::byte{log_message_type}) return log_message_json(body);
   Scratch scratch;
   switch (static_cast<MessageType>(message[0])) {
     case MessageType::ping:

@@ -1,6 +1,8 @@
 #include "agent/decode/serf_json.h"
 
 #include "agent/base/go_text.h"
+#include "agent/decode/log_json.h"
+#include "wire/extension.h"
 #include "wire/serf_state.h"
 
 namespace starling::agent::decode {
@@ -80,10 +82,14 @@ Decoded<Json> to_json(const JoinIntent& intent, std::size_t) {
 }
 
 Decoded<Json> to_json(const UserEvent& event, std::size_t) {
-  return Json{{"LTime", to_number(event.time)},
+  Json described{{"LTime", to_number(event.time)},
               {"Name", text_value(event.name)},
               {"Payload", payload_value(event.payload)},
               {"CC", event.coalesce}};
+  if (const auto head = read_log_head(find_event_part(event.parts, EventPart::log))) {
+    described["log_part"] = log_head_json(*head);
+  }
+  return described;
 }
 
 Decoded<Json> to_json(const Query& query, std::size_t) {

@@ -71,6 +71,10 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   capacity.event_slab_bytes = 1u << 20;
   capacity.event_ring_bytes = 1u << 20;
   capacity.command_ring_bytes = 64u << 10;
+  // Each engine has one log, and a step's events are small.
+  capacity.log_store_bytes = 4u << 20;
+  capacity.log_ring_bytes = 256u << 10;
+  capacity.logs_max = 2 * options.engines + slack;
   return engine;
 }
 
@@ -82,6 +86,7 @@ io::TransportOptions transport_options(const SwarmOptions& options, const Engine
   transport.tx_buffer_bytes = engine.tx_buffer_bytes();
   // All peers use the same buffer size.
   transport.datagram_bytes_max = transport.tx_buffer_bytes;
+  transport.send_slots = 256;  // the ring network preallocates them
   transport.streams_max = engine.capacity.streams_max;
   transport.long_lived_max = engine.capacity.streams_max;
   return transport;

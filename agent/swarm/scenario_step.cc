@@ -173,8 +173,10 @@ struct EventCost {
 EventCost event_cost(SwarmController& controller) {
   EventCost sum;
   for (const Snapshot& engine : controller.engines()) {
-    sum.copies += engine.stats.counters.user_events_out;
-    sum.ids += engine.stats.counters.event_ids_out;
+    const Counters& counters = engine.stats.counters;
+    // A log packet counts as one copy, although it can hold several events.
+    sum.copies += counters.user_events_out + counters.log_packets_out + counters.log_packets_served;
+    sum.ids += counters.event_ids_out;
   }
   return sum;
 }

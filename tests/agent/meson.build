@@ -216,6 +216,7 @@ decode_test_sources = files(
   'decode/capture_test.cc',
   'decode/decoder_test.cc',
   'decode/frames_test.cc',
+  'decode/log_json_test.cc',
   'decode/message_json_test.cc',
   'decode/serf_json_test.cc',
   'decode/tcp_flows_test.cc',

@@ -10,6 +10,7 @@ frames = declare_dependency(dependencies: io,
 # Only the decoder's sources: the rest of the agent takes minutes to build.
 decoding = declare_dependency(dependencies: [io, json, fmt, resolv],
   sources: files('../../agent/base/go_text.cc', '../../agent/decode/decoder.cc', '../../agent/decode/frames.cc',
+    '../../agent/decode/log_json.cc',
     '../../agent/decode/message_json.cc', '../../agent/decode/serf_json.cc', '../../agent/decode/tcp_flows.cc',
     '../../agent/decode/values.cc', '../../agent/dns/addresses.cc', '../../agent/dns/srv_lookup.cc'))
 fuzz_targets = {
@@ -24,6 +25,8 @@ fuzz_targets = {
   'journal_segment': journals,
   'keyring': agent,
   'label_crc': wire,
+  'log_event': wire,
+  'log_messages': wire,
   'lzw': wire,
   'kv_file': order,
   'kv_messages': order,

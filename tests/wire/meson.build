@@ -7,6 +7,8 @@ wire_test_sources = files(
   'envelope_test.cc',
   'keyring_test.cc',
   'label_test.cc',
+  'log_event_test.cc',
+  'log_messages_test.cc',
   'lzw_test.cc',
   'messages_test.cc',
   'msgpack_test.cc',

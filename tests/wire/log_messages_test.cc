@@ -1,0 +1,112 @@
+#include "wire/log_messages.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+namespace starling {
+namespace {
+
+constexpr LogId sample_log{.sender = 0x0102'0304'0506'0708, .run = 9};
+constexpr std::uint64_t u48_max = (std::uint64_t{1} << 48) - 1;
+
+std::vector<std::byte> log_bytes(const LogMessage& message) {
+  std::vector<std::byte> buffer(2'048);
+  Writer out(buffer);
+  encode_log_message(message, out);
+  buffer.resize(out.size());
+  return buffer;
+}
+
+Decoded<LogMessage> decode_log_bytes(Bytes message) {
+  return decode_log_message(message.subspan(1));
+}
+
+// One message of each kind, with a distinct value in each field.
+std::vector<LogMessage> sample_log_messages() {
+  LogSummary buckets{LogSummary::Stage::buckets, sample_log.sender, 2, SyncCookie{3}, SyncCookie{4}, 5};
+  buckets.buckets.back() = 6;
+  return {LogData{sample_log, 1, {u48_max, 2}, 0, 0, 3, true, false, true, 4, 5, 6, 7, 8, 9, {}},
+          LogAck{sample_log, 1, 2, u48_max, 3},
+          LogRequest{sample_log, 1, SyncCookie{2}, 3, u48_max, {}},
+          LogStatus{sample_log, 1, SyncCookie{2}, 3, {4, 5}, {6, u48_max}},
+          LogReport{sample_log, 1, u48_max, true},
+          buckets,
+          LogHeads{SyncCookie{1}, {}}};
+}
+
+TEST(LogMessages, EveryKindRoundTripsAndRejectsTruncation) {
+  for (const LogMessage& message : sample_log_messages()) {
+    const std::vector<std::byte> bytes = log_bytes(message);
+    const auto decoded = decode_log_bytes(bytes);
+    ASSERT_TRUE(decoded) << message.index();
+    EXPECT_EQ(log_bytes(*decoded), bytes);
+    for (std::size_t size = 1; size < bytes.size(); ++size) {
+      EXPECT_FALSE(decode_log_bytes(Bytes(bytes).first(size))) << message.index() << " " << size;
+    }
+  }
+}
+
+TEST(LogMessages, AckMatchesTheDocumentedLayout) {
+  const std::vector<std::byte> bytes = log_bytes(LogAck{sample_log, 0x0a0b, 12, 13, 14});
+  ASSERT_EQ(bytes.size(), log_ack_bytes);
+  EXPECT_EQ(bytes[0], std::byte{log_message_type});
+  EXPECT_EQ(as_text(Bytes(bytes).subspan(1)),
+            std::string_view("\1\1\2\3\4\5\6\7\10\0\0\0\11\12\13\0\0\0\14\0\0\0\0\0\15\0\16", 27));
+}
+
+TEST(LogMessages, DataHeaderHasFixedSize) {
+  EXPECT_EQ(log_bytes(LogData{}).size(), log_data_header_bytes);
+  EXPECT_EQ(log_bytes(sample_log_messages().front()).size(), log_data_header_bytes);
+}
+
+TEST(LogMessages, DataWithStartsOutsideItsBytesIsRejected) {
+  const auto valid = [](std::uint16_t starts, std::uint16_t first_start) {
+    const LogData data{.starts = starts, .first_start = first_start, .bytes = as_bytes("1234")};
+    return decode_log_bytes(log_bytes(data)).has_value();
+  };
+  EXPECT_TRUE(valid(1, 3));
+  EXPECT_TRUE(valid(0, 4));
+  EXPECT_FALSE(valid(1, 4));
+  EXPECT_FALSE(valid(2, 3));
+  EXPECT_FALSE(valid(0, 3));
+}
+
+TEST(LogMessages, InvalidKindStageBitmapOrSurplusIsRejected) {
+  EXPECT_EQ(decode_log_message(as_bytes("\77")).error().fault, WireFault::unsupported);
+  EXPECT_EQ(decode_log_bytes(log_bytes(LogSummary{.stage = LogSummary::Stage{63}})).error().fault,
+            WireFault::unsupported);
+  const std::vector<std::byte> wanted(LogRequest::wanted_bytes_max + 1);
+  EXPECT_TRUE(decode_log_bytes(log_bytes(LogRequest{.wanted = Bytes(wanted).subspan(1)})));
+  EXPECT_EQ(decode_log_bytes(log_bytes(LogRequest{.wanted = wanted})).error().fault,
+            WireFault::too_large);
+  EXPECT_EQ(decode_log_bytes(log_bytes(LogHeads{.raw = as_bytes("x")})).error().fault,
+            WireFault::malformed);
+}
+
+TEST(LogMessages, AppendedHeadsAreDecoded) {
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
+  encode_log_message(LogHeads{}, out);
+  put_log_head({}, out);
+  put_log_head({.log = sample_log, .epoch = 1, .head = {2, 3}, .age_ms = 4}, out);
+  const auto heads = std::get<LogHeads>(decode_log_bytes(out.written()).value());
+  ASSERT_EQ(heads.size(), 2u);
+  EXPECT_EQ(heads[1].log, sample_log);
+  EXPECT_EQ(heads[1].epoch, 1u);
+  EXPECT_EQ(heads[1].head, (LogPosition{2, 3}));
+  EXPECT_EQ(heads[1].age_ms, 4u);
+  EXPECT_FALSE(read_log_head(heads.raw));
+}
+
+TEST(LogMessages, SubjectIsTheSenderExceptForHeads) {
+  for (const LogMessage& message : sample_log_messages()) {
+    const std::vector<std::byte> bytes = log_bytes(message);
+    EXPECT_EQ(log_message_subject(bytes).value_or(0),
+              std::holds_alternative<LogHeads>(message) ? 0 : sample_log.sender);
+    EXPECT_FALSE(log_message_subject(Bytes(bytes).first(5)));
+  }
+}
+
+}  // namespace
+}  // namespace starling
