@@ -279,6 +279,7 @@ EngineOptions member(const Endpoint& own) {
   options.name = "balancer-" + io::to_text(own);  // unique per balancer
   options.seed = hash_of(own);
   options.advertise = own;
+  options.ungrouped = true;
   options.meta = tags_of({{"detect", "1s"}});
   options.swim.streams = false;  // this program has no TCP stack
   options.capacity.members_max = 1024;

@@ -193,6 +193,7 @@ EngineOptions member() {
   EngineOptions options;
   options.name = "embedded";
   options.advertise = own;
+  options.ungrouped = true;
   // Required with a keyring. Without one, it prevents untrusted senders from forging cookies.
   if (::getentropy(options.entropy.data(), options.entropy.size()) != 0) std::abort();
   options.capacity.members_max = 1024;

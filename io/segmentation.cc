@@ -10,7 +10,7 @@ namespace starling::io {
 
 std::size_t Segmentation::run(std::span<const TxPacket> packets) const {
   const TxPacket& first = packets.front();
-  if (first.bytes == 0 || first.bytes > segment_bytes_max_) return 1;
+  if (first.bytes == 0 || first.bytes > segment_bytes_max_ || first.ungrouped) return 1;
   const std::size_t longest =
       std::min({packets.size(), segments_max, run_bytes_max / first.bytes + 1});
   std::size_t taken = 1, bytes = first.bytes;

@@ -4,7 +4,7 @@
 // is a sequence of consecutive packets with the same destination and size; the last packet may be
 // shorter. A run is passed to the kernel in one send and arrives as separate datagrams. If the
 // kernel rejects a run (for a size above the route's MTU, or a device without checksum offload),
-// such runs are not formed again.
+// such runs are not formed again. A packet with TxPacket::ungrouped starts no run.
 //
 // Owned by a transport and used only by its shard's thread.
 #pragma once

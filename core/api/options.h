@@ -246,6 +246,9 @@ struct EngineOptions {
   bool verify_incoming = true;            // with a keyring, reject unencrypted input
   bool verify_outgoing = true;            // with a keyring, encrypt output
   bool compress = true;                   // compress outgoing messages
+  // Asks starling peers not to group datagrams for this node with UDP_SEGMENT. Set it if packets
+  // bypass the kernel's UDP stack: over a virtual link, a grouped send arrives as one frame.
+  bool ungrouped = false;
   TraceSet traces = all_traces;           // kinds reported as events::Trace
 
   SwimOptions swim;

@@ -140,6 +140,7 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
   }
   shard.members.incarnation(slot) = alive.incarnation;
   if (shard.members.endpoint(slot) != at) shard.members.endpoint(slot) = at;
+  if ((versions.abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(at);
   if (meta_changed && !shard.members.set_meta(slot, alive.meta)) {
     reject_metadata(shard, now, alive);
     // Without the metadata this node could not serve an IWANT, so it queues the full message.
@@ -197,6 +198,7 @@ void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
     shard.members.versions(slot).abilities |= abilities;
   }
   if (shard.row_listener != nullptr) shard.row_listener->on_row_changed(slot);
+  if ((abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(shard.members.endpoint(slot));
 }
 
 void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused) {

@@ -19,6 +19,7 @@
 #include "core/base/time.h"
 #include "core/digest/digest_table.h"
 #include "core/node/bucket_map.h"
+#include "core/node/ungrouped_peers.h"
 #include "core/swim/known_alives.h"
 #include "wire/log_messages.h"
 
@@ -81,6 +82,7 @@ class NodeView {
   // Filter for duplicate alive messages. If empty, every alive message is processed in full.
   std::optional<KnownAlives> known;
   SharedLogView logs;
+  UngroupedPeers ungrouped;
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }

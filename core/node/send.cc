@@ -91,6 +91,7 @@ void send_encoded(ShardState& shard, const Endpoint& to, Bytes message, bool wit
     ++shard.counters.packets_not_sent;
     return;
   }
+  packet->ungrouped = shard.view->ungrouped.contains(to);
   shard.out.commit(bytes);
   ++shard.counters.packets_out;
   shard.counters.bytes_out += bytes;

@@ -117,6 +117,7 @@ EngineOptions runtime_options(const EngineOptions& given) {
       SyncState::possible(given)
           ? ability_extensions | ability_heartbeats | ability_logs | ability_log_relay
           : std::uint8_t{0};
+  if (given.ungrouped) options.versions.abilities |= ability_ungrouped;
   options.keyring = {};
   options.entropy = {};
   return options;

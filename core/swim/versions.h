@@ -26,6 +26,8 @@ inline constexpr std::uint8_t ability_heartbeats = 2;
 inline constexpr std::uint8_t ability_logs = 4;
 // The member represents its node in the tree of the sender logs.
 inline constexpr std::uint8_t ability_log_relay = 8;
+// Must receive each datagram in a send of its own; see EngineOptions::ungrouped.
+inline constexpr std::uint8_t ability_ungrouped = 16;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;
 }

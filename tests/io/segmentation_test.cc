@@ -41,6 +41,11 @@ TEST(Segmentation, RunEndsAtDifferentDestination) {
   EXPECT_EQ(Segmentation().run(std::span(packets).subspan(2)), 1U);
 }
 
+TEST(Segmentation, UngroupedPacketsFormNoRun) {
+  const std::vector<TxPacket> packets(3, {.to = peer, .bytes = 10, .ungrouped = true});
+  EXPECT_EQ(Segmentation().run(packets), 1U);
+}
+
 TEST(Segmentation, RunStaysWithinKernelLimits) {
   const std::vector<TxPacket> small(100, {.to = peer, .bytes = 10});
   EXPECT_EQ(Segmentation().run(small), 64U);

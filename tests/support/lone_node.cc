@@ -111,7 +111,7 @@ void LoneNode::collect(const PollResult& result, std::span<TxPacket> tx) {
   next_due_ = result.next_due;
   for (const TxPacket& packet : tx.first(result.tx_count)) {
     const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
-    SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .messages = {}};
+    SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .ungrouped = packet.ungrouped};
     EnvelopeDecoder envelope_decoder({}, workspace_);
     const EnvelopeDecoder::Result decoded =
         envelope_decoder.decode_envelope(bytes, policy_, cipher_, parts_);

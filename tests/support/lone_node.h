@@ -20,6 +20,7 @@ struct SentPacket {
   Endpoint to;
   ByteVector bytes;                  // the raw datagram
   std::vector<ByteVector> messages;  // the decoded messages, each with its type byte
+  bool ungrouped = false;
 };
 
 // An event that owns a copy of the data that its views refer to.

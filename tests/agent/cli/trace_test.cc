@@ -22,6 +22,7 @@ MemberDelivery delivery_report(const std::string& member, std::int64_t age_us,
           .age_us = age_us,
           .within_us = 400,
           .source = source,
+          .hops = 2,
           .copies = 1,
           .ids = 10,
           .served = source == "asked" ? std::uint8_t{0} : std::uint8_t{3},
@@ -51,6 +52,7 @@ TEST(TraceCommand, SummarizesDeliveryReports) {
             "latency          p50 3.0 ms   p90 50 ms   p99 50 ms   max 50 ms   "
             "(uncertainty 0.4 ms)\n"
             "received via     asked: 2, push: 1\n"
+            "hops             mean 2.00, max 2\n"
             "copies received  mean 1.00, max 1\n"
             "ids received     mean 10.0, max 10\n"
             "pushed           mean 5.00, max 5\n"

@@ -40,7 +40,7 @@ TEST(EventTrace, ReportsLocalDeliveryRecords) {
   const TracedEvent& event = one.trace.events[0];
   EXPECT_EQ(event.name, "first");
   EXPECT_EQ(event.payload_bytes, 3U);
-  EXPECT_EQ(event.gossip, "auto");
+  EXPECT_EQ(event.gossip, "tree");
   EXPECT_EQ(event.own.member, "a");
   EXPECT_EQ(event.own.source, "sent");
   EXPECT_GE(event.own.age_us, 0);

@@ -1,6 +1,7 @@
 // Tests of outgoing packets (protocol/memberlist sections 4.3, 4.6, 14.1-14.3).
 #include <gtest/gtest.h>
 
+#include "core/swim/versions.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
@@ -23,6 +24,23 @@ LoneNode node_with_gossip_backlog(EngineOptions options) {
   }
   node.take_packets();
   return node;
+}
+
+TEST(Packets, AreUngroupedOnlyForMemberThatAnnouncesIt) {
+  LoneNode node(LoneNode::options_named("me"));
+  const Peer dpdk{.name = "dpdk", .host = 2}, kernel{.name = "kernel", .host = 3};
+  const VersionNumbers versions = write_versions({.abilities = ability_ungrouped});
+  Alive alive = dpdk.alive(1);
+  alive.versions = versions;
+  node.receive_message(alive);
+  node.receive_message(kernel.alive(1));
+  node.advance(1s);
+  std::array<std::size_t, 2> seen{};
+  for (const SentPacket& packet : node.take_packets()) {
+    EXPECT_EQ(packet.ungrouped, packet.to == dpdk.endpoint());
+    ++seen[packet.ungrouped];
+  }
+  EXPECT_GT(std::ranges::min(seen), 0u);
 }
 
 TEST(GossipPackets, FillButDoNotExceedSizeLimit) {
