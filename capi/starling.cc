@@ -28,7 +28,8 @@ using namespace starling;  // NOLINT: the whole file wraps this namespace
 namespace {
 
 // Request ids of the commands whose results become events.
-constexpr std::uint64_t join_request_id = 1, leave_request_id = 2, counters_request_id = 3;
+constexpr std::uint64_t join_request_id = 1, leave_request_id = 2, counters_request_id = 3,
+ event_request_id = 4;
 constexpr std::size_t burst = Shard::rx_burst_preferred;
 // Maximum poll interval with several shards. The C API cannot wake a shard when another shard sends
 // it a message, so each shard must be polled this often.
@@ -107,6 +108,10 @@ EngineOptions engine_options(const starling_options& options) {
   engine.capacity.event_slab_bytes = 1u << 18;
   engine.capacity.event_ring_bytes = 1u << 20;
   engine.capacity.command_ring_bytes = 1u << 17;
+  engine.capacity.log_store_bytes = std::size_t{options.shards} << 21;
+  engine.capacity.log_ring_bytes = 1u << 17;
+  // One log per member, and one for its previous run.
+  engine.capacity.logs_max = std::clamp(2 * options.members_max, 16u, engine.capacity.logs_max);
   engine.capacity.streams_max = engine.swim.streams ? 8 : 4;
   engine.capacity.stream_compress_bytes_max = 1u << 16;
   // An encrypted push/pull state must be buffered completely before it can be decrypted.
@@ -224,13 +229,22 @@ struct starling_node {
       return true;
     }
     if (const auto* user = event.as<events::User>()) {
-      // Skip events too large for `strings`. Like Serf, the engine does not limit the size of a
-      // received event, and a compressed datagram can carry a very large one.
-      if (user->name.size() + user->payload.size() > user_event_bytes_sane) return false;
+      if (user->benchmark) return false;
+      const bool fits = user->name.size() + user->payload.size() <= user_event_bytes_sane;
+      // Like Serf, the engine does not limit the size of a gossiped event, and a compressed datagram
+      // can carry a very large one. Its ring record is freed when this call returns.
+      if (!fits && user->sender == 0) return convert({.what = events::Gap{.count = 1}}, out);
       out.kind = STARLING_USER_EVENT;
       out.name = copy_text(user->name, used);
-      out.payload = copy_text(as_text(user->payload), used);
+      // The reader keeps an event of a sender log until the next drain().
+      out.payload = fits ? copy_text(as_text(user->payload), used) : as_text(user->payload).data();
       out.payload_bytes = user->payload.size();
+      return true;
+    }
+    if (const auto* gap = event.as<events::Gap>()) {
+      out.kind = STARLING_USER_EVENT_GAP;
+      out.name = copy_text(gap->name, used);
+      out.count = gap->count;
       return true;
     }
     if (const auto* stats = event.as<events::Stats>()) {
@@ -247,6 +261,14 @@ struct starling_node {
     }
     const auto* done = event.as<events::Done>();
     if (done == nullptr || done->request_id == 0) return false;
+    if (done->request_id == event_request_id) {
+      // starling_send_event() has checked the size, so the command cannot fail.
+      if (done->number == 0) return false;
+      out.kind = STARLING_USER_EVENT_NOT_FOR_SERF;
+      out.name = copy_text(done->text, used);
+      out.count = done->number;
+      return true;
+    }
     const bool ok = done->result == CommandResult::ok;
     // A second starling_leave() during a leave produces no second completion event.
     if (done->result == CommandResult::leave_in_progress) return false;
@@ -431,7 +453,7 @@ int starling_send_event(starling_node* node, const char* name, const void* paylo
   if (encoded_bytes({text.size(), bytes, latest}) > user_event_bytes_default) {
     return STARLING_ETOOLARGE;
   }
-  return send(node, 0,
+  return send(node, event_request_id,
               commands::UserEvent{.name = text,
                                   .payload = {static_cast<const std::byte*>(payload), bytes}});
 }

@@ -109,18 +109,24 @@ typedef struct {
   uint64_t deadline_ns; /* latest time for the next poll; UINT64_MAX: wait for input */
 } starling_poll_result;
 
-/* Kinds 1 to 5 are member events. They are also reported for the local member. */
+/* Kinds 1 to 5 are member events. They are also reported for the local member. Later versions may
+   add kinds. */
 typedef enum {
   STARLING_MEMBER_JOIN = 1,    /* a member joined, or rejoined after it had left or failed */
   STARLING_MEMBER_LEAVE = 2,   /* a member left gracefully */
   STARLING_MEMBER_FAILED = 3,  /* a member was declared failed */
   STARLING_MEMBER_UPDATE = 4,  /* a member's tags or address changed */
   STARLING_MEMBER_REAP = 5,    /* a member was removed from the table; its index may be reused */
-  STARLING_USER_EVENT = 6,     /* events above Serf's maximum of 9216 bytes are not reported */
+  STARLING_USER_EVENT = 6,     /* the payload may have up to 16 MiB */
   STARLING_JOIN_COMPLETE = 7,  /* a starling_join() succeeded */
   STARLING_JOIN_FAILED = 8,    /* a starling_join() failed; `name` is the error message */
   STARLING_LEAVE_COMPLETE = 9, /* starling_leave() has finished; the node may be destroyed */
-  STARLING_COUNTERS = 10       /* the response to starling_request_counters() */
+  STARLING_COUNTERS = 10,      /* the response to starling_request_counters() */
+  /* `count` user events will never be reported. `name` is their sender, or empty if unknown. */
+  STARLING_USER_EVENT_GAP = 11,
+  /* `count` Serf members will not receive an event from starling_send_event(). `name` is the
+     reason. All starling peers still receive the event. */
+  STARLING_USER_EVENT_NOT_FOR_SERF = 12
 } starling_event_kind;
 
 /* An event. `name` and `payload` point into the node and stay valid until the next call of
@@ -137,6 +143,7 @@ typedef struct {
      STARLING_COUNTERS: an array of starling_counter. */
   const void* payload;
   size_t payload_bytes;
+  uint64_t count; /* STARLING_USER_EVENT_GAP and STARLING_USER_EVENT_NOT_FOR_SERF; at least 1 */
 } starling_event;
 
 /* ---- Lifecycle ---------------------------------------------------------------------------- */
@@ -212,7 +219,11 @@ STARLING_API int starling_poll_budget(starling_node* node, uint32_t shard, uint6
 /* Removes the next event from the node's queue and stores it in `*event`. Writes at most
    `event->size` bytes. Call from the control thread after polling, until it returns 0.
 
-   If the application falls behind, user events are dropped and counted as "user_events_lost".
+   The user events of a starling peer are reported once and in the order sent. If the application
+   falls behind, their senders slow down. STARLING_USER_EVENT_GAP replaces the events that are no
+   longer available, and any gossiped event above Serf's maximum of 9216 bytes. The test load of
+   `starling bench` is not reported, but a gap may include it.
+
    Member events and command results are never dropped, but several pending events about one member
    are merged into one with the newest state.
 
@@ -249,9 +260,13 @@ STARLING_API int starling_leave(starling_node* node);
 STARLING_API int starling_set_tags(starling_node* node, const char* const* keys_and_values,
                                    size_t count);
 
-/* Broadcasts a user event to all members, including the local one. Delivery is best effort. `name`
-   is NUL-terminated. `payload` has `bytes` bytes and may be NULL if `bytes` is 0. A name and
-   payload of up to 430 bytes together always fit.
+/* Broadcasts a user event to all members, including the local one. `name` is NUL-terminated.
+   `payload` has `bytes` bytes and may be NULL if `bytes` is 0. A name and payload of up to 430
+   bytes together always fit.
+
+   Each starling peer receives the event or a gap. While peers are slow, events wait in the queue,
+   and the call returns STARLING_EBUSY once it is full. Delivery to Serf members is best effort and
+   rate-limited; an event above that rate produces STARLING_USER_EVENT_NOT_FOR_SERF.
 
    Returns STARLING_EINVAL if `name` is NULL, or if `payload` is NULL and `bytes` is not 0;
    STARLING_ETOOLARGE if the encoded event could exceed Serf's default limit of 512 bytes. */
@@ -265,8 +280,8 @@ typedef struct {
 } starling_counter;
 
 /* Requests the node's counters, which arrive as one STARLING_COUNTERS event. These counters reveal
-   problems that produce no event: "members_refused" (the member table is full),
-   "packets_decrypt_failed" (a sender uses another key) and "user_events_lost". */
+   problems that produce no event: "members_refused" (the member table is full) and
+   "packets_decrypt_failed" (a sender uses another key). */
 STARLING_API int starling_request_counters(starling_node* node);
 
 /* ---- Streams ------------------------------------------------------------------------------ */

@@ -74,6 +74,10 @@ static void apply(const starling_event *event) {
     stopped = status = 1;
   }
   if (event->kind == STARLING_JOIN_COMPLETE) print_back_ends();
+  if (event->kind == STARLING_USER_EVENT_GAP) {
+    fprintf(stderr, "appliance: missed user events: count=%llu sender=%s\n",
+            (unsigned long long)event->count, event->name);
+  }
   if (event->kind > STARLING_MEMBER_REAP) return;
   char port[sizeof back_ends->port];
   const int alive = event->kind == STARLING_MEMBER_JOIN || event->kind == STARLING_MEMBER_UPDATE;

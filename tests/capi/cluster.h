@@ -32,6 +32,7 @@ struct ReportedEvent {
   std::string name, text;
   std::uint32_t number;
   std::string role;
+  std::uint64_t count;
 };
 
 struct Program {
@@ -135,7 +136,7 @@ class Cluster : public testing::Test {
            event.kind == STARLING_USER_EVENT
                ? std::string(static_cast<const char*>(event.payload), event.payload_bytes)
                : "",
-           event.member_index, role});
+           event.member_index, role, event.count});
     }
   }
 

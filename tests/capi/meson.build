@@ -1,4 +1,4 @@
-capi_test = executable('capi_test', files('shared_table_test.cc', 'starling_test.cc'),
+capi_test = executable('capi_test', files('shared_table_test.cc', 'starling_test.cc', 'user_events_test.cc'),
   dependencies: [capi, core, test_support, gtest], cpp_args: test_arguments)
 test('capi', capi_test, timeout: 120)
 # A separate executable, to keep the ThreadSanitizer build small.

@@ -396,7 +396,7 @@ TEST_F(Cluster, SecondJoinDoesNotSkipEventsSentAfterFirstJoin) {
   EXPECT_TRUE(names(c, STARLING_USER_EVENT).contains("missed by gossip"));
 }
 
-TEST_F(Cluster, DropsUserEventAboveSerfMaximumSize) {
+TEST_F(Cluster, GossipedEventAboveSerfMaximumSizeIsReportedAsGap) {
   Program& a = start("a", 1);
   std::uint64_t time = 0;
   const auto reported = [&](std::size_t name_bytes, std::size_t payload_bytes) {
@@ -408,6 +408,7 @@ TEST_F(Cluster, DropsUserEventAboveSerfMaximumSize) {
     wire_[1].push_back({9, std::string(as_text(out.written()))});
     a.reported.clear();
     run(1000);
+    EXPECT_NE(names(a, STARLING_USER_EVENT).empty(), names(a, STARLING_USER_EVENT_GAP).empty());
     return std::ranges::any_of(a.reported, [&](const ReportedEvent& each) {
       EXPECT_TRUE(each.kind != STARLING_USER_EVENT || each.name + each.text == name + payload);
       return each.kind == STARLING_USER_EVENT;

@@ -3,12 +3,15 @@
 Needs root. A check is skipped, with the reason, if DPDK or the kernel lacks a feature. All devices are created inside the
 namespaces and are removed with them.
 """
+import concurrent.futures
 import contextlib
+import ctypes
 import json
 import os
 import pathlib
 import secrets
 
+import rpc
 from basics import expect_events_once, expect_query_answered, expect_tags
 from detecting import WITHIN, await_heartbeats, time_to_fail, time_to_return
 from harness import Failure, Skip, Space, check, detection_bound, expect, expect_equal, new_key
@@ -74,6 +77,16 @@ def pair(stage, dpdk, first, tap=False, **options):
     stage.expect_all_alive([star, serf])
     star.expect_logged("IO: 'dpdk'")
     return star, serf
+
+
+def client_in(agent):
+    """Connects to the agent's RPC address from a thread that has entered the agent's network namespace."""
+    def connect():
+        with open(f"/run/netns/{agent.prefix[3]}") as space:
+            expect_equal(ctypes.CDLL(None).setns(space.fileno(), 0), 0, "result of setns")
+        return rpc.Rpc(agent.rpc)
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        return thread.submit(connect).result()
 
 
 def counters(star):
@@ -159,6 +172,36 @@ def af_packet_works_encrypted(stage):
     star, serf = pair(stage, AF_PACKET, "star", key=new_key(16))
     probes_both_ways(stage, star, serf)
     events_both_ways(stage, star, serf)
+
+
+@check(120, {"uring": ("auto",), "sockets": ("sockets",)})
+def af_packet_carries_bursts_and_large_events(stage, io):
+    """A starling peer on kernel sockets groups its packets, and the veth pair would pass each group to DPDK as one frame."""
+    cable, key = Cable(stage), new_key()
+    options = {"key": key, "handle": None}
+    star = cable.agent("star", AF_PACKET, **options)
+    peer = stage.agent("starling", "peer", address=cable.address["serf"], rpc="127.0.0.1:7373",
+                       prefix=cable.spaces["serf"].prefix, args=[f"-io={io}"], **options)
+    start(star)
+    start(peer, join=[star])
+    stage.expect_all_alive([star, peer])
+    clients = {agent: client_in(agent) for agent in (star, peer)}
+    received = {agent: [] for agent in clients}
+    for agent, client in clients.items():
+        client.send("stream", {"Type": "user"}, received[agent].append)
+        client.ask("tags", {"Tags": {}})  # returns after the stream has been opened
+    sent = []
+    for sender in (peer, star):
+        for payload in [*(secrets.token_hex(200) for _ in range(3000)), secrets.token_hex(1 << 19)]:
+            clients[sender].event("burst", payload)
+            sent.append(payload)
+        stage.wait(f"all events of {sender.name} arrive",
+                   lambda: (min(seen := [len(records) for records in received.values()]) >= len(sent),
+                            (seen, clients[sender].errors[:1])), 20)
+    for agent, client in clients.items():
+        expect([record.get("Payload") for record in received[agent]] == sent, f"{agent.name} received other events than were sent")
+        expect_equal(counters(agent)["packets_dropped"], 0, f"packets_dropped at {agent.name}")
+        client.close()
 
 
 @check(90, {"star": ("star",), "serf": ("serf",)})

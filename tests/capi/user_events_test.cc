@@ -1,0 +1,124 @@
+// User events of sender logs through the C API: bursts, large events, gaps and Serf members.
+#include "tests/capi/cluster.h"
+#include "tests/support/peer_messages.h"
+#include "wire/log_event.h"
+#include "wire/log_messages.h"
+
+namespace starling::test {
+namespace {
+
+class UserEvents : public Cluster {
+ protected:
+  // Sends events named by their number, and polls while the queue is full.
+  void send_numbered(Program& from, std::size_t count, std::size_t bytes) {
+    const std::string payload(bytes, 'p');
+    for (std::size_t i = 0, waits = 0; i < count;) {
+      const std::string name = std::to_string(i);
+      if (starling_send_event(from.node, name.c_str(), payload.data(), bytes) == STARLING_OK) {
+        ++i;
+        continue;
+      }
+      ASSERT_LT(++waits, 60'000u);
+      run(1);
+    }
+  }
+  // Returns the number of events and gap entries, and checks that each event is in its place.
+  static std::uint64_t accounted(const Program& program) {
+    std::uint64_t next = 0;
+    for (const ReportedEvent& each : program.reported) {
+      if (each.kind == STARLING_USER_EVENT_GAP) next += each.count;
+      if (each.kind == STARLING_USER_EVENT && each.name != std::to_string(next++)) return 0;
+    }
+    return next;
+  }
+  // Passes `event` to the node at port 1 as the next packets of a log. The C API itself cannot send
+  // large events or test load.
+  void receive_in_log(const LogEvent& event) {
+    LogEventPrefix prefix;
+    const std::string record = std::string(as_text(encode_log_event_prefix(event, prefix)))
+                                   .append(event.name)
+                                   .append(as_text(event.payload));
+    for (std::size_t at = 0; at < record.size(); at += 1'000) {
+      const std::string part = record.substr(at, 1'000);
+      std::array<std::byte, 1'400> buffer;
+      Writer out(buffer);
+      encode_log_message(
+          LogData{.log = {.sender = 77, .run = 1},
+                  .epoch = 1,
+                  .position = next_,
+                  .starts = at == 0,
+                  .first_start = static_cast<std::uint16_t>(at == 0 ? 0 : part.size()),
+                  .bytes = as_bytes(part)},
+          out);
+      wire_[1].push_back({9, std::string(as_text(out.written()))});
+      next_ = {.packet = next_.packet + 1, .event = next_.event + (at == 0)};
+      if (next_.packet % 32 == 0) run(1);
+    }
+    run(100);
+  }
+
+ private:
+  LogPosition next_;
+};
+
+TEST_F(UserEvents, BurstArrivesCompleteAndInOrder) {
+  Program& a = start("a", 1);
+  Program& b = start("b", 2);
+  join(b, 1);
+  run(3000);
+  send_numbered(a, 5'000, 64);
+  run(3000);
+  for (const Program* program : {&a, &b}) {
+    EXPECT_EQ(accounted(*program), 5'000u);
+    EXPECT_TRUE(names(*program, STARLING_USER_EVENT_GAP).empty());
+    EXPECT_TRUE(names(*program, STARLING_USER_EVENT_NOT_FOR_SERF).empty());
+  }
+}
+
+TEST_F(UserEvents, EventsThatNoPeerRetainsAreReportedAsGap) {
+  Program& a = start("a", 1);
+  Program& b = start("b", 2);
+  join(b, 1);
+  run(3000);
+  b.reached = false;
+  send_numbered(a, 10'000, 400);  // twice the log store
+  run(3000);
+  b.reached = true;
+  join(b, 1);
+  run(40'000);
+  EXPECT_EQ(names(b, STARLING_USER_EVENT_GAP), std::set<std::string>{"a"});
+  EXPECT_EQ(accounted(b), 10'000u);
+}
+
+TEST_F(UserEvents, LargestEventIsReportedWholeAndTestLoadIsNot) {
+  Program& a = start("a", 1);
+  run(1000);
+  std::string payload(16u << 20, 0);
+  for (std::size_t i = 0; i < payload.size(); ++i) payload[i] = static_cast<char>(i % 251);
+  receive_in_log({.benchmark = true, .name = "load"});
+  receive_in_log({.name = "0", .payload = as_bytes(payload)});
+  ASSERT_EQ(accounted(a), 1u);
+  EXPECT_TRUE(a.reported.back().text == payload);
+}
+
+TEST_F(UserEvents, SenderLearnsThatSerfMemberMissesEventsAboveTheRate) {
+  Program& a = start("a", 1);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
+  encode(Peer{.name = "serf"}.alive(1), out);
+  wire_[1].push_back({9, std::string(as_text(out.written()))});
+  run(10);
+  send_numbered(a, 10, 8);
+  run(10);
+  EXPECT_TRUE(names(a, STARLING_USER_EVENT_NOT_FOR_SERF).empty());
+  send_numbered(a, 1'000, 8);
+  run(100);
+  const auto notice =
+      std::ranges::find(a.reported, STARLING_USER_EVENT_NOT_FOR_SERF, &ReportedEvent::kind);
+  ASSERT_NE(notice, a.reported.end());
+  EXPECT_EQ(notice->count, 1u);
+  EXPECT_NE(notice->name, "");
+}
+
+}  // namespace
+}  // namespace starling::test
