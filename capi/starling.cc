@@ -390,7 +390,7 @@ int starling_poll_budget(starling_node* node, uint32_t shard, uint64_t now_ns,
   return STARLING_OK;
 }
 
-int starling_next_event(starling_node* node, starling_event* event) {
+int starling_next_event(starling_node* node, starling_event* event) try {
   if (event == nullptr || event->size < offsetof(starling_event, member_index))
     return STARLING_EINVAL;
   starling_event out{};
@@ -401,6 +401,8 @@ int starling_next_event(starling_node* node, starling_event* event) {
   }
   std::memcpy(event, &out, out.size);
   return found ? 1 : 0;
+} catch (const std::bad_alloc&) {
+  return STARLING_ENOMEM;  // LogReader reassembles user events on the heap
 }
 
 namespace {
