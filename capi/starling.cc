@@ -29,7 +29,7 @@ namespace {
 
 // Request ids of the commands whose results become events.
 constexpr std::uint64_t join_request_id = 1, leave_request_id = 2, counters_request_id = 3,
- event_request_id = 4;
+                        event_request_id = 4;
 constexpr std::size_t burst = Shard::rx_burst_preferred;
 // Maximum poll interval with several shards. The C API cannot wake a shard when another shard sends
 // it a message, so each shard must be polled this often.
@@ -231,8 +231,8 @@ struct starling_node {
     if (const auto* user = event.as<events::User>()) {
       if (user->benchmark) return false;
       const bool fits = user->name.size() + user->payload.size() <= user_event_bytes_sane;
-      // Like Serf, the engine does not limit the size of a gossiped event, and a compressed datagram
-      // can carry a very large one. Its ring record is freed when this call returns.
+      // Like Serf, the engine does not limit the size of a gossiped event, and a compressed
+      // datagram can carry a very large one. Its ring record is freed when this call returns.
       if (!fits && user->sender == 0) return convert({.what = events::Gap{.count = 1}}, out);
       out.kind = STARLING_USER_EVENT;
       out.name = copy_text(user->name, used);

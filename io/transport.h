@@ -47,7 +47,8 @@ class DatagramTransport {
   virtual ~DatagramTransport() = default;
   // Stores received datagrams at the front of `burst` and returns their number, which is 0 if none
   // is available. Each packet's bytes stay valid until it is passed to release(). The caller can
-  // hold about TransportOptions::receive_slots packets, or more if they arrive in runs; receiving pauses until it releases some.
+  // hold about TransportOptions::receive_slots packets, or more if they arrive in runs; receiving
+  // pauses until it releases some.
   virtual std::size_t receive(std::span<RxPacket> burst) = 0;
   // Returns the buffers of packets from receive(). Release each packet once, in any order, with its
   // `user_data` unchanged.

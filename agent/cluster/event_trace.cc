@@ -63,11 +63,12 @@ struct Gathered {
       return trace.reports.push_back(std::move(delivery));
     }
     trace.members = delivery_report.members;
-    trace.events.push_back({.name = std::string(delivery_report.name),
-                            .time = to_number(delivery_report.time),
-                            .payload_bytes = delivery_report.payload_bytes,
-                            .gossip = to_text(delivery_report.gossip),
-                            .own = std::move(delivery)});
+    trace.events.push_back(
+        {.name = std::string(delivery_report.name),
+         .time = to_number(delivery_report.time),
+         .payload_bytes = delivery_report.payload_bytes,
+         .gossip = delivery_report.in_log ? "tree" : to_text(delivery_report.gossip),
+         .own = std::move(delivery)});
   }
 
   // Assigns the member's name to the report from its endpoint. If several members share the

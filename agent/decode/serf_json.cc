@@ -83,9 +83,9 @@ Decoded<Json> to_json(const JoinIntent& intent, std::size_t) {
 
 Decoded<Json> to_json(const UserEvent& event, std::size_t) {
   Json described{{"LTime", to_number(event.time)},
-              {"Name", text_value(event.name)},
-              {"Payload", payload_value(event.payload)},
-              {"CC", event.coalesce}};
+                 {"Name", text_value(event.name)},
+                 {"Payload", payload_value(event.payload)},
+                 {"CC", event.coalesce}};
   if (const auto head = read_log_head(find_event_part(event.parts, EventPart::log))) {
     described["log_part"] = log_head_json(*head);
   }

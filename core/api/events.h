@@ -249,6 +249,7 @@ struct DeliveryReport {
   LamportTime time{};
   std::uint32_t payload_bytes = 0;
   StopRule gossip;
+  bool in_log = false;        // the event is from a sender log, so `gossip` does not apply
   std::uint32_t members = 0;  // live starling members, including this node
   std::string_view name;
   static constexpr auto views = std::tuple(&DeliveryReport::name);

@@ -249,7 +249,7 @@ struct EngineOptions {
   // Asks starling peers not to group datagrams for this node with UDP_SEGMENT. Set it if packets
   // bypass the kernel's UDP stack: over a virtual link, a grouped send arrives as one frame.
   bool ungrouped = false;
-  TraceSet traces = all_traces;           // kinds reported as events::Trace
+  TraceSet traces = all_traces;  // kinds reported as events::Trace
 
   SwimOptions swim;
   SerfOptions serf;

@@ -44,6 +44,7 @@ void report_local_delivery(ShardState& shard, Instant now, std::uint64_t request
                          .time = event.time,
                          .payload_bytes = static_cast<std::uint32_t>(event.event.payload.size()),
                          .gossip = event.delivery->rule,
+                         .in_log = !find_event_part(event.parts, EventPart::log).empty(),
                          .members = others + 1,
                          .name = event.event.name});
 }

@@ -298,13 +298,13 @@ struct KeysApplied {
   std::uint64_t request = 0;
 };
 
-using Any =
-    std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Extension,
-                 PeerEventChecksum, TracePeersRequest, TracePeer, Detector, DetectorBulk, Logs,
-                 ResponseRelays, PeerRequest, Peer, DigestDiffers, Dial, LocalStateRequest, LocalState, Measured,
-                 OwnCoordinate, ForgetCoordinate, SyncPart, SyncUnseen, SyncFailed, SyncBarrier,
-                 SyncBarrierAck, CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest,
-                 LeaveBegun, Leaving, Announce, Health, StatsRequest, StatsPart, Keys, KeysApplied>;
+using Any = std::variant<MessageBatch, Merged, LeftListed, StatusListed, Gossip, Extension,
+                         PeerEventChecksum, TracePeersRequest, TracePeer, Detector, DetectorBulk,
+                         Logs, ResponseRelays, PeerRequest, Peer, DigestDiffers, Dial,
+                         LocalStateRequest, LocalState, Measured, OwnCoordinate, ForgetCoordinate,
+                         SyncPart, SyncUnseen, SyncFailed, SyncBarrier, SyncBarrierAck,
+                         CodedSymbolsRequest, Command, Host, Unhosted, LeaveRequest, LeaveBegun,
+                         Leaving, Announce, Health, StatsRequest, StatsPart, Keys, KeysApplied>;
 
 }  // namespace shard_messages
 

@@ -21,9 +21,10 @@ inline constexpr std::size_t tx_batch_max = 6 * Shard::tx_buffers_preferred;
 // Borrows buffers to replace the first `sent` of the `lent` buffers at the front of `tx`, and to
 // fill the rest of `tx`. Returns the new number of buffers. Unused buffers stay in place, so the
 // cost is proportional to `sent`, and an idle shard keeps writing to the same few pages.
-inline std::size_t refill_tx(DatagramTransport& datagrams, std::span<TxPacket> tx,
-                             std::size_t lent, std::size_t sent) {
-  for (std::size_t at = datagrams.borrow(tx.first(sent)); at < sent; --sent) tx[sent - 1] = tx[--lent];
+inline std::size_t refill_tx(DatagramTransport& datagrams, std::span<TxPacket> tx, std::size_t lent,
+                             std::size_t sent) {
+  for (std::size_t at = datagrams.borrow(tx.first(sent)); at < sent; --sent)
+    tx[sent - 1] = tx[--lent];
   return lent + datagrams.borrow(tx.subspan(lent));
 }
 
@@ -84,7 +85,7 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
   StreamTransport& streams = transport.streams();
   std::array<RxPacket, rx_batch_max> rx;
   std::array<TxPacket, tx_batch_max> tx;
-  std::size_t held = 0;  // packets received and not yet consumed by the shard
+  std::size_t held = 0;                     // packets received and not yet consumed by the shard
   std::size_t lent = datagrams.borrow(tx);  // transmit buffers borrowed and not yet sent
   Instant busy_at = MonotonicClock::now();
   const bool has_interval = options.application_interval > Duration::zero();

@@ -25,7 +25,7 @@ std::expected<std::unique_ptr<UringDatagrams>, std::string> UringDatagrams::crea
       BufferRing::create(ring, {.group = buffer_group,
                                 .buffers = options.receive_slots,
                                 .buffer_bytes = header_bytes + options.datagram_bytes_max,
-.provided_max = receive_buffers_provided});
+                                .provided_max = receive_buffers_provided});
   if (!buffers) return std::unexpected(std::move(buffers.error()));
   auto tx = SlotPool::create({.slots = options.send_slots, .slot_bytes = options.tx_buffer_bytes});
   if (!tx) return std::unexpected(std::move(tx.error()));

@@ -1,10 +1,10 @@
 // UringDatagrams: UDP with one multishot receive into a buffer ring, and batched sends.
 //
 // A multishot receive is submitted once and then produces one completion per datagram or run
-// (receive_queue.h), without further system calls. Sends use MSG_DONTWAIT, so the kernel is done with their buffers when
-// submit() returns. Only failed sends produce a completion. Consecutive datagrams of equal size to
-// one peer (a run) are one send; see segmentation.h. Zero-copy is not used: measurements show that
-// it is slower at the size of a gossip packet.
+// (receive_queue.h), without further system calls. Sends use MSG_DONTWAIT, so the kernel is done
+// with their buffers when submit() returns. Only failed sends produce a completion. Consecutive
+// datagrams of equal size to one peer (a run) are one send; see segmentation.h. Zero-copy is not
+// used: measurements show that it is slower at the size of a gossip packet.
 //
 // Owned by UringTransport and used only by the shard's thread.
 #pragma once

@@ -7,6 +7,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "wire/envelope.h"
 #include "wire/extension.h"
+#include "wire/log_messages.h"
 #include "wire/sync.h"
 
 namespace starling {
@@ -81,7 +82,7 @@ void check_envelope(Bytes input) {
     CHECK(inside(part, packet) || inside(part, bench->workspace));
     const auto type = std::to_integer<unsigned>(part[0]);
     CHECK(type <= 5 || type == 8 || type == 11 || type == sync_message_type ||
-          type == extension_message_type);
+          type == extension_message_type || type == log_message_type);
   }
   if (result.parts == 0) return;
   const Bytes part = bench->parts[result.parts - 1];

@@ -8,6 +8,7 @@
 #include "tests/support/alloc_counter.h"
 #include "tests/support/recorded_packet.h"
 #include "wire/extension.h"
+#include "wire/log_messages.h"
 #include "wire/sync.h"
 
 namespace starling {
@@ -284,7 +285,7 @@ TEST(EnvelopeDecoder, ReturnsOnlyDatagramMessageTypes) {
     const ByteVector packet{static_cast<std::byte>(type), std::byte{0x80}};
     opened.decode_envelope(packet, {});
     const bool good = type <= 5 || type == 8 || type == 11 || type == sync_message_type ||
-                      type == extension_message_type;
+                      type == extension_message_type || type == log_message_type;
     EXPECT_EQ(opened.result.parts, good ? 1u : 0u) << type;
     EXPECT_EQ(opened.result.faulty, !good) << type;
     opened.decode_envelope(compound_of({packet, user(2)}), {});
