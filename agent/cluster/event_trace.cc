@@ -27,10 +27,12 @@ std::string_view source_name(EventSource source) {
       return "tree";
     case EventSource::repaired:
       return "repair";
-    case EventSource::tree:
-      return "tree";
   }
   return "otherwise";  // a value from a newer version
+}
+
+std::string rule_name(const events::DeliveryReport& delivery_report) {
+  return delivery_report.in_log ? "tree" : to_text(delivery_report.gossip);
 }
 
 std::int64_t whole_microseconds(Duration time) {
@@ -63,12 +65,11 @@ struct Gathered {
       return trace.reports.push_back(std::move(delivery));
     }
     trace.members = delivery_report.members;
-    trace.events.push_back(
-        {.name = std::string(delivery_report.name),
-         .time = to_number(delivery_report.time),
-         .payload_bytes = delivery_report.payload_bytes,
-         .gossip = delivery_report.in_log ? "tree" : to_text(delivery_report.gossip),
-         .own = std::move(delivery)});
+    trace.events.push_back({.name = std::string(delivery_report.name),
+                            .time = to_number(delivery_report.time),
+                            .payload_bytes = delivery_report.payload_bytes,
+                            .gossip = rule_name(delivery_report),
+                            .own = std::move(delivery)});
   }
 
   // Assigns the member's name to the report from its endpoint. If several members share the
