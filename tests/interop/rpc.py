@@ -16,6 +16,8 @@ def packed(value):
     if isinstance(value, str):
         value = value.encode()
     if isinstance(value, bytes):
+        if len(value) > 0xffff:
+            return b"\xdb" + struct.pack(">I", len(value)) + value
         return struct.pack(">BH", 0xda, len(value)) + value
     if isinstance(value, list):
         return struct.pack(">BH", 0xdc, len(value)) + b"".join(map(packed, value))

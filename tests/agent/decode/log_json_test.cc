@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "wire/extension.h"
+#include "wire/messages.h"
 #include "wire/serf_messages.h"
 
 namespace starling::agent::decode {
