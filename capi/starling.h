@@ -14,8 +14,8 @@
  * Errors. A function that can fail returns a negative STARLING_E* code; see starling_strerror().
  *
  * Memory. No function blocks. After starling_create(), only starling_next_event() allocates, and
- * only for user events. Unless stated otherwise, pointer arguments must not be NULL and are used
- * only during the call.
+ * only for user events that span datagrams. Unless stated otherwise, pointer arguments must not be
+ * NULL and are used only during the call.
  *
  * Threads. One thread may fill all of these roles:
  * - Shard thread: each shard is polled by one thread. The thread of shard 0 also handles streams.
@@ -228,8 +228,8 @@ STARLING_API int starling_poll_budget(starling_node* node, uint32_t shard, uint6
    Member events and command results are never dropped, but several pending events about one member
    are merged into one with the newest state.
 
-   The call allocates 64 KiB at the first user event, and a buffer for each sender whose event spans
-   several datagrams. These buffers hold at most 256 MiB of events together.
+   The call allocates a buffer for each sender whose event spans several datagrams. These buffers
+   hold at most 256 MiB of events together.
 
    Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event` is NULL or
    `event->size` is too small to include `kind`; STARLING_ENOMEM if the heap is full, after which

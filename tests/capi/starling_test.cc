@@ -432,9 +432,8 @@ TEST_F(Cluster, MultiShardDeadlineIsAtMostOneMillisecond) {
   }
 }
 
-TEST_F(Cluster, NoAllocationAfterFirstUserEvent) {
+TEST_F(Cluster, NoAllocationAfterCreate) {
   Program& a = start("a", 1);
-  starling_send_event(a.node, "first", nullptr, 0);
   run(10);
   const char* const tags[] = {"role", "a value that is longer than a short text"};
   starling_address address;
