@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sim/bounds.h"
+#include "sim/broadcast_workload.h"
 #include "sim/causal_order_workload.h"
 #include "sim/convergence.h"
 #include "sim/kv_workload.h"
@@ -44,6 +45,21 @@ void enable_everything(WorldOptions& world) {
   if (world.serf_share == 0) world.streamless = 0.5;
 }
 
+bool has_broadcast(std::uint64_t seed, const RunOptions& options) {
+  return options.broadcast || options.everything || Random(seed).fork("with broadcast").chance(0.3);
+}
+
+void sample_broadcast_options(const RunOptions& options, WorldOptions& world) {
+  Random random = Random(world.seed).fork("broadcast options");
+  if (random.chance(0.4)) world.zones = random.between(2, 4);
+  // The bursts of a run exceed these sizes, so that packets are evicted and rings fill up.
+  if (random.chance(0.5)) world.log_store_bytes = std::size_t{256 << 10} << random.below(3);
+  if (random.chance(0.5)) world.log_ring_bytes = 1u << 16;
+  if (options.broadcast && !options.shards && random.chance(0.4)) {
+    world.shards = static_cast<std::uint32_t>(random.between(2, 8));
+  }
+}
+
 std::string describe(const WorldOptions& options) {
   const SwimOptions& swim = options.swim;
   std::string text = std::to_string(options.nodes) + " nodes, ";
@@ -56,6 +72,8 @@ std::string describe(const WorldOptions& options) {
   if (options.hosted_members > 0) {
     text += ", " + std::to_string(options.hosted_members) + " hosted members";
   }
+  if (options.shards > 1) text += ", " + std::to_string(options.shards) + " shards";
+  if (options.zones > 0) text += ", " + std::to_string(options.zones) + " zones";
   if (options.largest_meta) text += ", largest metadata";
   if (options.serf_share > 0) text += ", some Serf peers";
   if (options.streamless > 0) text += ", some without streams";
@@ -76,7 +94,9 @@ class Run {
         queries_(world_, Random(seed).fork("answers")) {
     result_.seed = seed;
     result_.cluster = describe(world_.options());
-    if (options.everything || Random(seed).fork("with order").chance(0.3)) {
+    if (has_broadcast(seed, options)) add_broadcast();
+    const bool with_order = options.everything || Random(seed).fork("with order").chance(0.3);
+    if (with_order && !options.short_run && !faultless_) {
       causal_.emplace(world_, Random(seed).fork("ordered"));
       total_order_.emplace(world_, Random(seed).fork("total"));
       kv_.emplace(world_, Random(seed).fork("map"));
@@ -88,6 +108,7 @@ class Run {
     world_.trace().note(world_.now(), result_.cluster);
     boot();
     chaos();
+    if (options_.short_run) return finish();
     check_user_events();
     check_query();
     check_leave();
@@ -101,6 +122,26 @@ class Run {
   std::size_t members() const { return world_.options().nodes + world_.options().hosted_members; }
   const SwimOptions& swim() const { return world_.options().swim; }
   NodeId pick_node() { return NodeId{static_cast<std::uint16_t>(random_.below(nodes()))}; }
+
+  void add_broadcast() {
+    Random random = Random(result_.seed).fork("broadcast");
+    broadcast_.emplace(world_, random.fork("workload"));
+    const std::size_t store_bytes = world_.options().log_store_bytes;
+    result_.cluster += ", broadcast with a store of " + std::to_string(store_bytes >> 10) + " KiB";
+    faultless_ = random.chance(0.2) && options_.broadcast;
+    if (faultless_) {
+      options_.without.set();
+      broadcast_->rule_out_faults();
+      result_.cluster += ", no faults";
+    }
+    // Until its peers know a new member, only the store keeps the member's events. The cluster must
+    // also be able to settle without that node.
+    const bool may_join_late = (!faultless_ || store_bytes == WorldOptions{}.log_store_bytes) &&
+                               nodes() > world_.options().contacts && members() == nodes();
+    if (random.chance(0.4) && may_join_late) {
+      late_joiner_ = NodeId{static_cast<std::uint16_t>(nodes() - 1)};
+    }
+  }
 
   void fail(Rule rule, std::string text) {
     world_.trace().note(world_.now(), "VIOLATION " + std::string(to_text(rule)) + ": " + text);
@@ -121,9 +162,10 @@ class Run {
   void boot() {
     for (const NodeId node : world_.all_nodes()) {
       const Duration later = random_.between(Duration::zero(), Duration(seconds(2)));
+      if (node == late_joiner_) continue;
       world_.at_instant(world_.now() + later, [this, node] { world_.start(node); });
     }
-    const bool settle_first = random_.chance(0.7);
+    const bool settle_first = random_.chance(0.7) || faultless_;
     if (!settle_first) return;
     const Duration bound = seconds(2) + 2 * swim().stream_timeout + delivery(swim(), members());
     world_.run_until(world_.now() + seconds(2));
@@ -134,7 +176,7 @@ class Run {
   }
 
   void chaos() {
-    const Duration length = random_.between(Duration(seconds(20)), Duration(seconds(120)));
+    const Duration length = options_.short_run ? random_.between(Duration(seconds(2)), Duration(seconds(10))) : random_.between(Duration(seconds(20)), Duration(seconds(120)));
     FaultPlan plan = sample_plan(Random(result_.seed).fork("plan"), nodes(), length,
                                  options_.without, options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
@@ -142,6 +184,11 @@ class Run {
     if (causal_) causal_->schedule_for(length);
     if (total_order_) total_order_->schedule_for(length);
     if (kv_) kv_->schedule_for(length);
+    if (broadcast_) broadcast_->schedule_for(length);
+    if (late_joiner_) {
+      const Duration later = Random(result_.seed).fork("late joiner").between(Duration::zero(), length);
+      world_.at_instant(world_.now() + later, [this] { world_.start(*late_joiner_); });
+    }
     world_.run_until(world_.now() + length + milliseconds(1));
     chaos.end_faults();
     const Instant end_faults = world_.now();
@@ -159,6 +206,8 @@ class Run {
            "after the faults: " + disagreement(world_).value_or("a member is still suspected"));
     }
     result_.converged_after = world_.now() - end_faults;
+    if (broadcast_) broadcast_->expect_all(delivery(swim(), members()));
+    if (options_.short_run) return;
     wait_for_stale_state();
     if (kv_) kv_->expect_equal();
     check_chaos_events(chaos);
@@ -186,6 +235,8 @@ class Run {
       for (const NodeId node : world_.all_nodes()) {
         if (world_.generation(node) != event.generations[index_of(node)]) continue;
         if (world_.checkers().serf().deliveries(node, event.name) == 1) continue;
+        const ProcessId process{node, world_.generation(node)};
+        if (broadcast_ && broadcast_->checker().may_lack(process, event.name)) continue;
         fail(Rule::event_lost,
              name_of(node) + " never received " + event.name + " from " + name_of(event.sender));
       }
@@ -327,6 +378,9 @@ class Run {
   std::optional<CausalOrderWorkload> causal_;
   std::optional<TotalOrderWorkload> total_order_;
   std::optional<KvWorkload> kv_;
+  std::optional<BroadcastWorkload> broadcast_;
+  bool faultless_ = false;
+  std::optional<NodeId> late_joiner_;
   NodeId left_{};
 };
 
@@ -350,7 +404,7 @@ WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
     world.nodes = large.between(17, most);
   }
   if (options.nodes) world.nodes = *options.nodes;
-  world.shards = options.shards;
+  world.shards = options.shards.value_or(1);
   world.hosted_members = random.chance(0.5) ? random.between(1, 3) : 0;
   world.event_ring_bytes = random.chance(0.5) ? 1u << 16 : 1u << 20;
   world.largest_meta = random.chance(0.2);
@@ -367,6 +421,7 @@ WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
   }
   // In half of the runs, a short tombstone timeout exercises Serf's reaper.
   if (random.chance(0.5)) world.serf.tombstone_timeout = seconds(30);
+  if (has_broadcast(seed, options)) sample_broadcast_options(options, world);
   if (options.everything) enable_everything(world);
   return world;
 }

@@ -12,6 +12,9 @@
 
 namespace starling::sim {
 
+// User events whose names have this prefix are left to the BroadcastChecker of their workload.
+inline constexpr std::string_view workload_event_prefix = "load-";
+
 class Checkers {
  public:
   // `options` may be those of any node, since all have the same limits. `nodes` includes hosted

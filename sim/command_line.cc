@@ -53,6 +53,10 @@ std::string_view usage() {
          "                   rotate_keys name_conflict invalid_message slow_application\n"
          "                   zone_cut latency_step reject udp_blocked mass_failure\n"
          "  --large          Use 17 to 64 nodes in each seed, not only in one seed of 20.\n"
+         "  --broadcast      Run the broadcast workload in each seed, with 1 to 8 shards unless\n"
+         "                   --shards is given. One seed in five has no faults.\n"
+         "  --short          Inject faults for 2 to 10 s. Omit ordered events, KV writes and\n"
+         "                   the fault-free phase.\n"
          "  --everything     Enable every feature and kind of fault in each seed.\n"
          "  --nodes N        Number of nodes (default: set by the seed; 64 for --detect and\n"
          "                   --disseminate).\n"
@@ -104,6 +108,10 @@ std::expected<CommandLine, std::string> read_command_line(
     }
     if (argument == "--everything") {
       line.run.everything = true;
+      continue;
+    }
+    if (argument == "--broadcast" || argument == "--short") {
+      (argument == "--short" ? line.run.short_run : line.run.broadcast) = true;
       continue;
     }
     if (argument == "--large") {

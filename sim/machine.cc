@@ -62,6 +62,11 @@ void Machine::set_application_slow(bool slow) {
   for (ShardSlot& slot : slots_) slot.dirty = true;
 }
 
+void Machine::pause_logs(bool paused) {
+  process_->engine().events().pause_logs(paused);
+  if (!paused) slots_.front().dirty = true;  // the application drains its events after a poll
+}
+
 void Machine::stall() {
   if (running()) ++stalled_;
 }

@@ -50,6 +50,8 @@ class Machine {
   void on_stream(Instant now, const StreamEvent& event);
   // While the application is slow, it drains no events.
   void set_application_slow(bool slow);
+  // Calls EventReader::pause_logs(). Requires a running process.
+  void pause_logs(bool paused);
   bool application_slow() const { return application_slow_; }
   // Returns the number of datagrams that the most recently polled shard has not consumed.
   std::size_t unread() const { return unread_; }

@@ -41,6 +41,8 @@ sim_world = declare_dependency(link_with: world_lib, include_directories: root, 
 
 # Campaigns and experiments that drive the simulated cluster.
 campaign_sources = files(
+  'broadcast_checker.cc',
+  'broadcast_workload.cc',
   'campaign.cc',
   'chaos.cc',
   'command_line.cc',

@@ -59,8 +59,10 @@ SendResult Network::send(Instant now, NodeId from, const Endpoint& to, Bytes byt
     report_.add(Count::datagrams_lost);
     return SendResult::lost;
   }
+  const std::optional<Instant> departure = enqueue(now, from, receiver, bytes.size());
+  if (!departure) return SendResult::overflow;
   if (samples.duplicated &&
-      put(now + samples.second_latency, from, receiver, bytes, std::nullopt) == SendResult::sent) {
+      put(*departure + samples.second_latency, from, receiver, bytes, std::nullopt) == SendResult::sent) {
     report_.add(Count::datagrams_duplicated);
   }
   if (samples.reordered) report_.add(Count::datagrams_reordered);
@@ -71,7 +73,22 @@ SendResult Network::send(Instant now, NodeId from, const Endpoint& to, Bytes byt
   }
   const std::optional<std::uint64_t> bits =
       samples.corrupted ? std::optional(samples.bits) : std::nullopt;
-  return put(now + samples.latency + held_back, from, receiver, bytes, bits);
+  return put(*departure + samples.latency + held_back, from, receiver, bytes, bits);
+}
+
+std::optional<Instant> Network::enqueue(Instant now, NodeId from, NodeId to, std::size_t bytes) {
+  constexpr std::size_t header_bytes = 28;
+  for (Queue& queue : queues_) {
+    if (!queue.link.carries(from, to)) continue;
+    const auto time_for = [&](std::size_t size) {
+      return Duration(std::chrono::seconds(size)) /
+             static_cast<Duration::rep>(queue.link.bytes_per_second);
+    };
+    const Instant departure = std::max(now, queue.empty_at) + time_for(bytes + header_bytes);
+    if (departure - now > time_for(queue.link.queue_bytes)) return std::nullopt;
+    return queue.empty_at = departure;
+  }
+  return now;
 }
 
 SendResult Network::put(Instant arrival, NodeId from, NodeId to, Bytes bytes,

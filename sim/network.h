@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -30,6 +31,13 @@ struct NetworkConditions {
   Duration reorder_delay_max = std::chrono::milliseconds(200);
 };
 
+// A link of limited bandwidth with a drop-tail queue, which all datagrams that it carries share.
+struct Bottleneck {
+  std::function<bool(NodeId from, NodeId to)> carries;
+  std::uint64_t bytes_per_second = 0;  // including IP and UDP headers; must not be 0
+  std::size_t queue_bytes = 0;
+};
+
 struct Datagram {
   Instant arrival{};
   std::uint64_t order = 0;
@@ -49,6 +57,8 @@ class Network {
           std::size_t in_flight_max = 1u << 20);
 
   NetworkConditions& conditions() { return conditions_; }
+  // Streams are not affected. A datagram passes only the first bottleneck that carries it.
+  void add_bottleneck(Bottleneck bottleneck) { queues_.push_back({std::move(bottleneck)}); }
 
   SendResult send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
   // Delivers at the current instant if the link is open, ignoring the network conditions.
@@ -67,6 +77,12 @@ class Network {
 
  private:
   struct Samples;
+  struct Queue {
+    Bottleneck link;
+    Instant empty_at{};
+  };
+  // Returns when the datagram leaves its bottleneck, or nullopt if the queue is full.
+  std::optional<Instant> enqueue(Instant now, NodeId from, NodeId to, std::size_t bytes);
   SendResult put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
                  std::optional<std::uint64_t> flip_bits);
   static void flip(MutableBytes bytes, std::uint64_t bits);
@@ -77,6 +93,7 @@ class Network {
   Report& report_;
   std::size_t in_flight_max_;
   NetworkConditions conditions_;
+  std::vector<Queue> queues_;
   std::uint64_t order_ = 0;
   std::vector<Datagram> heap_;
   std::vector<std::vector<std::byte>> spare_;

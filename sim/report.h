@@ -66,6 +66,10 @@ enum class Count : std::uint8_t {
   member_updates,
   member_reaps,
   user_events,
+  small_events_sent,  // by the broadcast workload
+  large_events_sent,  // the same, with a borrowed payload
+  slow_consumers,     // pauses of an application's log events
+  event_gaps,
   ordered_events,  // FIFO and causal deliveries
   total_submitted,
   total_acknowledged,

@@ -1,5 +1,6 @@
 #include "sim/summary.h"
 
+#include "wire/log_messages.h"
 #include "wire/serf_messages.h"
 
 namespace starling::sim {
@@ -47,6 +48,41 @@ std::string serf_message(Bytes body) {
          std::to_string(body.size()) + " bytes";
 }
 
+// Formats a message of the sender logs. A log appears as the low digits of its run.
+struct LogText {
+  static std::string of(std::string_view kind, LogId log) {
+    return std::string(kind) + " log=" + std::to_string(log.run % 10'000);
+  }
+  static std::string field(std::string_view name, std::uint64_t value) {
+    return " " + std::string(name) + "=" + std::to_string(value);
+  }
+  std::string operator()(const LogData& data) const {
+    return of(data.repair ? "log-repair" : "log-data", data.log) +
+           field("packet", data.position.packet) + field("event", data.position.event) +
+           field("depth", data.depth) + field("age", data.age_ms) +
+           (data.wants_ack ? " wants-ack" : "");
+  }
+  std::string operator()(const LogAck& ack) const {
+    return of("log-ack", ack.log) + field("complete", ack.complete);
+  }
+  std::string operator()(const LogRequest& request) const {
+    return of("log-request", request.log) + field("first", request.first);
+  }
+  std::string operator()(const LogStatus& status) const {
+    return of("log-status", status.log) + field("oldest", status.oldest) +
+           field("start", status.start.packet) + field("head", status.head.packet);
+  }
+  std::string operator()(const LogReport& report) const {
+    return of("log-report", report.log) + field("delivered", report.delivered);
+  }
+  std::string operator()(const LogSummary& summary) const {
+    return "log-summary" + field("stage", static_cast<std::uint64_t>(summary.stage));
+  }
+  std::string operator()(const LogHeads& heads) const {
+    return "log-heads" + field("count", heads.size());
+  }
+};
+
 }  // namespace
 
 Summary::Summary(const EngineOptions& options)
@@ -81,6 +117,10 @@ std::string Summary::message(Bytes part) {
   Scratch scratch;
   const auto type = static_cast<MessageType>(part[0]);
   const Bytes body = part.subspan(1);
+  if (part[0] == std::byte{log_message_type}) {
+    const Decoded<LogMessage> decoded = decode_log_message(body);
+    return decoded ? std::visit(LogText{}, *decoded) : "log message, unreadable";
+  }
   switch (type) {
     case MessageType::ping:
       if (const auto ping = decode_ping(body, scratch)) {

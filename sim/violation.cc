@@ -22,7 +22,7 @@ constexpr std::array<std::string_view, rule_count> rule_names = {"incarnation_de
                                                                  "impossible_status",
                                                                  "event_twice",
                                                                  "unexpected_event",
-                                                                 "event_lost",
+                                                                 "event_lost", "event_damaged", "gap_miscounted", "unexpected_gap", "false_failure",
                                                                  "out_of_order",
                                                                  "total_order_broken",
                                                                  "never_sequenced",

@@ -34,7 +34,11 @@ enum class Rule : std::uint8_t {
   event_twice,          // a user event delivered a second time to one process
   unexpected_event,     // a user event that was never sent
   event_lost,           // a user event that a running node never received
-  out_of_order,         // an ordered event delivered before a predecessor
+  event_damaged,        // a user event with another payload or sender than it was sent with
+  gap_miscounted,       // gaps count more or fewer events than were skipped
+  unexpected_gap,       // a gap in a run without faults
+  false_failure,        // a member reported as failed in a run without faults
+  out_of_order,         // an event delivered before a predecessor
   total_order_broken,   // a violation found by order_checker.h
   never_sequenced,      // the sequencer did not acknowledge an event after the faults
   replicas_differ,      // KV replicas differ after the faults

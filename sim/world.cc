@@ -85,7 +85,7 @@ EngineOptions World::engine_options(NodeId node) const {
 
 std::string World::meta_of(NodeId node) const {
   const NodeRecord& of = records_[index_of(node)];
-  return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version));
+  return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version), zone_of(options_, node));
 }
 
 void World::start(NodeId node) {
@@ -137,6 +137,12 @@ void World::set_application_slow(NodeId node, bool slow) {
   if (!slow) return;
   checkers().on_slow_application(node);
   report_.add(Count::slow_applications);
+}
+
+void World::pause_logs(NodeId node, bool paused) {
+  if (!running(node)) return;
+  trace_.note(now_, name_of(node) + (paused ? " pauses" : " resumes") + " its log events");
+  touch(node).pause_logs(paused);
 }
 
 void World::on_keys() {
@@ -203,6 +209,7 @@ bool World::command(NodeId node, const commands::Any& what) {
   const Command command{++request_ids_, what};
   if (!touch(node).send(command)) return false;
   if (checkers_) checkers_->api().on_command(node, command.request_id);
+  if (command_hook_) command_hook_(node, command);
   return true;
 }
 

@@ -28,6 +28,7 @@ class World : private MachineOutput {
  public:
   using EventHook = std::function<void(Instant now, NodeId node, const Event& event)>;
   using PacketHook = std::function<void(NodeId from, const Endpoint& to, Bytes bytes)>;
+  using CommandHook = std::function<void(NodeId node, const Command& command)>;
   using DeliveryHook = std::function<void(NodeId to, Bytes bytes)>;
 
   explicit World(const WorldOptions& options, TraceSink sink = {});
@@ -48,6 +49,8 @@ class World : private MachineOutput {
   void move(NodeId node);  // gives a stopped node a new address for its next start
   // Makes the node's application stop or resume draining events.
   void set_application_slow(NodeId node, bool slow);
+  // Makes the application stop or resume reading the events of sender logs only.
+  void pause_logs(NodeId node, bool paused);
   void stall(NodeId node);  // holds back messages while timers run; nests
   void unstall(NodeId node);
 
@@ -99,6 +102,8 @@ class World : private MachineOutput {
   void set_event_hook(EventHook hook) { hook_ = std::move(hook); }
   // Adds an event callback besides the hook. It cannot be removed.
   void add_listener(EventHook listener) { listeners_.push_back(std::move(listener)); }
+  // The hook sees every command that an engine's ring has accepted.
+  void set_command_hook(CommandHook hook) { command_hook_ = std::move(hook); }
   // The hook sees every datagram when it is sent, including those that are then lost.
   void set_packet_hook(PacketHook hook) { packet_hook_ = std::move(hook); }
   // The hook sees every datagram that arrives at a running process.
@@ -172,6 +177,7 @@ class World : private MachineOutput {
   std::vector<NodeId> touched_;  // machines whose entry in `due_` may be stale
   EventHook hook_;
   std::vector<EventHook> listeners_;
+  CommandHook command_hook_;
   PacketHook packet_hook_;
   DeliveryHook delivery_hook_;
   std::uint64_t order_ = 0;

@@ -3,6 +3,7 @@
 #include <array>
 #include <vector>
 
+#include "core/swim/tree_position.h"
 #include "sim/frozen_labels.h"
 #include "wire/tags.h"
 
@@ -30,6 +31,10 @@ bool is_streamless(const WorldOptions& options, NodeId node) {
          Random(options.seed).fork("streamless", index_of(node)).chance(options.streamless);
 }
 
+std::string zone_of(const WorldOptions& options, NodeId node) {
+  return options.zones == 0 ? "" : "z" + std::to_string(index_of(node) % options.zones);
+}
+
 CapacityOptions small_capacity(const WorldOptions& options) {
   CapacityOptions capacity;
   const std::size_t members = options.nodes + options.hosted_members;
@@ -42,14 +47,19 @@ CapacityOptions small_capacity(const WorldOptions& options) {
   capacity.command_ring_bytes = 1u << 16;
   capacity.stream_compress_bytes_max = 1u << 17;
   capacity.event_ring_bytes = options.event_ring_bytes;
+  capacity.log_store_bytes = options.log_store_bytes;
+  capacity.log_ring_bytes = options.log_ring_bytes;
+  capacity.logs_max = 2 * capacity.members_max;
   return capacity;
 }
 
-std::string node_meta(const WorldOptions& options, std::string_view version) {
+std::string node_meta(const WorldOptions& options, std::string_view version, std::string_view zone) {
   // Fills the 512 bytes that metadata may have.
-  const std::string filler(493 - version.size(), 'm');
+  const std::size_t zone_bytes = zone.empty() ? 0 : 2 + zone_tag.size() + zone.size();
+  const std::string filler(493 - version.size() - zone_bytes, 'm');
   std::vector<Tag> tags{{"role", "sim"}, {"v", version}};
   if (options.largest_meta) tags.push_back({"m", filler});
+  if (!zone.empty()) tags.push_back({zone_tag, zone});
   return encode_with_detect_tag(options, std::move(tags));
 }
 

@@ -21,6 +21,9 @@ struct WorldOptions {
   std::uint32_t shards = 1;        // shards per node
   std::size_t hosted_members = 0;  // total number of hosted members
   std::size_t event_ring_bytes = 1u << 20;
+  std::size_t log_store_bytes = 16u << 20;
+  std::size_t log_ring_bytes = 1u << 18;
+  std::size_t zones = 0;  // nodes are assigned to the zones round-robin; 0: no `zone` tag
   double short_polls = 0.05;  // share of polls with only a few tx buffers
   bool largest_meta = false;  // every node has metadata of the maximum size
   // Share of nodes that act as Serf peers, without digests or extension messages.
@@ -53,11 +56,14 @@ bool is_serf_peer(const WorldOptions& options, NodeId node);
 // Returns true if the node has no streams. Serf peers always have streams.
 bool is_streamless(const WorldOptions& options, NodeId node);
 
+// Returns the value of the node's `zone` tag, or an empty string if it has none.
+std::string zone_of(const WorldOptions& options, NodeId node);
+
 // Returns engine limits that fit the cluster and keep each engine small.
 CapacityOptions small_capacity(const WorldOptions& options);
 // Returns the metadata of a node: the tags {"role": "sim", "v": version}, and those that `options`
 // add. Different versions yield different metadata.
-std::string node_meta(const WorldOptions& options, std::string_view version);
+std::string node_meta(const WorldOptions& options, std::string_view version, std::string_view zone = {});
 // Returns the metadata of every hosted member.
 std::string hosted_meta(const WorldOptions& options);
 

@@ -1,5 +1,7 @@
 sim_test = executable('sim_test',
   'bounds_test.cc',
+  'broadcast_checker_test.cc',
+  'broadcast_workload_test.cc',
   'campaign_test.cc',
   'chaos_test.cc',
   'checkers_test.cc',
@@ -26,6 +28,7 @@ sim_test = executable('sim_test',
   'query_checker_test.cc',
   'query_workload_test.cc',
   'report_test.cc',
+  'sender_logs_test.cc',
   'serf_checker_test.cc',
   'stalls_test.cc',
   'streamless_test.cc',
@@ -74,6 +77,9 @@ test('matrix', matrix_test, timeout: 600)
 whole = get_option('b_sanitize') == 'none'
 test('sim_smoke', starling_sim, timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
+# Short runs of the broadcast workload, with 1 to 8 shards per node.
+test('sim_smoke_broadcast', starling_sim, timeout: 300,
+  args: ['--first', '1', '--quiet', '--broadcast', '--short', '--seeds', whole ? '200' : '30'])
 # A shorter campaign with several shards per node.
 test('sim_smoke_shards', starling_sim, timeout: 300,
   args: ['--first', '101', '--quiet', '--shards', '3', '--seeds', whole ? '25' : '10'])

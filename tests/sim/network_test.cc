@@ -40,6 +40,23 @@ class NetworkTest : public testing::Test {
   Instant now_{std::chrono::seconds(1)};
 };
 
+TEST_F(NetworkTest, BottleneckSpacesDatagramsAndDropsWhenItsQueueIsFull) {
+  Network network(links_, Random(1), true, report_);
+  network.add_bottleneck({.carries = [](NodeId, NodeId to) { return to == b; },
+                          .bytes_per_second = 100,
+                          .queue_bytes = 200});
+  const std::string text(72, 'x');  // 100 bytes with headers
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes(text)), SendResult::sent);
+  EXPECT_EQ(network.send(now_, c, endpoint_of(b), as_bytes(text)), SendResult::sent);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes(text)), SendResult::overflow);
+  EXPECT_EQ(network.send(now_, a, endpoint_of(c), as_bytes(text)), SendResult::sent);
+  std::vector<std::int64_t> whole_seconds;
+  for (const Arrived& each : drain(network)) {
+    whole_seconds.push_back((each.at - now_) / std::chrono::seconds(1));
+  }
+  EXPECT_EQ(whole_seconds, (std::vector<std::int64_t>{0, 1, 2}));
+}
+
 TEST_F(NetworkTest, DeliversWithLatency) {
   Network network(links_, Random(1), true, report_);
   EXPECT_EQ(network.send(now_, a, endpoint_of(b), as_bytes("hello")), SendResult::sent);
