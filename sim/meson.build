@@ -32,7 +32,9 @@ world_sources = files(
   'lab/experiment.cc',
   'lab/latency.cc',
   'lab/model.cc',
+  'lab/model_tree.cc',
   'lab/theory.cc',
+  'lab/tree.cc',
   'lab/wire_sizes.cc',
 )
 world_lib = static_library('starling_world', world_sources, include_directories: root,

@@ -225,9 +225,11 @@ std::vector<sim::lab::Experiment> experiments(const LabOptions& options) {
                        .timing = timing,
                        .serf_share = options.serf_share,
                        .churn = options.churn,
+                       .dead_share = options.dead_share,
                        .event_bytes = options.event_bytes,
                        .repair = options.repair && rule.kind != StopKind::count,
-                       .busy = options.busy});
+                       .busy = options.busy,
+                       .id_gossip = options.id_gossip});
       }
     }
   }
@@ -261,6 +263,8 @@ FlagSet LabFlags::flags() {
               "Share of members that run Serf, which supports only the\n"
               "'count' rule."},
              [this](std::string_view text) { return read_share(text, 1, options_.serf_share); });
+  set.custom({"dead", "1%", "Share of members that are down but still listed as alive."},
+             [this](std::string_view text) { return read_share(text, 0.5, options_.dead_share); });
   set.custom({"churn", "R/s", "Members that crash per second. The same number restart."},
              [this](std::string_view text) -> std::optional<std::string> {
                if (text.ends_with("/s")) text.remove_suffix(2);
@@ -281,6 +285,11 @@ FlagSet LabFlags::flags() {
   set.boolean({"no-repair", "", "Disable the repair of events that gossip missed."}, no_repair_);
   set.boolean({"busy", "", "Delay events until the next round, as under heavy load."},
               options_.busy);
+  set.boolean({"id-gossip", "",
+               "With the rule auto, gossip the event's id instead of using\n"
+               "the tree, as agents do for ordered events and for events\n"
+               "from Serf members."},
+              options_.id_gossip);
   set.boolean({"engines", "",
                "Run production engines under a virtual clock instead of\n"
                "the model. At most 4096 members; hundreds of times slower."},

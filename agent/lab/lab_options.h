@@ -22,10 +22,12 @@ struct LabOptions {
   sim::lab::Timing timing = sim::lab::Timing::of(Profile::lan);
   std::uint32_t event_bytes = 100;
   double serf_share = 0;
+  double dead_share = 0;
   double churn = 0;
   std::uint32_t fanout = 0;          // peers to send to per round; 0: each rule's default
   std::optional<Duration> interval;  // memberlist's gossip interval, if set with -interval
   bool repair = true;
+  bool id_gossip = false;
   bool busy = false;
   bool engines = false;  // run production engines instead of the model
   bool check = false;    // compare the model with engines and with theory

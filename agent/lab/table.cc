@@ -23,9 +23,11 @@ std::string title_of(const Experiment& experiment, const LabOptions& options) {
       fmt::format("{} members, loss {}, {}, an event of {} bytes", grouped(experiment.members),
                   percent(experiment.loss), options.network, grouped(experiment.event_bytes));
   if (experiment.serf_share > 0) text += fmt::format(", {} Serf", percent(experiment.serf_share));
+  if (experiment.dead_share > 0) text += fmt::format(", {} dead", percent(experiment.dead_share));
   if (experiment.churn > 0) text += fmt::format(", churn {:g}/s", experiment.churn);
   if (options.fanout > 0) text += fmt::format(", fanout {}", options.fanout);
   if (options.interval) text += fmt::format(", gossip every {}", time_text(*options.interval));
+  if (experiment.id_gossip) text += ", id gossip";
   if (experiment.busy) text += ", busy";
   if (!options.repair) text += ", no repair";
   if (options.engines) text += ", production engines";

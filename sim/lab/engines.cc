@@ -6,10 +6,12 @@
 
 #include "sim/bounds.h"
 #include "sim/convergence.h"
+#include "sim/lab/tree.h"
 #include "sim/lab/wire_sizes.h"
 #include "sim/probe.h"
 #include "wire/envelope.h"
 #include "wire/extension.h"
+#include "wire/log_messages.h"
 #include "wire/serf_messages.h"
 
 namespace starling::sim::lab {
@@ -53,8 +55,8 @@ class Tally {
   }
   std::size_t arrivals() const { return outcome_.arrivals_us.size(); }
 
-  Outcome outcome() && {
-    outcome_.eligible = static_cast<std::uint32_t>(by_probe_.size());
+  Outcome outcome(std::uint32_t eligible) && {
+    outcome_.eligible = eligible;
     std::ranges::sort(outcome_.arrivals_us);
     return std::move(outcome_);
   }
@@ -77,6 +79,11 @@ class Tally {
       CHECK(extension.has_value());
       return std::visit([&](const auto& body) { return on(route, body); }, extension->body);
     }
+    if (message[0] == std::byte{log_message_type}) {
+      const Decoded<LogMessage> decoded = decode_log_message(message.subspan(1));
+      CHECK(decoded.has_value());
+      return on_log(route, *decoded);
+    }
     const bool event = message.size() > 1 &&
                        message[0] == std::byte{static_cast<std::uint8_t>(MessageType::user)} &&
                        message[1] == std::byte{static_cast<std::uint8_t>(SerfType::user_event)};
@@ -84,6 +91,16 @@ class Tally {
     ++outcome_.copies;
     if (take_cause(route) == Cause::nothing) count_push(route, Cause::by_rule, 1);
     return true;
+  }
+  bool on_log(Route route, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) {
+      ++outcome_.copies;
+      count_push(route, data->repair ? Cause::by_probe : Cause::by_rule, 1);
+    }
+    // Members send their checksums and greetings regardless of the event.
+    const auto* const summary = std::get_if<LogSummary>(&message);
+    return summary == nullptr || summary->stage == LogSummary::Stage::differs ||
+           summary->has_buckets();
   }
   // Counts an event or id that was sent without a request for the event.
   void count_push(Route route, Cause why, std::size_t count) {
@@ -206,25 +223,46 @@ EngineCluster::EngineCluster(const Experiment& experiment, std::uint64_t seed)
 // change would be too slow for thousands of members.
 void EngineCluster::start() {
   constexpr Duration together = std::chrono::seconds(1);
-  constexpr Duration check_interval = std::chrono::milliseconds(200);
   for (const NodeId node : world_.all_nodes()) {
     world_.at_instant(world_.now() + random_.between(Duration::zero(), together),
                       [this, node] { world_.start(node); });
   }
   world_.run_until(world_.now() + together);
+  wait_for_agreement();
+}
+
+void EngineCluster::wait_for_agreement() {
+  constexpr Duration check_interval = std::chrono::milliseconds(200);
   const Instant end = world_.now() + delivery(world_.options().swim, experiment_.members);
   while (disagreement(world_)) {
     CHECK(world_.now() < end);
     world_.run_until(world_.now() + check_interval);
   }
-  // Let the join traffic drain from the queues.
+  // Let the membership updates drain from the queues.
   world_.run_until(world_.now() + std::chrono::seconds(10));
+}
+
+void EngineCluster::send(NodeId sender, std::string_view name, std::string_view payload,
+                         StopRule rule) {
+  // An event with a stamp bypasses the log. The engine does not interpret the stamp.
+  const bool stamped = experiment_.id_gossip && rule.kind == StopKind::automatic;
+  CHECK(world_.send_user_event(sender, name, payload, rule, stamped ? as_bytes("s") : Bytes{}));
+}
+
+std::vector<NodeId> EngineCluster::power_off_dead(NodeId sender) {
+  if (experiment_.dead_members() == 0) return {};
+  std::vector<NodeId> dead = world_.all_nodes();
+  std::erase(dead, sender);
+  random_.shuffle(std::span(dead));
+  dead.resize(experiment_.dead_members());
+  for (const NodeId node : dead) world_.stop(node, true);
+  return dead;
 }
 
 // Sends enough events to fill an id list, so that lists have their usual size.
 void EngineCluster::make_history() {
   for (std::uint32_t i = 0; i < listed_events; ++i) {
-    CHECK(world_.send_user_event(pick_sender(), "earlier-" + std::to_string(i), ""));
+    send(pick_sender(), "earlier-" + std::to_string(i), "", {});
     world_.run_until(world_.now() + experiment_.timing.event_interval / 2);
   }
   world_.run_until(world_.now() + stop_rounds_max * experiment_.timing.event_interval);
@@ -233,6 +271,9 @@ void EngineCluster::make_history() {
 // Returns the maximum time for which a member gossips an event after receiving it.
 Duration EngineCluster::gossip_duration_max(StopRule rule) const {
   const Timing& timing = experiment_.timing;
+  if (rule.kind == StopKind::automatic && !experiment_.id_gossip) {
+    return 2 * tree_ack_timeout(2 * experiment_.latency.high(), tree_attempts_max);
+  }
   const bool counts = rule.kind == StopKind::count;
   GossipProgress progress;
   while (!next_step(rule, progress, experiment_.members, 0).done) {
@@ -267,10 +308,13 @@ Outcome EngineCluster::run(StopRule rule) {
   world_.set_packet_hook([&](NodeId from, const Endpoint& to, Bytes bytes) {
     if (const auto node = node_at(to, experiment_.members)) tally.packet(from, *node, bytes);
   });
-  CHECK(world_.send_user_event(pick_sender(), name, payload, rule));
+  const NodeId sender = pick_sender();
+  const std::vector<NodeId> dead = power_off_dead(sender);
+  const std::uint32_t eligible = experiment_.members - experiment_.dead_members();
+  send(sender, name, payload, rule);
   if (experiment_.rule.kind != StopKind::count) {
     world_.run_until(begin + probes_waited_for * timing.probe_interval,
-                     [&] { return tally.arrivals() == experiment_.members; });
+                     [&] { return tally.arrivals() == eligible; });
   }
   // A Serf peer that gossip missed gets the event only from a much later push/pull. Do not wait for
   // that; wait only until gossip has ended.
@@ -280,7 +324,9 @@ Outcome EngineCluster::run(StopRule rule) {
                                                 : Duration::zero()));
   world_.set_event_hook({});
   world_.set_packet_hook({});
-  return std::move(tally).outcome();
+  for (const NodeId node : dead) world_.start(node);
+  if (!dead.empty()) wait_for_agreement();
+  return std::move(tally).outcome(eligible);
 }
 
 }  // namespace starling::sim::lab

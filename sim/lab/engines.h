@@ -31,6 +31,10 @@ class EngineCluster {
 
  private:
   NodeId pick_sender();
+  // Powers off the experiment's share of dead members, but not `sender`. Returns them.
+  std::vector<NodeId> power_off_dead(NodeId sender);
+  void send(NodeId sender, std::string_view name, std::string_view payload, StopRule rule);
+  void wait_for_agreement();
   void start();
   void make_history();
   Duration gossip_duration_max(StopRule rule) const;

@@ -29,6 +29,7 @@ Experiment Experiment::in_rounds(StopRule rule, std::uint32_t members, double lo
   experiment.timing.ask_again = round_in_step;
   experiment.repair = false;
   experiment.in_step = true;
+  experiment.id_gossip = true;
   return experiment;
 }
 

@@ -30,15 +30,24 @@ struct Experiment {
   double loss = 0;  // probability per message, 0 to 1
   Latency latency = Latency::of(Profile::lan);
   Timing timing = Timing::of(Profile::lan);
-  double serf_share = 0;            // share of Serf peers
-  double churn = 0;                 // members that stop per second; as many return
+  double serf_share = 0;  // share of Serf peers
+  double churn = 0;       // members that stop per second; as many return
+  double dead_share = 0;  // share of members that are down, but still listed as alive; at most 0.5
   std::uint32_t event_bytes = 100;  // name and payload
   bool repair = true;               // probes repair what gossip missed
   bool busy = false;                // events wait for the next round, as under high load
   // The textbook model: rounds are synchronous, and a message arrives in the round it was sent.
   bool in_step = false;
+  // The rule `auto` announces the event's id by gossip instead of using the tree, as it does for
+  // ordered events and for events from Serf members.
+  bool id_gossip = false;
 
-  // Returns an experiment with synchronous rounds; see round_of().
+  bool uses_tree() const { return rule.kind == StopKind::automatic && !id_gossip; }
+  std::uint32_t dead_members() const {
+    return static_cast<std::uint32_t>(dead_share * members + 1e-6);
+  }
+
+  // Returns an experiment with gossip in synchronous rounds; see round_of().
   static Experiment in_rounds(StopRule rule, std::uint32_t members, double loss);
 };
 

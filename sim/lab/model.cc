@@ -1,14 +1,9 @@
 #include "sim/lab/model.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
-#include <deque>
 
-#include "sim/lab/calendar.h"
-#include "sim/lab/model_member.h"
-#include "sim/lab/walks.h"
-#include "sim/lab/wire_sizes.h"
+#include "sim/lab/model_run.h"
 
 namespace starling::sim::lab {
 namespace {
@@ -20,103 +15,6 @@ constexpr std::uint32_t slices = 64;
 constexpr std::uint32_t away_intervals = 5;
 // Time limit of a run: over an hour with wan timing, yet below 2^32 microseconds.
 constexpr std::uint32_t timeout_intervals = 800;
-
-class Model {
- public:
-  Model(const Experiment& experiment, std::uint64_t seed);
-  Outcome run();
-
- private:
-  // Member flags: has the event, is stopped now, has been stopped at least once. They are stored
-  // apart from State because every message reads them.
-  enum Flag : std::uint8_t { has = 1, away = 2, churned = 4 };
-
-  std::uint32_t ticks(Duration time) const {
-    return static_cast<std::uint32_t>(std::max<Duration::rep>(1, (time + tick_ / 2) / tick_));
-  }
-  std::uint32_t until_round(std::uint32_t interval);
-  bool is(Member member, Flag flag) const { return (flags_[member] & flag) != 0; }
-  bool is_starling_peer(Member member) const { return member < starling_peers_; }
-  // Picks one of the first `count` members other than `member`.
-  Member other_of(Member member, std::uint32_t count) {
-    const auto picked = static_cast<Member>(random_.below(count - (member < count ? 1 : 0)));
-    return picked >= member ? picked + 1 : picked;
-  }
-  void pick_targets(Member member, std::uint32_t limit, std::uint32_t count);
-
-  bool over() const;
-  void take(const Message& message);
-  std::uint32_t size_of(Kind kind) const;
-  // `pushed` is true for a message that was not requested.
-  void send(const Message& message, bool pushed = false);
-  void deliver(const Message& message) {
-    if (experiment_.loss > 0 && random_.chance(experiment_.loss)) return;
-    if (is_idle(message)) ++background_;
-    calendar_.put(ticks(experiment_.latency.sample(message.from, message.to, random_)), message);
-  }
-  void later(std::uint32_t ahead, Member member, Kind kind) {
-    calendar_.put(ahead, {.to = member, .kind = kind});
-  }
-
-  void learn(Member member, std::uint8_t hop);
-  void on_event(const Message& message);
-  void on_id(const Message& message);
-  void send_request(Member member);
-  void on_ask_again(Member member);
-  void on_request(const Message& message);
-  void on_checksum(const Message& message);
-  void on_difference(const Message& message);
-  void on_probe(const Message& message);
-  void on_ping(const Message& message);
-  void on_list(const Message& message);
-
-  void round(Member member);
-  void count_effect(State& state) const;
-  void gossip(Member member);
-  bool queued(Member member) const {
-    return gossips_ && is(member, has) && !queue_[states_[member].gossiped].done;
-  }
-  bool fetch(Member from, Member to);
-  bool piggyback(Member from, Member to);
-
-  void sweep();
-  void apply_churn();
-  void leave(Member member);
-
-  const Experiment& experiment_;
-  const Duration tick_;
-  const std::uint32_t members_;
-  const std::uint32_t starling_peers_;  // their count; they have the lowest member numbers
-  const StopRule rule_;
-  const std::uint32_t fanout_;  // peers per round
-  const std::uint32_t window_;  // ticks per slice
-  const bool counts_duplicates_;
-  const bool gossips_;  // memberlist's queue carries the event
-  const WireSizes sizes_;
-  const Walks walks_;
-  Random random_;
-  Calendar<Message> calendar_;
-  std::vector<std::uint8_t> flags_;
-  std::vector<State> states_;
-  std::array<Step, stop_messages_max + 1> queue_{};  // steps of `count`, by messages sent
-  std::vector<Member> targets_;
-
-  struct Arrival {
-    std::uint32_t us;
-    Member member;
-  };
-  std::vector<Arrival> arrivals_;
-  struct Return {
-    std::uint64_t at;
-    Member member;
-  };
-  std::deque<Return> returns_;  // earliest first
-  double leaving_ = 0;          // members due to stop, including fractions
-  std::uint32_t slice_ = 0;
-  std::uint32_t missing_ = 0;     // eligible starling peers without the event
-  std::uint64_t background_ = 0;  // scheduled items that do not keep the run going
-  Outcome outcome_;
-};
 
 std::uint32_t starling_peers_of(const Experiment& experiment) {
   const double serf_peers = experiment.serf_share * experiment.members;
@@ -130,9 +28,14 @@ Duration tick_of(const Experiment& experiment) {
 
 Duration farthest(const Experiment& experiment) {
   const Timing& timing = experiment.timing;
-  return std::max({experiment.latency.high(), timing.gossip_interval, timing.event_interval,
+  const Duration last_timeout =
+      std::min(tree_ack_timeout(2 * experiment.latency.mean(), tree_attempts_max), ack_timeout_max);
+  return std::max({experiment.uses_tree() ? last_timeout : Duration::zero(),
+                   experiment.latency.high(), timing.gossip_interval, timing.event_interval,
                    timing.ask_again, timing.probe_interval / slices});
 }
+
+}  // namespace
 
 Model::Model(const Experiment& experiment, std::uint64_t seed)
     : experiment_(experiment),
@@ -146,6 +49,7 @@ Model::Model(const Experiment& experiment, std::uint64_t seed)
       gossips_(rule_.kind == StopKind::count || starling_peers_ < members_),
       sizes_(wire_sizes(experiment.rule, experiment.event_bytes)),
       walks_(members_, seed),
+      tree_(experiment.uses_tree() ? starling_peers_ : 0, Random(seed).fork("tree")),
       random_(seed),
       calendar_(ticks(farthest(experiment)) + 2),
       flags_(members_),
@@ -190,8 +94,7 @@ std::uint32_t Model::size_of(Kind kind) const {
 
 void Model::send(const Message& message, bool pushed) {
   const bool event = message.kind == Kind::event;
-  ++outcome_.packets;
-  outcome_.bytes += packet_bytes(size_of(message.kind) + (pushed && event ? crc_bytes : 0));
+  count_packet(size_of(message.kind) + (pushed && event ? crc_bytes : 0));
   if (pushed) ++outcome_.pushed;
   if (event) ++outcome_.copies;
   if (message.kind == Kind::id || message.kind == Kind::checksum) ++outcome_.ids;
@@ -215,7 +118,7 @@ void Model::learn(Member member, std::uint8_t hop) {
   if (gossips_) {
     later(until_round(ticks(experiment_.timing.gossip_interval)), member, Kind::gossip);
   }
-  if (rule_.kind == StopKind::count || !is_starling_peer(member)) return;
+  if (rule_.kind == StopKind::count || experiment_.uses_tree() || !is_starling_peer(member)) return;
   if (experiment_.busy || experiment_.in_step) {
     later(until_round(ticks(experiment_.timing.event_interval)), member, Kind::round);
   } else {
@@ -277,6 +180,7 @@ void Model::on_ping(const Message& message) {
       experiment_.repair && is_starling_peer(message.to) && is_starling_peer(message.from);
   if (!compared || is(message.to, has) == is(message.from, has)) return;
   if (is(message.from, away)) return;
+  if (experiment_.uses_tree()) return respond(message, RepairStep::differs, sizes_.log_summary);
   send({.to = message.from, .from = message.to, .kind = Kind::list, .from_probe = true});
 }
 
@@ -391,6 +295,17 @@ void Model::leave(Member member) {
   returns_.push_back({.at = calendar_.now() + length, .member = member});
 }
 
+// Stops members for the whole run. Their peers still list them as alive.
+void Model::pick_dead() {
+  for (std::uint32_t left = experiment_.dead_members(); left > 0;) {
+    const auto member = static_cast<Member>(random_.below(members_));
+    if (is(member, has) || is(member, away)) continue;
+    if (is_starling_peer(member)) --missing_;
+    flags_[member] |= away | churned;
+    --left;
+  }
+}
+
 // Restarts the members that are due and stops others. A restarted member loses its state. It has
 // the event if the random peer of its join push/pull has it.
 void Model::apply_churn() {
@@ -430,6 +345,12 @@ void Model::take(const Message& message) {
       return on_probe(message);
     case Kind::ping:
       return on_ping(message);
+    case Kind::packet:
+      return on_packet(message);
+    case Kind::ack_timeout:
+      return on_ack_timeout(message);
+    case Kind::log_repair:
+      return on_log_repair(message);
     case Kind::round:
       return round(message.to);
     case Kind::gossip:
@@ -449,7 +370,10 @@ bool Model::over() const {
 }
 
 Outcome Model::run() {
-  learn(static_cast<Member>(random_.below(starling_peers_ > 0 ? starling_peers_ : members_)), 0);
+  const auto sender =
+      static_cast<Member>(random_.below(starling_peers_ > 0 ? starling_peers_ : members_));
+  learn(sender, 0);
+  pick_dead();
   if (experiment_.churn > 0) {
     // Start in the steady state of churn.
     const double away_s =
@@ -463,6 +387,7 @@ Outcome Model::run() {
       next.at = std::uint64_t{window_} * slices * away_intervals * ++back / (returns_.size() + 1);
     }
   }
+  if (experiment_.uses_tree() && is_starling_peer(sender)) relay(sender, 0);
   slice_ = static_cast<std::uint32_t>(random_.below(slices));
   const bool probes = experiment_.repair || gossips_;
   if (experiment_.churn > 0 || (probes && members_ > 1 && !experiment_.in_step)) sweep();
@@ -470,20 +395,14 @@ Outcome Model::run() {
     calendar_.advance([&](const Message& message) { take(message); });
   }
 
-  outcome_.eligible = members_;
-  if (experiment_.churn > 0) {
-    const auto churned_count =
-        std::ranges::count_if(flags_, [](auto flags) { return flags & churned; });
-    outcome_.eligible -= static_cast<std::uint32_t>(churned_count);
-  }
+  outcome_.eligible = static_cast<std::uint32_t>(
+      std::ranges::count_if(flags_, [](auto flags) { return (flags & churned) == 0; }));
   outcome_.arrivals_us.reserve(arrivals_.size());
   for (const Arrival& arrival : arrivals_) {
     if (!is(arrival.member, churned)) outcome_.arrivals_us.push_back(arrival.us);
   }
   return std::move(outcome_);
 }
-
-}  // namespace
 
 Outcome simulate(const Experiment& experiment, std::uint64_t seed) {
   CHECK(experiment.members > 0 && experiment.members <= model_members_max);
@@ -492,7 +411,8 @@ Outcome simulate(const Experiment& experiment, std::uint64_t seed) {
 
 std::uint64_t memory_needed(const Experiment& experiment) {
   const std::uint64_t fanout = completed(experiment.rule, experiment.members).fanout;
-  const std::uint64_t member = sizeof(State) + 1 + 3 * sizeof(std::uint32_t);
+  const std::uint64_t member = sizeof(State) + 1 + 3 * sizeof(std::uint32_t) +
+                               (experiment.uses_tree() ? sizeof(TreePosition) : 0);
   // Messages to members that have the event are skipped, so about a quarter are in flight at once.
   return experiment.members * (member + sizeof(Message) * (fanout + 4) / 4) + (8u << 20);
 }

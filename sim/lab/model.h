@@ -6,10 +6,11 @@
 // can still have an effect: under 100 bytes per member. Ten million members fit into a gigabyte,
 // and a run with a million takes seconds.
 //
-// The model reproduces these parts of the engine: event rounds among starling peers, memberlist's
-// queue for `count` and toward Serf peers, repeated requests, and the exchange of ids when a probe
-// finds different checksums. It omits other updates, push/pull and full packets. The outcome is a
-// pure function of experiment and seed, so any thread may call simulate().
+// The model reproduces these parts of the engine: the tree with its acks and retries, event rounds
+// among starling peers, memberlist's queue for `count` and toward Serf peers, repeated requests,
+// and the repair that follows different checksums. It omits other updates, push/pull, zones and
+// full packets. The outcome is a pure function of experiment and seed, so any thread may call
+// simulate().
 #pragma once
 
 #include "sim/lab/experiment.h"

@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "core/serf/stop_rule.h"
+#include "core/swim/tree_position.h"
 
 namespace starling::sim::lab {
 
@@ -16,14 +17,17 @@ using Member = std::uint32_t;
 enum class Kind : std::uint8_t {
   event,
   id,
-  request,   // requests the event (IWANT)
-  checksum,  // sent by the rule `digest`
-  equal,     // response: the checksums match
-  differs,   // response: the checksums differ, which triggers a list
-  list,      // all ids that a member has, sent after a checksum mismatch
-  ping,      // carries a checksum, and possibly the event
-  ack,       // carries the event
+  request,     // requests the event (IWANT)
+  checksum,    // sent by the rule `digest`
+  equal,       // response: the checksums match
+  differs,     // response: the checksums differ, which triggers a list
+  list,        // all ids that a member has, sent after a checksum mismatch
+  ping,        // carries a checksum, and possibly the event
+  ack,         // carries the event
+  packet,      // carries the event along the tree
+  log_repair,  // one step of the comparison and repair of sender logs
   // Local timers.
+  ack_timeout,  // the child in `from` has not acked a packet
   round,
   gossip,
   ask_again,
@@ -31,23 +35,28 @@ enum class Kind : std::uint8_t {
   sweep,  // schedules the next slice of probes and applies churn
 };
 
+// The messages of wire/log_messages.h that follow a differing checksum, in their order.
+enum class RepairStep : std::uint8_t { differs, buckets, last_buckets, heads, request, data };
+
 struct Message {
   Member to = 0;
   Member from = 0;
   Kind kind = Kind::event;
-  std::uint8_t hop = 0;      // for `event`: the hop count on arrival
-  bool from_probe = false;   // for `list` and `id`: caused by a probe
-  bool piggybacked = false;  // for `ping` and `ack`: the event is piggybacked
+  std::uint8_t hop = 0;          // for `event`: the hop count on arrival; in the tree: the depth
+  std::uint8_t step = 0;         // in the tree: the attempt, from 1; for `log_repair`: a RepairStep
+  bool from_probe : 1 = false;   // for `list` and `id`: caused by a probe
+  bool piggybacked : 1 = false;  // for `ping` and `ack`: the event is piggybacked
 };
 
 struct State {
   GossipProgress progress;
-  std::uint8_t gossiped = 0;  // transmissions from memberlist's queue
-  std::uint8_t requests = 0;  // consecutive requests; 0: none is pending
-  std::uint8_t equal = 0;     // peers with the same checksum in this round
-  bool effect = false;        // a peer lacked the event in this round
-  bool found = false;         // a probe caused the request
-  Member announcer = 0;       // the peer that last announced the event
+  std::uint8_t gossiped = 0;             // transmissions from memberlist's queue
+  std::uint8_t requests = 0;             // consecutive requests; 0: none is pending
+  std::uint8_t equal = 0;                // peers with the same checksum in this round
+  bool effect = false;                   // a peer lacked the event in this round
+  bool found = false;                    // a probe caused the request
+  std::uint8_t depth = tree_leaf_depth;  // the lowest depth at which the member has relayed
+  Member announcer = 0;                  // the peer that last announced the event
 };
 
 // Returns true for messages that do not keep a run going: they recur forever or have no effect by

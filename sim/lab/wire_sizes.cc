@@ -6,6 +6,8 @@
 
 #include "core/rounds/event_gossip.h"
 #include "wire/extension.h"
+#include "wire/log_event.h"
+#include "wire/log_messages.h"
 #include "wire/serf_messages.h"
 
 namespace starling::sim::lab {
@@ -32,15 +34,38 @@ std::uint32_t event_size(StopRule rule, std::uint32_t name_and_payload) {
   return 1 + static_cast<std::uint32_t>(out.size());
 }
 
+std::uint32_t log_message_size(const LogMessage& message) {
+  std::array<std::byte, 512> buffer;
+  Writer out(buffer);
+  encode_log_message(message, out);
+  CHECK(out.ok());
+  return static_cast<std::uint32_t>(out.size());
+}
+
+std::uint32_t log_data_size(std::uint32_t name_and_payload) {
+  const std::vector<std::byte> payload(std::max(name_and_payload, 1u) - 1);
+  LogEventPrefix buffer;
+  const Bytes prefix = encode_log_event_prefix({.name = "e", .payload = payload}, buffer);
+  return static_cast<std::uint32_t>(log_data_header_bytes + prefix.size() + 1 + payload.size());
+}
+
 }  // namespace
 
 WireSizes wire_sizes(StopRule rule, std::uint32_t name_and_payload) {
+  constexpr std::array one_packet{std::byte{1}};
   return {.event = event_size(rule, name_and_payload),
           .id = extension_size(EventIHave{}) + static_cast<std::uint32_t>(short_id_bytes),
           .checksum = extension_size(EventChecksum{}),
           .answer = extension_size(EventChecksumReply{}),
           .list = extension_size(EventIdList{}) +
-                  listed_events * static_cast<std::uint32_t>(event_ref_bytes)};
+                  listed_events * static_cast<std::uint32_t>(event_ref_bytes),
+          .log_data = log_data_size(name_and_payload),
+          .log_ack = log_ack_bytes,
+          .log_summary = log_message_size(LogSummary{}),
+          .log_buckets = log_message_size(LogSummary{.stage = LogSummary::Stage::buckets}),
+          .log_heads = log_message_size(LogHeads{}) + static_cast<std::uint32_t>(log_head_bytes),
+          .log_request = log_message_size(LogRequest{.wanted = one_packet}),
+          .log_status = log_message_size(LogStatus{})};
 }
 
 }  // namespace starling::sim::lab

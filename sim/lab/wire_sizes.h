@@ -23,6 +23,14 @@ struct WireSizes {
   std::uint32_t checksum = 0;
   std::uint32_t answer = 0;  // the response to a checksum
   std::uint32_t list = 0;    // a full list of the newest events
+  // Messages of the sender logs.
+  std::uint32_t log_data = 0;  // a packet that holds only the event
+  std::uint32_t log_ack = 0;
+  std::uint32_t log_summary = 0;  // without bucket checksums
+  std::uint32_t log_buckets = 0;
+  std::uint32_t log_heads = 0;  // with one head
+  std::uint32_t log_request = 0;
+  std::uint32_t log_status = 0;
 };
 WireSizes wire_sizes(StopRule rule, std::uint32_t name_and_payload);
 

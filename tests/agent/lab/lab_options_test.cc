@@ -24,10 +24,13 @@ TEST(LabOptions, DefaultsCompareAllRules) {
 }
 
 TEST(LabOptions, ParsesEveryFlag) {
-  const auto options = read({"-members", "1k,2.5m", "-gossip=decay,hops:7,count", "-loss=0,1%,0.1",
-                             "-latency=wan", "-bytes=50", "-serf-share=10%", "-churn=3/s",
-                             "-interval=50ms", "-fanout=5", "-no-repair", "-busy", "-within=500ms",
-                             "-runs=7", "-seed=9", "-threads=3", "-json=a", "-csv=b"});
+  const auto options = read({"-members",        "1k,2.5m",      "-gossip=decay,hops:7,count",
+                             "-loss=0,1%,0.1",  "-latency=wan", "-bytes=50",
+                             "-serf-share=10%", "-churn=3/s",   "-interval=50ms",
+                             "-fanout=5",       "-no-repair",   "-busy",
+                             "-within=500ms",   "-runs=7",      "-seed=9",
+                             "-threads=3",      "-json=a",      "-csv=b",
+                             "-dead=2%",        "-id-gossip"});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->members, (std::vector<std::uint32_t>{1'000, 2'500'000}));
   EXPECT_EQ(options->rules,
@@ -42,6 +45,8 @@ TEST(LabOptions, ParsesEveryFlag) {
   EXPECT_EQ(options->event_bytes, 50u);
   EXPECT_DOUBLE_EQ(options->serf_share, 0.1);
   EXPECT_DOUBLE_EQ(options->churn, 3);
+  EXPECT_DOUBLE_EQ(experiments(*options).front().dead_share, 0.02);
+  EXPECT_TRUE(experiments(*options).front().id_gossip);
   EXPECT_EQ(options->fanout, 5u);
   EXPECT_FALSE(options->repair);
   EXPECT_TRUE(options->busy);

@@ -33,7 +33,7 @@ TEST(LabReport, JsonHasSummaryAndCurvePerRule) {
   EXPECT_EQ(automatic["gossip"], "auto");
   EXPECT_EQ(automatic["members"], 1'000);
   EXPECT_NEAR(automatic["copies"].get<double>(), 1, 0.01);
-  EXPECT_NEAR(automatic["missed_in_theory"].get<double>(), 4.5e-5, 2e-6);
+  EXPECT_TRUE(automatic["missed_in_theory"].is_null()) << "the formula does not apply to the tree";
   const auto& curve = automatic["curve"];
   ASSERT_EQ(curve.size(), curve_points);
   EXPECT_NEAR(curve[0][0].get<double>(), 0.999, 1e-9);
@@ -43,6 +43,7 @@ TEST(LabReport, JsonHasSummaryAndCurvePerRule) {
 
   // This rule misses some members, so its curve is shorter and max_s is null.
   const auto& hops = json["results"][1];
+  EXPECT_NEAR(hops["missed_in_theory"].get<double>(), hops["missed"].get<double>(), 0.02);
   EXPECT_NEAR(hops["missed"].get<double>(), 0.06, 0.02);
   EXPECT_TRUE(hops["max_s"][1].is_null());
   EXPECT_LT(hops["curve"].size(), curve_points / 2);

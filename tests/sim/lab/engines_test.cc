@@ -11,7 +11,8 @@ namespace starling::sim::lab {
 namespace {
 
 Experiment case_of(std::string_view rule, double loss) {
-  Experiment experiment{.rule = parse_stop_rule(rule).value(), .members = 32, .loss = loss};
+  Experiment experiment{.members = 32, .loss = loss, .id_gossip = rule == "id gossip"};
+  if (!experiment.id_gossip) experiment.rule = parse_stop_rule(rule).value();
   experiment.repair = experiment.rule.kind != StopKind::count;
   return experiment;
 }
@@ -29,7 +30,7 @@ struct Sums {
 
 TEST(LabEngines, MatchModel) {
   constexpr int runs = 40;
-  for (const std::string_view rule : {"auto", "count", "digest", "hops:3,2"}) {
+  for (const std::string_view rule : {"auto", "id gossip", "count", "digest", "hops:3,2"}) {
     // Lost pings cause indirect probes, whose packets the model omits.
     const Experiment experiment = case_of(rule, rule == "count" ? 0 : 0.05);
     EngineCluster cluster(experiment, 1);
@@ -75,7 +76,7 @@ TEST(LabEngines, RejectUnsupportedExperiments) {
 }
 
 TEST(LabEngines, UseExactShareOfSerfPeers) {
-  Experiment experiment = case_of("auto", 0);
+  Experiment experiment = case_of("id gossip", 0);
   experiment.serf_share = 0.25;
   EngineCluster cluster(experiment, 3);
   // Each starling peer but the sender, which pushes the event itself, sends ln n + 3 ids.
@@ -83,6 +84,18 @@ TEST(LabEngines, UseExactShareOfSerfPeers) {
   const std::uint32_t fanout = event_fanout(24);
   EXPECT_EQ(outcome.ids, 23 * fanout);
   EXPECT_EQ(outcome.arrivals_us.size(), 32u);
+}
+
+TEST(LabEngines, TreeBypassesDeadMembers) {
+  Experiment experiment = case_of("auto", 0);
+  experiment.dead_share = 0.25;
+  EngineCluster cluster(experiment, 1);
+  for (int run = 0; run < 2; ++run) {
+    const Outcome outcome = cluster.run({});
+    EXPECT_EQ(outcome.eligible, 24u);
+    EXPECT_EQ(outcome.arrivals_us.size(), 24u);
+    EXPECT_EQ(outcome.repaired, 0u);
+  }
 }
 
 TEST(LabEngines, CountDeliveriesRepairedByProbes) {

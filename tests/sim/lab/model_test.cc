@@ -51,7 +51,8 @@ Experiment with(std::string_view rule, double loss, Profile profile = Profile::l
   return {.rule = parse_stop_rule(rule).value(),
           .loss = loss,
           .latency = Latency::of(profile),
-          .timing = Timing::of(profile)};
+          .timing = Timing::of(profile),
+          .id_gossip = true};
 }
 
 TEST(LabModel, MessageCountsMatchReferenceTables) {
