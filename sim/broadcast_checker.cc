@@ -52,7 +52,8 @@ class BroadcastChecker::StreamJudge {
     spend(skipped, stream_.open_gaps, "at the end");
     if (std::ranges::find(running, process_) == running.end()) return;
     if (stream_.open_gaps < skipped.certain) {
-      report(verdict_.missing, Rule::event_lost, counts(skipped, stream_.open_gaps) + " at the end");
+      report(verdict_.missing, Rule::event_lost,
+             counts(skipped, stream_.open_gaps) + " at the end");
     }
     std::erase_if(tails_, [&](std::uint32_t place) { return !known[place]; });
     if (tail_gaps_ >= tails_.size()) return;
@@ -283,12 +284,12 @@ BroadcastChecker::Verdict BroadcastChecker::judge(Instant now, std::span<const P
     for (std::size_t place = log.size(); place-- > 0;) {
       const bool continues =
           place + 1 < log.size() && sent_[log[place + 1]].sender == sent_[log[place]].sender;
-      known[place] = (continues && known[place + 1]) ||
-                     std::ranges::any_of(running, [&](ProcessId process) {
-                       const auto consumer = consumers_.find(process);
-                       return !serf_peers_[index_of(process.node)] &&
-                              consumer != consumers_.end() && consumer->second.has(log[place]);
-                     });
+      known[place] =
+          (continues && known[place + 1]) || std::ranges::any_of(running, [&](ProcessId process) {
+            const auto consumer = consumers_.find(process);
+            return !serf_peers_[index_of(process.node)] && consumer != consumers_.end() &&
+                   consumer->second.has(log[place]);
+          });
     }
     for (const auto& [process, consumer] : consumers_) {
       if (serf_peers_[index_of(process.node)]) continue;

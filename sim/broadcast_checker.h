@@ -20,6 +20,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "core/api/commands.h"
 #include "core/api/events.h"
 #include "sim/violation.h"
 

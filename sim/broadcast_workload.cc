@@ -47,7 +47,8 @@ BroadcastWorkload::BroadcastWorkload(World& world, Random random)
 void BroadcastWorkload::send(NodeId node, const Burst& burst) {
   if (!world_.running(node)) return;
   Sender& sender = senders_[index_of(node)];
-  if (sender.generation != world_.generation(node)) sender = {.generation = world_.generation(node)};
+  if (sender.generation != world_.generation(node))
+    sender = {.generation = world_.generation(node)};
   world_.trace().note(world_.now(), name_of(node) + " sends " + std::to_string(burst.events) +
                                         " events of " + std::to_string(burst.payload_bytes) +
                                         " bytes from number " + std::to_string(submitted_));
@@ -121,7 +122,8 @@ void BroadcastWorkload::schedule_for(Duration length) {
       });
       world_.at_instant(until, [this, node] { world_.pause_logs(node, false); });
     } else {
-      world_.at_instant(from, [this, node, dark = random_.chance(0.5)] { world_.stop(node, dark); });
+      world_.at_instant(from,
+                        [this, node, dark = random_.chance(0.5)] { world_.stop(node, dark); });
       world_.at_instant(until, [this, node] { world_.start(node); });
     }
   }
@@ -190,7 +192,8 @@ void BroadcastWorkload::expect_all(Duration bound) {
     if (verdict.missing.empty() || world_.now() >= end) break;
   }
   for (const std::vector<Violation>* const list : {&verdict.wrong, &verdict.missing}) {
-    for (const Violation& each : *list) violations.add(each.rule, each.at, each.observer, each.text);
+    for (const Violation& each : *list)
+      violations.add(each.rule, each.at, each.observer, each.text);
   }
   faultless_ = false;
 }

@@ -176,7 +176,9 @@ class Run {
   }
 
   void chaos() {
-    const Duration length = options_.short_run ? random_.between(Duration(seconds(2)), Duration(seconds(10))) : random_.between(Duration(seconds(20)), Duration(seconds(120)));
+    const Duration length = options_.short_run
+                                ? random_.between(Duration(seconds(2)), Duration(seconds(10)))
+                                : random_.between(Duration(seconds(20)), Duration(seconds(120)));
     FaultPlan plan = sample_plan(Random(result_.seed).fork("plan"), nodes(), length,
                                  options_.without, options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
@@ -186,7 +188,8 @@ class Run {
     if (kv_) kv_->schedule_for(length);
     if (broadcast_) broadcast_->schedule_for(length);
     if (late_joiner_) {
-      const Duration later = Random(result_.seed).fork("late joiner").between(Duration::zero(), length);
+      const Duration later =
+          Random(result_.seed).fork("late joiner").between(Duration::zero(), length);
       world_.at_instant(world_.now() + later, [this] { world_.start(*late_joiner_); });
     }
     world_.run_until(world_.now() + length + milliseconds(1));

@@ -17,11 +17,11 @@
 namespace starling::sim {
 
 struct RunOptions {
-  FaultMask without;                 // disabled kinds of fault
-  std::optional<std::size_t> nodes;  // overrides the count that the seed selects
+  FaultMask without;                    // disabled kinds of fault
+  std::optional<std::size_t> nodes;     // overrides the count that the seed selects
   std::optional<std::uint32_t> shards;  // per node; default: 1, or 1 to 8 with `broadcast`
-  bool everything = false;           // enables all features and kinds of fault
-  bool large = false;                // selects 17 to 64 nodes in every seed, not only in a few
+  bool everything = false;              // enables all features and kinds of fault
+  bool large = false;                   // selects 17 to 64 nodes in every seed, not only in a few
   // Runs the broadcast workload in every seed, not only in some. One seed in five has no faults.
   bool broadcast = false;
   // Injects faults for 2 to 10 s, and omits ordered events, KV writes and the fault-free phase.

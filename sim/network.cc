@@ -61,8 +61,8 @@ SendResult Network::send(Instant now, NodeId from, const Endpoint& to, Bytes byt
   }
   const std::optional<Instant> departure = enqueue(now, from, receiver, bytes.size());
   if (!departure) return SendResult::overflow;
-  if (samples.duplicated &&
-      put(*departure + samples.second_latency, from, receiver, bytes, std::nullopt) == SendResult::sent) {
+  if (samples.duplicated && put(*departure + samples.second_latency, from, receiver, bytes,
+                                std::nullopt) == SendResult::sent) {
     report_.add(Count::datagrams_duplicated);
   }
   if (samples.reordered) report_.add(Count::datagrams_reordered);

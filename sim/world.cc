@@ -85,7 +85,8 @@ EngineOptions World::engine_options(NodeId node) const {
 
 std::string World::meta_of(NodeId node) const {
   const NodeRecord& of = records_[index_of(node)];
-  return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version), zone_of(options_, node));
+  return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version),
+                   zone_of(options_, node));
 }
 
 void World::start(NodeId node) {

@@ -53,7 +53,8 @@ CapacityOptions small_capacity(const WorldOptions& options) {
   return capacity;
 }
 
-std::string node_meta(const WorldOptions& options, std::string_view version, std::string_view zone) {
+std::string node_meta(const WorldOptions& options, std::string_view version,
+                      std::string_view zone) {
   // Fills the 512 bytes that metadata may have.
   const std::size_t zone_bytes = zone.empty() ? 0 : 2 + zone_tag.size() + zone.size();
   const std::string filler(493 - version.size() - zone_bytes, 'm');

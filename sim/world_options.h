@@ -23,7 +23,7 @@ struct WorldOptions {
   std::size_t event_ring_bytes = 1u << 20;
   std::size_t log_store_bytes = 16u << 20;
   std::size_t log_ring_bytes = 1u << 18;
-  std::size_t zones = 0;  // nodes are assigned to the zones round-robin; 0: no `zone` tag
+  std::size_t zones = 0;      // nodes are assigned to the zones round-robin; 0: no `zone` tag
   double short_polls = 0.05;  // share of polls with only a few tx buffers
   bool largest_meta = false;  // every node has metadata of the maximum size
   // Share of nodes that act as Serf peers, without digests or extension messages.
@@ -63,7 +63,8 @@ std::string zone_of(const WorldOptions& options, NodeId node);
 CapacityOptions small_capacity(const WorldOptions& options);
 // Returns the metadata of a node: the tags {"role": "sim", "v": version}, and those that `options`
 // add. Different versions yield different metadata.
-std::string node_meta(const WorldOptions& options, std::string_view version, std::string_view zone = {});
+std::string node_meta(const WorldOptions& options, std::string_view version,
+                      std::string_view zone = {});
 // Returns the metadata of every hosted member.
 std::string hosted_meta(const WorldOptions& options);
 
