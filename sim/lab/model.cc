@@ -28,8 +28,7 @@ Duration tick_of(const Experiment& experiment) {
 
 Duration farthest(const Experiment& experiment) {
   const Timing& timing = experiment.timing;
-  const Duration last_timeout =
-      std::min(tree_ack_timeout(2 * experiment.latency.mean(), tree_attempts_max), ack_timeout_max);
+  const Duration last_timeout = tree_ack_timeout(2 * experiment.latency.mean(), tree_attempts_max);
   return std::max({experiment.uses_tree() ? last_timeout : Duration::zero(),
                    experiment.latency.high(), timing.gossip_interval, timing.event_interval,
                    timing.ask_again, timing.probe_interval / slices});

@@ -14,9 +14,6 @@
 
 namespace starling::sim::lab {
 
-// Bounds the size of the calendar.
-inline constexpr Duration ack_timeout_max = std::chrono::seconds(10);
-
 class Model {
  public:
   Model(const Experiment& experiment, std::uint64_t seed);
@@ -70,6 +67,7 @@ class Model {
     ++outcome_.packets;
     outcome_.bytes += packet_bytes(bytes);
   }
+  void count_log_packet(std::uint32_t bytes) { count_packet(bytes + crc_bytes); }
   void relay(Member member, std::uint8_t depth);
   void send_to_child(const Message& packet);
   void on_packet(const Message& message);

@@ -1,6 +1,4 @@
 // The part of the model that spreads an event along the tree of a sender log and repairs it.
-#include <algorithm>
-
 #include "sim/lab/model_run.h"
 
 namespace starling::sim::lab {
@@ -22,21 +20,21 @@ void Model::relay(Member member, std::uint8_t depth) {
 
 // Decides now whether the ack will arrive, so that only failed attempts need a timer.
 void Model::send_to_child(const Message& packet) {
-  count_packet(sizes_.log_data);
+  count_log_packet(sizes_.log_data);
   ++outcome_.copies;
   ++outcome_.pushed;
   if (!random_.chance(experiment_.loss) && !is(packet.to, away)) {
     calendar_.put(ticks(experiment_.latency.sample(packet.from, packet.to, random_)), packet);
-    count_packet(sizes_.log_ack);
+    count_log_packet(sizes_.log_ack);
     if (!random_.chance(experiment_.loss)) return;
   }
   if (packet.step == tree_attempts_max) return;
   const Duration timeout = tree_ack_timeout(2 * experiment_.latency.mean(), packet.step);
-  calendar_.put(ticks(std::min(timeout, ack_timeout_max)), {.to = packet.from,
-                                                            .from = packet.to,
-                                                            .kind = Kind::ack_timeout,
-                                                            .hop = packet.hop,
-                                                            .step = packet.step});
+  calendar_.put(ticks(timeout), {.to = packet.from,
+                                 .from = packet.to,
+                                 .kind = Kind::ack_timeout,
+                                 .hop = packet.hop,
+                                 .step = packet.step});
 }
 
 void Model::on_packet(const Message& message) {
@@ -56,7 +54,7 @@ void Model::on_ack_timeout(const Message& message) {
 }
 
 void Model::respond(const Message& message, RepairStep step, std::uint32_t bytes) {
-  count_packet(bytes);
+  count_log_packet(bytes);
   deliver({.to = message.from,
            .from = message.to,
            .kind = Kind::log_repair,
@@ -81,7 +79,7 @@ void Model::on_log_repair(const Message& message) {
       return;
     case RepairStep::request:
       ++outcome_.copies;
-      count_packet(sizes_.log_status);
+      count_log_packet(sizes_.log_status);
       return respond(message, RepairStep::data, sizes_.log_data);
     case RepairStep::data:
       if (has_event) return;

@@ -46,7 +46,8 @@ void Tree::branches_of(std::uint32_t member, std::uint8_t depth,
 
 Duration tree_ack_timeout(Duration round_trip, std::uint32_t attempt) {
   const std::uint32_t doublings = attempt - std::min(attempt, tree_attempts_without_backoff);
-  return std::max(4 * round_trip, tree_ack_timeout_min) * (1 << doublings);
+  constexpr Duration timeout_max = std::chrono::seconds(2);
+  return std::min(std::max(4 * round_trip, tree_ack_timeout_min) * (1 << doublings), timeout_max);
 }
 
 }  // namespace starling::sim::lab

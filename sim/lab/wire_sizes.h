@@ -8,8 +8,8 @@
 
 namespace starling::sim::lab {
 
-// Returns the size of a datagram including IPv4 and UDP headers. A pushed event also has
-// memberlist's CRC; ids and responses do not.
+// Returns the size of a datagram including IPv4 and UDP headers. A pushed event and every log
+// message also have memberlist's CRC; ids and their responses do not.
 constexpr std::uint32_t packet_bytes(std::uint32_t message) {
   return 28 + message;
 }

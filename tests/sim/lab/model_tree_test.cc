@@ -14,7 +14,8 @@ TEST(LabModelTree, EachMemberCostsOnePacketAndOneAckWithoutFaults) {
   const WireSizes sizes = wire_sizes({}, 100);
   EXPECT_EQ(outcome.arrivals_us.size(), 1'000u);
   EXPECT_EQ(outcome.copies, 999u);
-  EXPECT_EQ(outcome.bytes, 999 * (packet_bytes(sizes.log_data) + packet_bytes(sizes.log_ack)));
+  EXPECT_EQ(outcome.bytes,
+            999 * (packet_bytes(sizes.log_data) + packet_bytes(sizes.log_ack) + 2 * crc_bytes));
   EXPECT_LT(outcome.time_until(1), milliseconds(3));
 }
 
