@@ -106,7 +106,6 @@ struct Checkers::Check {
     if (event.name.starts_with(workload_event_prefix)) return;
     checkers.serf_.on_user_event(now, observer, event);
   }
-  void operator()(const events::Gap&) {}
   void operator()(const events::Done& event) {
     checkers.queries_.on_command_done(now, observer, event);
     checkers.api_.on_completion(now, observer, event.request_id);

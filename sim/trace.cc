@@ -52,9 +52,6 @@ struct EventText {
     return "user-event " + std::string(event.name) +
            " time=" + std::to_string(to_number(event.time));
   }
-  std::string operator()(const events::Gap& event) const {
-    return "gap of " + std::to_string(event.count) + " events from " + std::string(event.name);
-  }
   std::string operator()(const events::Query& event) const {
     return "query " + std::string(event.name) + " time=" + std::to_string(to_number(event.time));
   }
@@ -110,7 +107,6 @@ struct Numbers {
     return {static_cast<std::uint64_t>(event.status), to_number(event.time)};
   }
   Pair operator()(const events::User& event) const { return {to_number(event.time), 0}; }
-  Pair operator()(const events::Gap& event) const { return {event.count, event.sender}; }
   Pair operator()(const events::Query& event) const {
     return {to_number(event.time), event.number};
   }
