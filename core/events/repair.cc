@@ -72,11 +72,12 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   repair.pending = true;
   repair.progressed = repair.cookie_retry = false;
   repair.due = now + repair_timeout(state, repair);
+  // The peer applies the age when it reads the request, which may be as late as the timeout.
+  const std::uint32_t since_ms = age_ms_of(repair.due, state.since()) + 1;
   state.send(*peer, LogRequest{.log = log.id,
                                .request = repair.request,
                                .cookie = repair.cookie,
-                               .since_ms = log.started ? LogRequest::any_age
-                                                       : age_ms_of(now, state.since()) + 1,
+                               .since_ms = log.started ? LogRequest::any_age : since_ms,
                                .first = log.complete,
                                .wanted = Bytes(wanted).first(wanted_bytes)});
 }
