@@ -251,6 +251,7 @@ enum class EventPart : std::uint8_t {  // append only
   gossip = 1,                          // the stop rule (kind, limit, fanout) and the hop count
   stamp = 2,                           // ordering metadata; see wire/stamp.h
   log = 3,                             // the position in a sender log; see wire/log_messages.h
+  stripped = 4,                        // one zero byte: a push/pull has removed any other parts
 };
 inline constexpr std::size_t gossip_part_bytes = 4;
 // Returns the content of the part of this kind; empty if it is absent or `parts` is malformed.

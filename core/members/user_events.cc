@@ -25,12 +25,12 @@ void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
 // push/pull is therefore provisional, and is requested again from starling peers. That takes time,
 // because a probe must first find a peer that has it. No log delivers the events from before the
 // join.
-bool is_provisional(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
+bool is_provisional(ShardState& shard, Instant now, const UserEvent& event) {
   if (!find_event_part(event.parts, EventPart::stamp).empty()) {
     shard.ordered.expected_until = now + ordered_expected_for;
   }
   const Duration probe = shard.options.swim.probe_interval;
-  if (source != EventSource::push_pull) return false;
+  if (find_event_part(event.parts, EventPart::stripped).empty()) return false;
   const bool maybe_in_log = shard.log_peers() > 0 && event.time >= shard.events_joined_at;
   if (now >= shard.ordered.expected_until && !maybe_in_log) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
@@ -62,7 +62,7 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
   if (requested_source && source == EventSource::gossip) source = *requested_source;
   const EventBuffer::Origin origin{.coalesce = event.coalesce,
                                    .parts = event.parts,
-                                   .provisional = is_provisional(shard, now, event, source),
+                                   .provisional = is_provisional(shard, now, event),
                                    .silent = arrival.silent};
   switch (shard.events.accept(event.time, event.name, event.payload, origin)) {
     case EventBuffer::Verdict::fresh:
@@ -96,7 +96,13 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
 
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
   const bool silent = is_serf_copy(shard, event) && event.time >= shard.events_joined_at;
-  return accept_user_event(shard, now, event, {.source = source, .silent = silent});
+  // The mark stays on the event, because a peer that requests it must also wait for its parts.
+  static constexpr std::array<std::uint8_t, 3> mark{std::to_underlying(EventPart::stripped), 1, 0};
+  UserEvent marked = event;
+  if (source == EventSource::push_pull && event.parts.empty()) {
+    marked.parts = std::as_bytes(std::span(mark));
+  }
+  return accept_user_event(shard, now, marked, {.source = source, .silent = silent});
 }
 
 bool store_log_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source,

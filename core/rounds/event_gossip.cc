@@ -282,6 +282,8 @@ void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes 
                   bool is_local) {
   const auto held =
       shard.events.find(EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts));
+  // A provisional event is not forwarded.
+  if (!held && !find_event_part(event.parts, EventPart::stripped).empty()) return;
   if (!held || !shard.sync) return broadcast_event(shard, message, Recipients::all);
   const GossipPart part = read_gossip_part(event.parts);
   held->delivery->rule = part.rule;
