@@ -66,9 +66,8 @@ void close_packet(LogState& state, Instant now) {
   }
 }
 
-// Returns false, and records the reason, if the open packet is empty and must stay so.
+// Returns false, and records the reason, if a limit has been reached.
 bool may_write(OwnLog& own, Instant now) {
-  if (own.open.size > 0) return true;
   if (own.log->head.packet >= own.end) {
     own.wait = own.limited_by;
   } else if (own.bytes_spent_until > now + byte_rate_burst) {
@@ -105,12 +104,15 @@ void begin_event(LogState& state, Instant now, const commands::UserEvent& comman
 // Writes the parts from offset own.event_written on. Returns false if a limit stopped it.
 bool write_event(LogState& state, Instant now, std::span<const Bytes> parts) {
   OwnLog& own = state.own;
+  // A small event is never interrupted. A member that joined meanwhile would skip its first part,
+  // although the event is acknowledged after the join.
+  const bool interruptible = own.event.name.size() + own.event.payload.size() > own.buffer.size();
   std::size_t skipped = own.event_written;
   for (Bytes part : parts) {
     const std::size_t done = std::min(skipped, part.size());
     skipped -= done;
     for (part = part.subspan(done); !part.empty();) {
-      if (!may_write(own, now)) return false;
+      if (interruptible && !may_write(own, now)) return false;
       const std::size_t count = std::min(part.size(), own.buffer.size() - own.open.size);
       std::memcpy(own.buffer.data() + own.open.size, part.data(), count);
       own.open.size = static_cast<std::uint16_t>(own.open.size + count);
