@@ -30,9 +30,13 @@ bool is_provisional(ShardState& shard, Instant now, const UserEvent& event) {
     shard.ordered.expected_until = now + ordered_expected_for;
   }
   const Duration probe = shard.options.swim.probe_interval;
-  if (find_event_part(event.parts, EventPart::stripped).empty()) return false;
-  const bool maybe_in_log = shard.log_peers() > 0 && event.time >= shard.events_joined_at;
-  if (now >= shard.ordered.expected_until && !maybe_in_log) return false;
+  const bool stripped = !find_event_part(event.parts, EventPart::stripped).empty();
+  const bool after_join = event.time >= shard.events_joined_at;
+  // A copy may only seem to precede the join, because its sender's clock is behind. The log then
+  // replaces it.
+  const bool maybe_in_log =
+      stripped ? shard.log_peers() > 0 && after_join : is_serf_copy(shard, event) && !after_join;
+  if (!maybe_in_log && !(stripped && now < shard.ordered.expected_until)) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
   // Each event extends the timer, so that the last one gets the full wait. The total is capped, so
   // that a steady stream of events cannot delay the earlier ones indefinitely.
@@ -60,10 +64,11 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
   const auto requested_source =
       shard.event_wants.size() > 0 ? shard.event_wants.forget(id) : std::optional<EventSource>();
   if (requested_source && source == EventSource::gossip) source = *requested_source;
-  const EventBuffer::Origin origin{.coalesce = event.coalesce,
-                                   .parts = event.parts,
-                                   .provisional = is_provisional(shard, now, event),
-                                   .silent = arrival.silent};
+  const EventBuffer::Origin origin{
+      .coalesce = event.coalesce,
+      .parts = event.parts,
+      .provisional = !arrival.silent && is_provisional(shard, now, event),
+      .silent = arrival.silent};
   switch (shard.events.accept(event.time, event.name, event.payload, origin)) {
     case EventBuffer::Verdict::fresh:
       break;
