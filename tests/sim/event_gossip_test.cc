@@ -40,6 +40,7 @@ class EventGossip : public testing::Test {
     for (const Counters& one : received) {
       EXPECT_GT(one.packets_in, 0u) << "the node returned no stats";
       sum.serf_messages_out += one.serf_messages_out;
+      sum.log_packets_out += one.log_packets_out;
       sum.event_ids_out += one.event_ids_out;
       sum.user_events_repaired += one.user_events_repaired;
       sum.streams_dialled += one.streams_dialled;
@@ -49,29 +50,36 @@ class EventGossip : public testing::Test {
     return sum;
   }
   // Sends one event, runs until every node has delivered it, and returns the elapsed time.
-  Duration spread(NodeId from, StopRule rule) {
+  Duration spread(NodeId from, StopRule rule, Bytes stamp = {}) {
     const Instant begin = world_->now();
     std::size_t received = 0;
     world_->set_event_hook([&](Instant, NodeId, const Event& event) {
       received += event.as<events::User>() != nullptr ? 1u : 0u;
     });
-    world_->send_user_event(from, "event-" + std::to_string(sent_++), "payload", rule);
+    world_->send_user_event(from, "event-" + std::to_string(sent_++), "payload", rule, stamp);
     EXPECT_TRUE(world_->run_until(begin + seconds(30),
                                   [&] { return received == world_->options().nodes; }));
     world_->set_event_hook({});
     return world_->now() - begin;
   }
 
-  // Checks the cost of ten events, and their latency compared with the rule `count`.
+  // Checks the cost of ten events in the tree and ten stamped ones, which spread by id gossip, and
+  // their latency compared with the rule `count`.
   void expect_single_copy_and_low_latency(const WorldOptions& options) {
     World& world = start(options);
     constexpr int events = 10;
     const auto nodes = static_cast<double>(options.nodes);
     const auto members = static_cast<std::uint32_t>(options.nodes + options.hosted_members);
-    const Counters before = counters();
-    std::vector<Duration> times, times_counted;
+    std::vector<Duration> times_in_tree, times, times_counted;
+    const Counters initial = counters();
     for (int i = 0; i < events; ++i) {
-      times.push_back(spread(NodeId{static_cast<std::uint16_t>(i)}, {}));
+      times_in_tree.push_back(spread(NodeId{static_cast<std::uint16_t>(i)}, {}));
+      world.run_until(world.now() + seconds(1));
+    }
+    const Counters before = counters();
+    EXPECT_EQ(before.log_packets_out - initial.log_packets_out, events * (options.nodes - 1));
+    for (int i = 0; i < events; ++i) {
+      times.push_back(spread(NodeId{static_cast<std::uint16_t>(i)}, {}, as_bytes("stamp")));
       world.run_until(world.now() + seconds(1));
     }
     const Counters after = counters();
@@ -88,6 +96,7 @@ class EventGossip : public testing::Test {
     }
     // One event in twenty misses a node and is repaired by probes, so compare medians.
     EXPECT_LT(median(times) * 50, median(times_counted));
+    EXPECT_LT(median(times_in_tree) * 50, median(times_counted));
   }
 
   // Returns the bytes that a member sends per event at 100 events per second, including IP and UDP
@@ -161,11 +170,13 @@ TEST_F(EventGossip, EveryRuleReachesAllNodesDespiteLoss) {
 
 // Checks that the data behind `starling trace` matches what happened.
 TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
-  for (const ProbeOptions& cluster : {ProbeOptions{.nodes = 64}, {.nodes = 12, .shards = 3}}) {
+  const ProbeOptions large{.nodes = 64}, sharded{.nodes = 12, .shards = 3};
+  for (const auto& [cluster, stamped] :
+       {std::pair{large, false}, {large, true}, {sharded, false}, {sharded, true}}) {
     const int nodes = static_cast<int>(cluster.nodes);
     World& world = start(probed_world(cluster, 6));
     const Instant begin = world.now();
-    const Duration took = spread(NodeId{0}, {});
+    const Duration took = spread(NodeId{0}, {}, stamped ? as_bytes("stamp") : Bytes{});
     world.run_until(begin + seconds(2));
     std::vector<events::DeliveryReport> reports;
     std::optional<std::uint64_t> asked;
@@ -193,11 +204,13 @@ TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
         ++senders;
       } else {
         copies += delivery_report.delivery_stats.copies;
+        EXPECT_EQ(delivery_report.delivery_stats.source == EventSource::tree, !stamped);
       }
     }
     EXPECT_EQ(senders, 1);
     EXPECT_GE(copies, nodes - 1);
     EXPECT_LE(copies, nodes + 2);
+    if (!stamped) continue;
     EXPECT_GE(answers,
               nodes - 1 - static_cast<int>(event_fanout(static_cast<std::uint32_t>(nodes))));
   }

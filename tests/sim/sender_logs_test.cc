@@ -16,10 +16,12 @@ class SenderLogCluster : public testing::Test {
  protected:
   static constexpr std::size_t kilobyte = 1'000;
 
-  // Real links rarely reorder datagrams, so these have no jitter.
+  // The links are equal, so that members differ in speed only where a test limits them.
   static WorldOptions cluster(std::size_t nodes) {
     WorldOptions options = probed_world({.nodes = nodes}, 1);
-    options.latency.jitter_max = Duration::zero();
+    options.latency = {.floor_min = std::chrono::microseconds(200),
+                       .floor_max = std::chrono::microseconds(200),
+                       .jitter_max = Duration::zero()};
     options.detect_tag = "1s";
     return options;
   }
