@@ -151,7 +151,18 @@ void begin_append(LogState& state, Instant now) {
   SenderLog& log = own_log(state, now);
   count_wait(state, now);
   const std::uint32_t window = flow_window(state);
-  const FlowControl::Limit limit = own.flow.limit(now, log.head.packet, window);
+  FlowControl::Limit limit = own.flow.limit(now, log.head.packet, window);
+  if (now >= log.reporting.busy_until) {
+    own.quiet_at = now;
+    own.quiet_head = log.head.packet;
+  }
+  // At the start of a burst, near members report first. They must not set the pace before the
+  // reports of distant members can have arrived.
+  const std::uint32_t peers = state.shard.log_peers();
+  if (limit.sampled < (peers <= flow_sample ? peers : flow_sample / 2) &&
+      now < own.quiet_at + FlowControl::report_lifetime) {
+    limit.end = std::min(limit.end, own.quiet_head + window);
+  }
   log.reporting.window = static_cast<std::uint16_t>(window);
   log.reporting.slowest = limit.slowest;
   own.end = log.head.packet + appended_packets_max;
@@ -160,7 +171,7 @@ void begin_append(LogState& state, Instant now) {
     own.end = log.delivered + window;
     own.limited_by = AppendWait::local;
   }
-  if (limit.end < own.end && state.shard.log_peers() > 0) {
+  if (limit.end < own.end && peers > 0) {
     own.end = limit.end;
     own.limited_by = AppendWait::peers;
     if (limit.slowest_member != 0) state.shard.slowest_reporter = limit.slowest_member;

@@ -38,6 +38,7 @@ FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint
     limit.slowest = reporter.delivered;
     limit.slowest_member = reporter.member;
   }
+  limit.sampled = sampled;
   if (sampled == 0) {
     if (now >= unreported_until_) {
       unreported_until_ = now + flow_report_interval;

@@ -32,6 +32,7 @@ class FlowControl {
     std::uint64_t end = 0;             // the first packet that must not be appended yet
     std::uint64_t slowest = 0;         // position of the slowest reporter
     std::uint64_t slowest_member = 0;  // its name hash; 0 if no member reports
+    std::size_t sampled = 0;           // members of the sample that report
   };
 
   void on_report(Instant now, const LogReport& report);

@@ -75,6 +75,9 @@ struct OwnLog {
   Instant bytes_spent_until = Instant::min(), copies_spent_until = Instant::min();
   Instant period_end = Instant::min();  // the log is busy if it grows enough in one period
   std::uint64_t period_first = 0;
+  // When and where the log was last seen to be not busy.
+  Instant quiet_at{};
+  std::uint64_t quiet_head = 0;
 };
 
 // The periodic comparison of log heads. Used by heads.
