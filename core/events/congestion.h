@@ -78,6 +78,9 @@ class CongestionWindow {
   // Adjusts the window once per round trip. Returns true if it was reduced.
   bool on_ack(Instant now, const Ack& ack) {
     delay_ = std::min(delay_, ack.round_trip - ack.base);
+    // The lowest delay of a round rises only after the window has doubled twice too often. The end
+    // of a burst shows the link's limit earlier, as in HyStart (Ha, Rhee 2011).
+    if (ack.round_trip - ack.base > queue_delay_max) slow_start_ = false;
     if (now - ack.round_trip < round_start_) return false;
     const bool congested = is_heavy_loss(ack) || delay_ > queue_delay_max;
     const bool near_limit = delay_ > queue_delay_max / 2;
