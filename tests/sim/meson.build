@@ -79,10 +79,9 @@ test('matrix', matrix_test, timeout: 600)
 whole = get_option('b_sanitize') == 'none'
 test('sim_smoke', starling_sim, timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
-# Short runs of the broadcast workload, with 1 to 8 shards per node. They start after the seeds that
-# sim/README.md lists under a known defect.
+# Short runs of the broadcast workload, with 1 to 8 shards per node.
 test('sim_smoke_broadcast', starling_sim, timeout: 300,
-  args: ['--first', '155', '--quiet', '--broadcast', '--short', '--seeds', whole ? '100' : '30'])
+  args: ['--first', '1', '--quiet', '--broadcast', '--short', '--seeds', whole ? '100' : '30'])
 # A shorter campaign with several shards per node.
 test('sim_smoke_shards', starling_sim, timeout: 300,
   args: ['--first', '101', '--quiet', '--shards', '3', '--seeds', whole ? '25' : '10'])
