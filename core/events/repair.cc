@@ -220,6 +220,8 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     repair.due = now;
     repair.stuck_since = now;
   } else if (status.oldest > log.complete) {
+    // An eviction may have moved the hole beyond the earlier responses.
+    if (repair.gone_until <= log.complete) reset_attempts(repair);
     repair.gone_until = std::min(repair.gone_until, status.oldest);
     repair.sender_lacks |= repair.asked_sender;
     if (++repair.gone_responses <= repair_round_attempts) repair.due = now;
