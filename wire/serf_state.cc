@@ -9,7 +9,7 @@ namespace starling {
 namespace {
 
 constexpr std::array<std::string_view, 2> slot_keys{"LTime", "Events"};
-constexpr std::array<std::string_view, 2> listed_event_keys{"Name", "Payload"};
+constexpr std::array<std::string_view, 3> listed_event_keys{"Name", "Payload", "~"};
 
 }  // namespace
 
@@ -224,12 +224,14 @@ bool SerfStateReader::deliver_slot(Bytes slot, const Calls& calls, void* sink) {
   for (auto left = msgpack::read_array_header(events); left > 0 && events.ok(); --left) {
     Scratch scratch;
     event.name = {};
-    event.payload = {};
+    event.payload = event.parts = {};
     msgpack::read_struct<listed_event_keys>(events, [&](std::size_t field) {
       if (field == 0) {
         event.name = msgpack::read_text(events);
-      } else {
+      } else if (field == 1) {
         event.payload = msgpack::read_bytes(events, scratch);
+      } else {
+        event.parts = as_bytes(msgpack::read_text(events));
       }
     });
     if (events.ok()) calls.event(sink, event);
@@ -287,13 +289,17 @@ void SerfStateWriter::slot(LamportTime time, std::size_t events) {
   if (events == 0) end_slot();
 }
 
-void SerfStateWriter::slot_event(std::string_view name, Bytes payload) {
+void SerfStateWriter::slot_event(std::string_view name, Bytes payload, Bytes parts) {
   CHECK(slot_events_left_ > 0);
-  msgpack::write_map_header(out_, 2);
+  msgpack::write_map_header(out_, parts.empty() ? 2 : 3);
   msgpack::write_key(out_, "Name");
   msgpack::write_text(out_, name);
   msgpack::write_key(out_, "Payload");
   msgpack::write_bytes(out_, payload);
+  if (!parts.empty()) {
+    msgpack::write_key(out_, "~");
+    msgpack::write_bytes(out_, parts);
+  }
   if (--slot_events_left_ == 0) end_slot();
 }
 

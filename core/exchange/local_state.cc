@@ -209,7 +209,11 @@ void write_serf_state(ShardState& shard, const StateParts& parts, bool events, W
     shard.events.for_each_slot(
         [&](LamportTime time, std::size_t count) { state.slot(time, count); },
         [&] { state.empty_slot(); },
-        [&](const EventBuffer::Event& event) { state.slot_event(event.name, event.payload); });
+        [&](const EventBuffer::Event& event) {
+          // A starling peer must recognize a Serf copy, or it would deliver it out of order.
+          const bool is_copy = !find_event_part(event.parts, EventPart::log).empty();
+          state.slot_event(event.name, event.payload, is_copy ? event.parts : Bytes{});
+        });
   }
   state.left_members(clocks, parts.count(&LocalStatePart::left_count));
   parts.put(&LocalStatePart::left, out);

@@ -21,7 +21,7 @@ void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
 }
 
 // Whether an event must wait for its parts: the stamp of an ordered event, or the position of a
-// Serf copy in its log. Push/pull strips them. While either may be in use, an event from a
+// Serf copy in its log. A push/pull may strip them. While either may be in use, an event from a
 // push/pull is therefore provisional, and is requested again from starling peers. That takes time,
 // because a probe must first find a peer that has it. No log delivers the events from before the
 // join.
@@ -32,10 +32,10 @@ bool is_provisional(ShardState& shard, Instant now, const UserEvent& event) {
   const Duration probe = shard.options.swim.probe_interval;
   const bool stripped = !find_event_part(event.parts, EventPart::stripped).empty();
   const bool after_join = event.time >= shard.events_joined_at;
-  // A copy may only seem to precede the join, because its sender's clock is behind. The log then
-  // replaces it.
-  const bool maybe_in_log =
-      stripped ? shard.log_peers() > 0 && after_join : is_serf_copy(shard, event) && !after_join;
+  // Without streams, a copy may only seem to precede the join, because its sender's clock is
+  // behind. The log then replaces it.
+  const bool maybe_in_log = stripped ? shard.log_peers() > 0 && after_join
+                                     : is_serf_copy(shard, event) && !shard.options.swim.streams;
   if (!maybe_in_log && !(stripped && now < shard.ordered.expected_until)) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
   // Each event extends the timer, so that the last one gets the full wait. The total is capped, so
@@ -100,14 +100,20 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
 }  // namespace
 
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
-  const bool silent = is_serf_copy(shard, event) && event.time >= shard.events_joined_at;
+  // Without streams, the id lists that follow a join take the place of its push/pull.
+  const bool replayed = !shard.options.swim.streams && event.time < shard.events_joined_at;
+  return accept_user_event(shard, now, event,
+                           {.source = source, .silent = is_serf_copy(shard, event) && !replayed});
+}
+
+void apply_listed_event(ShardState& shard, Instant now, UserEvent event, bool joining) {
+  const bool is_copy = is_serf_copy(shard, event) && event.parts.size() <= event_parts_bytes_max;
   // The mark stays on the event, because a peer that requests it must also wait for its parts.
   static constexpr std::array<std::uint8_t, 3> mark{std::to_underlying(EventPart::stripped), 1, 0};
-  UserEvent marked = event;
-  if (source == EventSource::push_pull && event.parts.empty()) {
-    marked.parts = std::as_bytes(std::span(mark));
-  }
-  return accept_user_event(shard, now, marked, {.source = source, .silent = silent});
+  if (!is_copy) event.parts = std::as_bytes(std::span(mark));
+  const bool replayed = joining && event.time < shard.events_joined_at;
+  accept_user_event(shard, now, event,
+                    {.source = EventSource::push_pull, .silent = is_copy && !replayed});
 }
 
 bool store_log_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source,

@@ -107,12 +107,11 @@ LamportTime EventBuffer::oldest_accepted() const {
 }
 
 EventBuffer::Held EventBuffer::held(Record& record) {
-  const Bytes parts = Bytes(storage_).subspan(record.at + record.name_bytes + record.payload_bytes,
-                                              record.parts_bytes);
+  const Event event = view(record);
   return {.id = EventId{record.hash},
           .time = record.time,
-          .event = view(record),
-          .parts = parts,
+          .event = event,
+          .parts = event.parts,
           .coalesce = record.coalesce != 0,
           .repeated = record.repeated != 0,
           .delivery = &record.delivery};
@@ -193,7 +192,8 @@ bool EventBuffer::live(const Record& record) const {
 
 EventBuffer::Event EventBuffer::view(const Record& record) const {
   const Bytes bytes = Bytes(storage_).subspan(record.at, record.name_bytes + record.payload_bytes);
-  return {as_text(bytes.first(record.name_bytes)), bytes.subspan(record.name_bytes)};
+  return {as_text(bytes.first(record.name_bytes)), bytes.subspan(record.name_bytes),
+          Bytes(storage_).subspan(record.at + bytes.size(), record.parts_bytes)};
 }
 
 std::uint32_t EventBuffer::hash_stamp(std::uint32_t content_hash, Bytes stamp) const {

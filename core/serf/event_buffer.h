@@ -74,6 +74,7 @@ class EventBuffer {
   struct Event {
     std::string_view name;
     Bytes payload;
+    Bytes parts = {};  // set in results; ignored in arguments
   };
 
   // The clock starts at 1, as in Serf. `key` makes hash table positions unpredictable to senders.
