@@ -22,7 +22,7 @@ Bytes encode_log_event_prefix(const LogEvent& event, LogEventPrefix& buffer) {
   return out.written();
 }
 
-Decoded<std::size_t> log_event_length(Bytes stream) {
+[[gnu::flatten]] Decoded<std::size_t> log_event_length(Bytes stream) {
   Reader in(stream, "log event");
   in.set_field("size");
   const std::uint64_t size = read_varint(in);
@@ -31,7 +31,7 @@ Decoded<std::size_t> log_event_length(Bytes stream) {
   return in.offset() + size;
 }
 
-Decoded<LogEvent> decode_log_event(Bytes record) {
+[[gnu::flatten]] Decoded<LogEvent> decode_log_event(Bytes record) {
   Reader in(record, "log event");
   const std::uint64_t size = read_varint(in);
   if (size != in.left()) in.fail(WireFault::malformed);

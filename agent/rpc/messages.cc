@@ -42,20 +42,32 @@ void append_response(std::string& out, std::uint64_t sequence, std::string_view 
              .error = std::string(error), .sequence = sequence, .warning = std::string(warning)});
 }
 
-void append_user_event(std::string& out, std::uint64_t stream, const UserEventView& event) {
+[[gnu::flatten]] void append_user_event(std::string& out, std::uint64_t stream,
+                                        const UserEventView& event) {
   const std::size_t bytes = record_overhead_bytes_max + event.name.size() + event.payload.size();
   append_bounded(out, bytes, [&](Writer& writer) {
     write_success_header(writer, stream);
-    writer.u8(0x85);  // a map of five pairs
-    msgpack::write_key(writer, "Coalesce");
+    // A map of five pairs. The constant parts are written as literals, because this is the largest
+    // cost per delivered event.
+    writer.put(
+        as_bytes("\x85\xa8"
+                 "Coalesce"));
     msgpack::write_bool(writer, event.coalesce);
-    msgpack::write_key(writer, "Event");
-    msgpack::write_key(writer, "user");
-    msgpack::write_key(writer, "LTime");
+    writer.put(
+        as_bytes("\xa5"
+                 "Event"
+                 "\xa4"
+                 "user"
+                 "\xa5"
+                 "LTime"));
     msgpack::write_unsigned(writer, event.time);
-    msgpack::write_key(writer, "Name");
+    writer.put(
+        as_bytes("\xa4"
+                 "Name"));
     msgpack::write_str(writer, event.name);
-    msgpack::write_key(writer, "Payload");
+    writer.put(
+        as_bytes("\xa7"
+                 "Payload"));
     if (event.payload.empty()) return msgpack::write_nil(writer);
     msgpack::write_bin(writer, as_bytes(event.payload));
   });

@@ -63,6 +63,10 @@ bool LogReader::take_record() {
 // Handles the bytes that continue an earlier event. Without a partial event they are ignored: the
 // event's start was covered by a gap, or preceded this node's join.
 const Event* LogReader::begin_packet(const log_records::Packet& packet) {
+  // Another core wrote the packet, and each event's position depends on the previous one's size.
+  for (std::size_t at = 0; at < packet.bytes.size(); at += cache_line_bytes) {
+    __builtin_prefetch(packet.bytes.data() + at);
+  }
   log_ = packet.log;
   rest_ = packet.bytes.subspan(packet.first_start);
   starts_ = packet.starts;
