@@ -219,6 +219,12 @@ std::optional<LogHead> read_log_head(Bytes entry) {
       .log = read_log_id(in), .epoch = in.u64(), .head = read_log_position(in), .age_ms = in.u32()};
 }
 
+void add_log_head_age(MutableBytes entry, std::uint64_t age_ms) {
+  const MutableBytes field = entry.last(sizeof(std::uint32_t));
+  const std::uint64_t sum = Reader(field).u32() + std::min<std::uint64_t>(age_ms, UINT32_MAX);
+  Writer(field).u32(static_cast<std::uint32_t>(std::min<std::uint64_t>(sum, UINT32_MAX)));
+}
+
 std::optional<std::uint64_t> log_message_subject(Bytes message) {
   Reader in(message);
   in.skip(1);

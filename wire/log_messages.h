@@ -161,6 +161,8 @@ void encode_log_message(const LogMessage& message, Writer& out);
 void put_log_head(const LogHead& head, Writer& out);
 // Decodes one entry, such as the content of EventPart::log. Returns nullopt for any other size.
 std::optional<LogHead> read_log_head(Bytes entry);
+// Adds to the age in an encoded entry, which must have log_head_bytes. Saturates.
+void add_log_head_age(MutableBytes entry, std::uint64_t age_ms);
 
 // Returns the name hash that selects the shard for `message`, which includes its type byte: that of
 // the log's sender, or LogSummary::member. Returns nullopt for LogHeads and for a short message.

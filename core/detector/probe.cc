@@ -376,8 +376,8 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
       if (const std::optional<DigestSummary> theirs = read_digest_summary(ack.digest_summary)) {
         learn_abilities(shard, member->probe.target, ability_extensions);
         const std::uint8_t abilities = shard.members.versions(member->probe.target).abilities;
-        if (abilities == ability_extensions && shard.row_listener != nullptr) {
-          shard.row_listener->on_abilities_unknown(member->probe.target);
+        if (abilities == ability_extensions && shard.log_listener != nullptr) {
+          shard.log_listener->on_abilities_unknown(member->probe.target);
         }
         on_probe_summary(shard, now, member->probe.target, *theirs);
       }

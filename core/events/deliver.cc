@@ -46,6 +46,7 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
   state.ring_written = true;
   state.shard.counters.log_events_delivered += stored.starts;
   log.events_accounted = stored.end().event;
+  if (log.started_at == Instant::min()) log.started_at = stored.appended_at;
   return true;
 }
 
@@ -56,9 +57,12 @@ struct RunOrder {
 
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   RunOrder order;
+  const StoredPacket* const next = log.started ? nullptr : state.packet(log, log.delivered);
   state.logs.for_each_run(log.id.sender, [&](const SenderLog& other) {
     if (&other == &log) return;
-    if (other.epoch < log.epoch) {
+    // A run that had not heard of this one may have too low an epoch. The ages then show the order.
+    const bool appended_earlier = next != nullptr && next->appended_at < other.started_at;
+    if (other.epoch < log.epoch && !appended_earlier) {
       order.earlier_pending |= !log.started && other.ordering.late_since == Instant::max() &&
                                (other.skipped || other.delivered < other.head.packet);
     } else if (other.started &&

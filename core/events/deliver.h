@@ -1,9 +1,10 @@
 // Passes the packets of each log to the application, in order, and reports skipped ones as gaps.
 //
 // The runs of one sender are delivered in the order of their epochs. A log is late if a run with
-// the same or a higher epoch has already started. Its sender may have restarted with too low an
-// epoch, so this member tells the sender, which then raises it (append.h). If the log is still late
-// after five seconds, it belongs to an earlier run, and its remaining events become a gap.
+// the same or a higher epoch has already started, or a run whose packets are newer. Its sender may
+// have restarted with too low an epoch, so this member tells the sender, which then raises it
+// (append.h). If the log is still late after five seconds, it belongs to an earlier run, and its
+// remaining events become a gap.
 #pragma once
 
 #include "core/events/state.h"

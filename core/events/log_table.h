@@ -81,8 +81,9 @@ struct SenderLog {
   // All packets before `mark` were appended at or before `mark_at`.
   LogPosition mark;
   Instant mark_at = Instant::min();
-  std::uint64_t events_accounted = 0;  // delivered, reported as a gap, or older than the join
-  bool started = false;                // a packet or a gap has been delivered
+  std::uint64_t events_accounted = 0;   // delivered, reported as a gap, or older than the join
+  bool started = false;                 // a packet or a gap has been delivered
+  Instant started_at = Instant::min();  // when the first delivered packet was appended
   bool skipped = false;  // packets before `delivered` were skipped, and the gap is not yet reported
   Instant blocked_since = Instant::max();  // since when the log ring has been full
   // Packets in this range may have events whose Serf copies are not yet in Serf's buffer.

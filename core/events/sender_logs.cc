@@ -58,7 +58,7 @@ SenderLogs::SenderLogs(Arena& arena, ShardState& shard, RingWriter log_ring,
                        std::uint32_t first_timer, Instant start)
     : state_(arena, shard, std::move(log_ring), first_timer, start) {
   if (!enabled()) return;
-  shard.row_listener = this;
+  shard.log_listener = this;
   on_join(start);
   set_own_tree_position(state_, as_bytes(shard.options.meta));
   maintain_tree(state_);
@@ -107,9 +107,8 @@ void SenderLogs::apply(Instant now, Bytes message, const Endpoint& from) {
                      shard.counters);
 }
 
-void SenderLogs::on_serf_copy(Instant now, const UserEvent& event, Bytes message) {
-  gossip_serf_copy(state_.shard, message);
-  const std::optional<LogHead> head = read_log_head(find_event_part(event.parts, EventPart::log));
+void SenderLogs::on_serf_copy(Instant now, Bytes position) {
+  const std::optional<LogHead> head = read_log_head(position);
   if (!head) return;
   const ShardId owner = state_.owner(head->log.sender);
   if (owner == state_.shard.id) {
@@ -186,6 +185,12 @@ void SenderLogs::on_row_changed(Slot slot) {
     set_own_tree_position(state_, state_.shard.members.meta(slot));
   }
   update_tree_row(state_, slot);
+}
+
+void SenderLogs::on_peer_event_clock() {
+  OwnLog& own = state_.own;
+  if (!std::exchange(own.began_alone, false)) return;
+  own.epoch_min = std::max(own.epoch_min, to_number(state_.shard.events.time()));
 }
 
 void SenderLogs::on_abilities_unknown(Slot slot) {

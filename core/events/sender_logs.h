@@ -19,13 +19,13 @@
 
 namespace starling {
 
-class SenderLogs final : private RowListener {
+class SenderLogs final : private LogListener {
  public:
   // Returns the number of timers, and of arena bytes, that the component needs.
   static std::uint32_t timer_count(const CapacityOptions& capacity);
   static std::size_t footprint(const EngineOptions& options);
 
-  // Becomes the row listener of `shard`, which must outlive this object. Delivers through
+  // Becomes the log listener of `shard`, which must outlive this object. Delivers through
   // `log_ring`, and uses timer_count() timer ids from `first_timer` on.
   SenderLogs(Arena& arena, ShardState& shard, RingWriter log_ring, std::uint32_t first_timer,
              Instant start);
@@ -46,9 +46,6 @@ class SenderLogs final : private RowListener {
 
   // Handles a message of wire/log_messages.h, including its type byte, or forwards it to its shard.
   void on_message(Instant now, Bytes message, const Endpoint& from);
-  // Handles a new Serf user event with an EventPart::log. `message` is the event as received,
-  // without memberlist's type byte. Shard 0 only.
-  void on_serf_copy(Instant now, const UserEvent& event, Bytes message);
   // Handles the record of a shard_messages::Logs.
   void on_shard_message(Instant now, ShardId from, Bytes record);
   bool owns_timer(TimerId id) const { return static_cast<std::uint32_t>(id) >= state_.first_timer; }
@@ -64,6 +61,8 @@ class SenderLogs final : private RowListener {
  private:
   void on_row_changed(Slot slot) override;
   void on_abilities_unknown(Slot slot) override;
+  void on_serf_copy(Instant now, Bytes position) override;
+  void on_peer_event_clock() override;
 
   void apply(Instant now, Bytes message, const Endpoint& from);
   Instant serve(Instant now, SenderLog& log);

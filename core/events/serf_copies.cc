@@ -50,7 +50,9 @@ bool extract_from_packet(LogState& state, Instant now, const SenderLog& log,
     const Decoded<LogEvent> event = decode_log_event(record);
     if (!event || !event->serf_copy || record.size() > buffer.size()) return;
     const log_shard_messages::SerfCopy copy{
-        .head = {log.id, log.epoch, stored.end()}, .hops = stored.hops, .record = record};
+        .head = {log.id, log.epoch, stored.end(), age_ms_of(now, stored.appended_at)},
+        .hops = stored.hops,
+        .record = record};
     if (state.shard.id == shard_zero) return store_serf_copy(state, now, copy);
     post_log_message(state, shard_zero, copy);
   };
@@ -97,16 +99,7 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
   Writer out(shard.packet_scratch);
   encode(event, out);
   CHECK(out.ok());  // the record's size is bounded
-  gossip_serf_copy(shard, out.written());
-}
-
-void gossip_serf_copy(ShardState& shard, Bytes message) {
-  // A node without peers also queues the event, until one joins.
-  if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
-  const std::uint32_t starling_peers =
-      shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
-  broadcast_event(shard, message,
-                  starling_peers > shard.log_peers() ? Recipients::all : Recipients::serf_peers);
+  broadcast_serf_copy(shard, out.written());
 }
 
 }  // namespace starling

@@ -14,8 +14,5 @@ namespace starling {
 void extract_serf_copies(LogState& state, Instant now, SenderLog& log);
 // Stores a copy and queues it for gossip. Shard 0 only.
 void store_serf_copy(LogState& state, Instant now, const log_shard_messages::SerfCopy& copy);
-// Queues a copy for the peers that have no sender logs, if there are any. `message` is a Serf user
-// event without memberlist's type byte. Shard 0 only.
-void gossip_serf_copy(ShardState& shard, Bytes message);
 
 }  // namespace starling

@@ -56,6 +56,7 @@ struct OwnLog {
 
   SenderLog* log = nullptr;  // nullptr until the first event
   std::uint64_t epoch_min = 0;
+  bool began_alone = false;  // the epoch does not yet reflect the event clock of any peer
   Instant next_epoch_change = Instant::min();
   FlowControl flow;
   // The open packet. It is empty between polls.

@@ -51,6 +51,7 @@ void apply_event_clock(ShardState& shard, Instant now, LamportTime time, const D
   if (dial.enter_time) shard.events.join_clock(time);
   if (dial.enter_time && shard.events_joined_at == LamportTime{}) shard.events_joined_at = time;
   shard.events.witness_clock(time);
+  if (shard.log_listener != nullptr) shard.log_listener->on_peer_event_clock();
   if (ignore_old) shard.events.raise_minimum(time);
   set_past_known(shard);
 }

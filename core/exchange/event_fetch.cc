@@ -8,6 +8,7 @@
 #include "core/exchange/direct_messages.h"
 #include "core/exchange/event_trace.h"
 #include "core/exchange/member_fetch.h"
+#include "core/members/user_events.h"
 #include "core/node/cookie.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
@@ -116,7 +117,7 @@ struct ExtensionIn {
       held[count++] = message.ids[i];
       event->delivery->requested = true;
       if (!trusted) continue;
-      const Bytes text = event_message(shard, *event);
+      const Bytes text = event_message(shard, now, *event);
       if (!packets.add(text)) break;
       count_up(event->delivery->served);
       ++shard.counters.user_events_served;
@@ -363,10 +364,10 @@ void request_events(ShardState& shard, Instant now) {
   arm(shard, now);
 }
 
-Bytes event_message(ShardState& shard, const EventBuffer::Held& event) {
-  // The hop count is the only field that changes in transit.
-  std::array<std::byte, event_parts_bytes_max> buffer;
-  std::ranges::copy(event.parts, buffer.begin());
+Bytes event_message(ShardState& shard, Instant now, const EventBuffer::Held& event) {
+  // Only the hop count and the age of a Serf copy change in transit.
+  EventPartsBuffer buffer;
+  const Bytes parts = parts_to_send(now, event.event, buffer);
   const Bytes gossip = find_event_part(event.parts, EventPart::gossip);
   if (gossip.size() == gossip_part_bytes) {
     const auto hops = static_cast<std::uint8_t>(std::min(event.delivery->progress.hop + 1, 255));
@@ -379,7 +380,7 @@ Bytes event_message(ShardState& shard, const EventBuffer::Held& event) {
                    .name = event.event.name,
                    .payload = event.event.payload,
                    .coalesce = event.coalesce,
-                   .parts = Bytes(buffer).first(event.parts.size())},
+                   .parts = parts},
          out);
   CHECK(out.ok());  // the event arrived in a message of at least this size
   return out.written();

@@ -42,7 +42,7 @@ bool is_ignoring_old_events(const ShardState& shard);
 void request_events(ShardState& shard, Instant now);
 
 // Encodes an event as a message, starting with memberlist's type byte, in shard.user_scratch.
-Bytes event_message(ShardState& shard, const EventBuffer::Held& event);
+Bytes event_message(ShardState& shard, Instant now, const EventBuffer::Held& event);
 // Returns whether the event fits in a datagram. Larger events spread only by push/pull.
 bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event);
 // Returns whether an event fits in a datagram, given the total size of its name, payload and parts.

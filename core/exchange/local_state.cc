@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/members/user_events.h"
 #include "core/swim/versions.h"
 #include "wire/push_pull.h"
 #include "wire/serf_state.h"
@@ -200,19 +201,22 @@ class StateParts {
   std::size_t count_ = 0, bytes_ = 0, nodes_ = 0;
 };
 
-void write_serf_state(ShardState& shard, const StateParts& parts, bool events, Writer& out) {
+void write_serf_state(ShardState& shard, Instant now, const StateParts& parts, bool events,
+                      Writer& out) {
   const SerfClocks clocks{
       .member = shard.member_time(), .event = shard.events.time(), .query = shard.queries.time()};
   SerfStateWriter state(out);
   state.begin(clocks, events ? shard.events.slots() : 0);
   if (events) {
+    EventPartsBuffer parts_buffer;
     shard.events.for_each_slot(
         [&](LamportTime time, std::size_t count) { state.slot(time, count); },
         [&] { state.empty_slot(); },
         [&](const EventBuffer::Event& event) {
           // A starling peer must recognize a Serf copy, or it would deliver it out of order.
           const bool is_copy = !find_event_part(event.parts, EventPart::log).empty();
-          state.slot_event(event.name, event.payload, is_copy ? event.parts : Bytes{});
+          state.slot_event(event.name, event.payload,
+                           is_copy ? parts_to_send(now, event, parts_buffer) : Bytes{});
         });
   }
   state.left_members(clocks, parts.count(&LocalStatePart::left_count));
@@ -246,12 +250,12 @@ Bytes build_push_pull(ShardState& shard, const LocalStateOptions& contents,
   parts.put(&LocalStatePart::nodes, body);
   if (!body.ok()) return {};
   const std::size_t nodes_bytes = body.size();
-  write_serf_state(shard, parts, true, body);
+  write_serf_state(shard, contents.now, parts, true, body);
   if (!body.ok()) {
     // The recent events exceed the quarter of the size limit that is reserved for them. Omit them;
     // a peer that misses one requests it.
     body.rewind(nodes_bytes);
-    write_serf_state(shard, parts, false, body);
+    write_serf_state(shard, contents.now, parts, false, body);
   }
   if (!body.ok()) return {};
 

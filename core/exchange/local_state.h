@@ -15,6 +15,7 @@ struct LocalStateOptions {
   bool join = false;
   bool events_only = false;  // no members
   bool partial = false;      // a sample of a large table suffices: the peer continues with digests
+  Instant now{};             // for the ages of Serf copies
 };
 // A table up to this size is sent in full even to peers that need only a sample.
 inline constexpr std::uint32_t partial_nodes_max = 1'024;

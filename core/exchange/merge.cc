@@ -218,7 +218,7 @@ void apply_listed_status(ShardState& shard, Instant now, std::uint32_t epoch,
 }
 
 void MergeSink::on_event(const UserEvent& event) {
-  apply_listed_event(shard_, now_, event, session_.dial.enter_time);
+  apply_user_event(shard_, now_, event, EventSource::push_pull);
 }
 
 }  // namespace starling

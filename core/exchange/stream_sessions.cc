@@ -122,7 +122,8 @@ void write_state(ShardState& shard, Instant now, Session& session) {
       .join = dialed ? session.dial.join : session.header.join,
       .events_only = dialed ? session.dial.events_only : starling_peer && session.header.nodes == 0,
       // The parts gathered from other shards are never partial.
-      .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer)};
+      .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer),
+      .now = now};
   const Bytes bytes = encode_local_state(shard, session, contents, dialed);
   if (!bytes.empty()) {
     if (!dialed) arm_deadline(shard, session, now + shard.options.swim.stream_timeout);

@@ -154,7 +154,7 @@ void carry_out(ShardState& shard, Instant now, Slot slot, NameHash hash, const A
                        shard.counters);
   }
   ++shard.counters.alive_messages_applied;
-  if (shard.row_listener != nullptr) shard.row_listener->on_row_changed(slot);
+  if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
   if (meta_changed || !is_exposed(before))
     shard.listener->on_member_alive(now, slot,
                                     {.joined = !is_exposed(before), .returned = rejoins});
@@ -197,7 +197,7 @@ void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
     const LiveRow live(shard, slot);
     shard.members.versions(slot).abilities |= abilities;
   }
-  if (shard.row_listener != nullptr) shard.row_listener->on_row_changed(slot);
+  if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
   if ((abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(shard.members.endpoint(slot));
 }
 

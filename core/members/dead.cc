@@ -31,7 +31,7 @@ void carry_out(ShardState& shard, Instant now, Slot slot, const Dead& dead, Tick
   shard.report.trace(now, left ? TraceKind::member_left : TraceKind::member_dead,
                      {.name = dead.node, .from = dead.from, .number = to_number(dead.incarnation)},
                      shard.counters);
-  if (shard.row_listener != nullptr) shard.row_listener->on_row_changed(slot);
+  if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
   shard.listener->on_member_gone(now, slot, scope == DeathScope::cluster);
   serf_gone(shard, now, slot);
 }

@@ -31,12 +31,8 @@ bool is_provisional(ShardState& shard, Instant now, const UserEvent& event) {
   }
   const Duration probe = shard.options.swim.probe_interval;
   const bool stripped = !find_event_part(event.parts, EventPart::stripped).empty();
-  const bool after_join = event.time >= shard.events_joined_at;
-  // Without streams, a copy may only seem to precede the join, because its sender's clock is
-  // behind. The log then replaces it.
-  const bool maybe_in_log = stripped ? shard.log_peers() > 0 && after_join
-                                     : is_serf_copy(shard, event) && !shard.options.swim.streams;
-  if (!maybe_in_log && !(stripped && now < shard.ordered.expected_until)) return false;
+  const bool maybe_in_log = shard.log_peers() > 0 && event.time >= shard.events_joined_at;
+  if (!stripped || (!maybe_in_log && now >= shard.ordered.expected_until)) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
   // Each event extends the timer, so that the last one gets the full wait. The total is capped, so
   // that a steady stream of events cannot delay the earlier ones indefinitely.
@@ -47,9 +43,21 @@ bool is_provisional(ShardState& shard, Instant now, const UserEvent& event) {
   return true;
 }
 
+// No log delivers a Serf copy from before this node's first join. It is replayed like any other
+// event.
+bool precedes_first_join(const ShardState& shard, Instant now, const UserEvent& copy) {
+  const std::optional<LogHead> position =
+      read_log_head(find_event_part(copy.parts, EventPart::log));
+  // Pairs with the store in SenderLogs::on_join().
+  const Instant joined{Duration(shard.view->logs.joined_at.load(std::memory_order_relaxed))};
+  return position && now - std::chrono::milliseconds(position->age_ms) < joined;
+}
+
+// `silent`: the event is a Serf copy that its log delivers.
 struct Arrival {
   EventSource source{};
   bool silent = false;
+  bool from_log = false;
   std::uint8_t hops = 0;
 };
 
@@ -93,6 +101,9 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
     held->delivery->source = source;
     held->delivery->progress.hop = arrival.hops;
   }
+  if (arrival.silent && !arrival.from_log) {
+    shard.log_listener->on_serf_copy(now, find_event_part(event.parts, EventPart::log));
+  }
   if (event.time > clock) record_event_gap(shard, now, clock);
   return true;  // delivered at the end of the poll; see lamport_order.h
 }
@@ -100,29 +111,40 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
 }  // namespace
 
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source) {
-  // Without streams, the id lists that follow a join take the place of its push/pull.
-  const bool replayed = !shard.options.swim.streams && event.time < shard.events_joined_at;
-  return accept_user_event(shard, now, event,
-                           {.source = source, .silent = is_serf_copy(shard, event) && !replayed});
+  const bool is_copy = is_serf_copy(shard, event);
+  if (source == EventSource::push_pull && !is_copy) {
+    // The mark stays on the event, because a peer that requests it must also wait for its parts.
+    static constexpr std::array<std::uint8_t, 3> mark{std::to_underlying(EventPart::stripped), 1,
+                                                      0};
+    UserEvent marked = event;
+    marked.parts = std::as_bytes(std::span(mark));
+    return accept_user_event(shard, now, marked, {.source = source});
+  }
+  const bool silent = is_copy && !precedes_first_join(shard, now, event);
+  return accept_user_event(shard, now, event, {.source = source, .silent = silent});
 }
 
-void apply_listed_event(ShardState& shard, Instant now, UserEvent event, bool joining) {
-  const bool is_copy = is_serf_copy(shard, event) && event.parts.size() <= event_parts_bytes_max;
-  // The mark stays on the event, because a peer that requests it must also wait for its parts.
-  static constexpr std::array<std::uint8_t, 3> mark{std::to_underlying(EventPart::stripped), 1, 0};
-  if (!is_copy) event.parts = std::as_bytes(std::span(mark));
-  const bool replayed = joining && event.time < shard.events_joined_at;
-  accept_user_event(shard, now, event,
-                    {.source = EventSource::push_pull, .silent = is_copy && !replayed});
+Bytes parts_to_send(Instant now, const EventBuffer::Event& event, EventPartsBuffer& buffer) {
+  std::ranges::copy(event.parts, buffer.begin());
+  const Bytes position = find_event_part(event.parts, EventPart::log);
+  if (position.size() == log_head_bytes && now > event.received_at) {
+    const auto offset = static_cast<std::size_t>(position.data() - event.parts.data());
+    add_log_head_age(
+        std::span(buffer).subspan(offset, log_head_bytes),
+        static_cast<std::uint64_t>((now - event.received_at) / std::chrono::milliseconds(1)));
+  }
+  return Bytes(buffer).first(event.parts.size());
 }
 
 bool store_log_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source,
                      std::uint8_t hops) {
-  return accept_user_event(shard, now, event, {.source = source, .silent = true, .hops = hops});
+  return accept_user_event(shard, now, event,
+                           {.source = source, .silent = true, .from_log = true, .hops = hops});
 }
 
 bool is_serf_copy(const ShardState& shard, const UserEvent& event) {
-  return shard.sync && !find_event_part(event.parts, EventPart::log).empty();
+  return shard.log_listener != nullptr &&
+         find_event_part(event.parts, EventPart::log).size() == log_head_bytes;
 }
 
 bool gossips_by_ids(const ShardState& shard) {

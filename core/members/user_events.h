@@ -12,9 +12,9 @@ namespace starling {
 // Returns true if the event is new and should be gossiped.
 bool apply_user_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source);
 
-// Applies an event from a push/pull. `joining` is true if the application started it with a join,
-// whose events are replayed.
-void apply_listed_event(ShardState& shard, Instant now, UserEvent event, bool joining);
+// Returns a stored event's parts, copied into `buffer`, with the current age of a Serf copy.
+using EventPartsBuffer = std::array<std::byte, event_parts_bytes_max>;
+Bytes parts_to_send(Instant now, const EventBuffer::Event& event, EventPartsBuffer& buffer);
 // Stores the Serf copy of an event from a sender log, without delivering it. Returns true if it is
 // new. `hops` is for traces.
 bool store_log_event(ShardState& shard, Instant now, const UserEvent& event, EventSource source,

@@ -79,6 +79,15 @@ void broadcast_event(ShardState& shard, Bytes message, Recipients recipients) {
   if (out.ok()) shard.event_queue.enqueue(no_subject, out.written(), 0);
 }
 
+void broadcast_serf_copy(ShardState& shard, Bytes message) {
+  // A node without peers also queues the event, until one joins.
+  if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
+  const std::uint32_t starling_peers =
+      shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
+  broadcast_event(shard, message,
+                  starling_peers > shard.log_peers() ? Recipients::all : Recipients::serf_peers);
+}
+
 std::uint32_t membership_transmits(const ShardState& shard) {
   return retransmit_limit(shard.options.swim.retransmit_mult, shard.nodes());
 }

@@ -35,6 +35,8 @@ void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ti
 // as in a pure Serf cluster.
 enum class Recipients : std::uint8_t { all, serf_peers };
 void broadcast_event(ShardState& shard, Bytes message, Recipients recipients);
+// Queues the Serf copy of an event for the peers that have no sender logs, if there are any.
+void broadcast_serf_copy(ShardState& shard, Bytes message);
 
 // Whether any message is queued.
 inline bool has_queued_gossip(const ShardState& shard) {

@@ -52,6 +52,8 @@ class Reporter {
   bool pending(Slot slot) const { return pending_[static_cast<std::size_t>(slot)] != 0; }
   // Whether the event ring has spare capacity and no response or row is waiting to enter it.
   bool has_spare_capacity() const { return !waits() && events_.has_headroom(); }
+  // Whether at least half of the event ring is free, and no response is deferred.
+  bool is_half_free() const { return !behind() && events_.half_free(); }
   // Whether responses are deferred. The shard must not accept commands meanwhile.
   bool behind() const { return !responses_out_.empty(); }
   // Whether any response or row is deferred.

@@ -194,7 +194,7 @@ struct ShardState {
   Counters counters;
   Reporter report;
   ShardListener* listener = nullptr;    // must be set before the first member is added
-  RowListener* row_listener = nullptr;  // nullptr if the node has no sender logs
+  LogListener* log_listener = nullptr;  // nullptr if the node has no sender logs
 
   // Packet encoding and decoding.
   Keyring keyring;       // the keys that `cipher` uses

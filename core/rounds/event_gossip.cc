@@ -120,8 +120,8 @@ class RoundPacker {
     add(out.written());
   }
   // Adds the event if it fits in the current packet. Otherwise announces its id (IHAVE).
-  void event(const EventBuffer::Held& event) {
-    const Bytes message = event_message(shard_, event);
+  void event(Instant now, const EventBuffer::Held& event) {
+    const Bytes message = event_message(shard_, now, event);
     if (!fits(message.size())) return id(event.id);
     ++shard_.counters.user_events_out;
     ++shard_.counters.serf_messages_out;
@@ -248,7 +248,7 @@ void begin_round(ShardState& shard) {
   event_gossip.sums_sent = std::min(event_gossip.peers, sums_peers);
 }
 
-void send_round_to(ShardState& shard, std::uint32_t number) {
+void send_round_to(ShardState& shard, Instant now, std::uint32_t number) {
   const EventGossipState& event_gossip = shard.event_gossip;
   // Some stop rules use only a round's first few targets. Targets are numbered shard by shard, so
   // the random offset keeps those few from always being on the first shard.
@@ -260,7 +260,7 @@ void send_round_to(ShardState& shard, std::uint32_t number) {
     if (item.action == GossipAction::id) packer.id(item.id);
     if (item.action == GossipAction::checksum && !std::exchange(checksum_sent, true)) packer.sum();
     if (item.action != GossipAction::event) continue;
-    if (const auto event = shard.events.find(item.id)) packer.event(*event);
+    if (const auto event = shard.events.find(item.id)) packer.event(now, *event);
   }
   packer.finish();
 }
@@ -327,7 +327,7 @@ void event_gossip_due(ShardState& shard, Instant now) {
   }
   const std::uint64_t bytes_before = shard.counters.bytes_out;
   while (event_gossip.peers_sent < event_gossip.peers && shard.out.packets_left() > 0)
-    send_round_to(shard, event_gossip.peers_sent++);
+    send_round_to(shard, now, event_gossip.peers_sent++);
   spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
   if (event_gossip.peers_sent < event_gossip.peers) {
     shard.wheel.arm(due, now);

@@ -193,7 +193,8 @@ bool EventBuffer::live(const Record& record) const {
 EventBuffer::Event EventBuffer::view(const Record& record) const {
   const Bytes bytes = Bytes(storage_).subspan(record.at, record.name_bytes + record.payload_bytes);
   return {as_text(bytes.first(record.name_bytes)), bytes.subspan(record.name_bytes),
-          Bytes(storage_).subspan(record.at + bytes.size(), record.parts_bytes)};
+          Bytes(storage_).subspan(record.at + bytes.size(), record.parts_bytes),
+          record.delivery.received_at};
 }
 
 std::uint32_t EventBuffer::hash_stamp(std::uint32_t content_hash, Bytes stamp) const {

@@ -74,7 +74,9 @@ class EventBuffer {
   struct Event {
     std::string_view name;
     Bytes payload;
-    Bytes parts = {};  // set in results; ignored in arguments
+    // These are set in results, and ignored in arguments.
+    Bytes parts = {};
+    Instant received_at{};
   };
 
   // The clock starts at 1, as in Serf. `key` makes hash table positions unpredictable to senders.

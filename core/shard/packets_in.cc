@@ -114,7 +114,7 @@ void apply_message(ShardState& shard, Components components, Instant now,
       return apply_decoded(shard, now, from, decode_dead(body, scratch),
                            [&](const Dead& dead) { apply_dead(shard, now, dead, 0); });
     case MessageType::user:
-      return apply_user_message(shard, components.logs, now, body, from);
+      return apply_user_message(shard, now, body, from);
     case MessageType::push_pull:
     case MessageType::compound:
     case MessageType::compress:

@@ -14,6 +14,7 @@ namespace {
 
 // Commands per batch. An event for the log takes some tens of nanoseconds; gossip takes far longer.
 constexpr std::size_t user_events_per_batch = 2'048, gossiped_event_weight = 32;
+constexpr std::size_t user_events_per_space_check = 16;
 // Most limits are lifted by a report, which wakes the shard. The others are rechecked this often.
 constexpr Duration user_event_recheck_interval = std::chrono::milliseconds(2);
 
@@ -111,14 +112,16 @@ UserEventQueue::Taken UserEventQueue::take(Instant now, const Budget& budget) {
   };
   // The response to one command may fill the event ring, and no command may be accepted after that.
   for (Bytes record; !shard_.report.behind() && !(record = ring_.front()).empty();) {
+    // The completions must leave space in the event ring for queries, traces and direct messages.
+    if (taken.count % user_events_per_space_check == 0 && !shard_.report.is_half_free()) break;
     const Command command = decode_command(record);
     if (!submit(now, command.request_id, *std::get_if<commands::UserEvent>(&command.what))) break;
     ring_.drain(1, [](Bytes) {});
     ++taken.count;
     if (work() >= user_events_per_batch || budget.spent()) break;
   }
-  const bool waits =
-      logs_.end_batch(now) || shard_.report.behind() || gossip_waits_since_ != Instant::max();
+  const bool waits = logs_.end_batch(now) || !shard_.report.is_half_free() ||
+                     gossip_waits_since_ != Instant::max();
   if (!ring_.empty()) taken.next_due = waits ? now + user_event_recheck_interval : now;
   return taken;
 }

@@ -18,8 +18,7 @@ void report_fault(ShardState& shard, Instant now, const WireError& error, const 
 
 }  // namespace
 
-void apply_user_message(ShardState& shard, SenderLogs& logs, Instant now, Bytes message,
-                        const Endpoint& from) {
+void apply_user_message(ShardState& shard, Instant now, Bytes message, const Endpoint& from) {
   if (message.empty()) {
     return report_fault(shard, now, {.layer = "user message", .fault = WireFault::truncated}, from);
   }
@@ -44,7 +43,7 @@ void apply_user_message(ShardState& shard, SenderLogs& logs, Instant now, Bytes 
       const Decoded<UserEvent> event = decode_user_event(body, shard.decode_scratch);
       if (!event) return report_fault(shard, now, event.error(), from);
       if (!apply_user_event(shard, now, *event, EventSource::gossip)) return;
-      if (is_serf_copy(shard, *event)) return logs.on_serf_copy(now, *event, message);
+      if (is_serf_copy(shard, *event)) return broadcast_serf_copy(shard, message);
       return spread_event(shard, now, *event, message, false);
     }
     case SerfType::query: {

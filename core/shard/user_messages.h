@@ -3,13 +3,11 @@
 // See protocol/serf sections 2 and 5. A new message is rebroadcast with its bytes unchanged.
 #pragma once
 
-#include "core/events/sender_logs.h"
 #include "core/node/shard_state.h"
 
 namespace starling {
 
 // Applies `message`, which excludes memberlist's type byte. `from` is the datagram's source.
-void apply_user_message(ShardState& shard, SenderLogs& logs, Instant now, Bytes message,
-                        const Endpoint& from);
+void apply_user_message(ShardState& shard, Instant now, Bytes message, const Endpoint& from);
 
 }  // namespace starling
