@@ -50,6 +50,7 @@ class BroadcastChecker::StreamJudge {
     const Skipped skipped = skip_to(static_cast<std::uint32_t>(log_.size()),
                                     current == running.end() ? ProcessId{} : *current);
     spend(skipped, stream_.open_gaps, "at the end");
+    if (tail_gaps_min_ > tail_events_) report(verdict_.wrong, Rule::gap_miscounted, last_excess_);
     if (std::ranges::find(running, process_) == running.end()) return;
     if (stream_.open_gaps < skipped.certain) {
       report(verdict_.missing, Rule::event_lost,
@@ -91,7 +92,7 @@ class BroadcastChecker::StreamJudge {
       const bool owed =
           !consumer_.has(log_[next_]) && (sent.sender == started_ || !precedes_join(next_));
       if (sent.sender != current) {
-        ++tail_gaps_max_;
+        ++tail_events_;
         if (owed) tails_.push_back(next_);
       } else if (owed && in_log) {
         if (skipped.certain++ == 0) skipped.first = next_;
@@ -102,14 +103,14 @@ class BroadcastChecker::StreamJudge {
     return skipped;
   }
 
-  // A member may learn late how the log of a stopped process ended, so any later gap may count
-  // those events.
+  // A member may learn at any time how the log of a stopped process ended, so any gap may count
+  // those events. A gap does not say whether it counts them or events from before the join.
   void spend(const Skipped& skipped, std::uint64_t gaps, const std::string& where) {
     const std::uint64_t extra = gaps - std::min(gaps, skipped.certain);
-    const std::uint64_t for_tails = std::min(extra, tail_gaps_max_ - tail_gaps_);
-    tail_gaps_ += for_tails;
-    if (extra - for_tails <= skipped.possible) return;
-    report(verdict_.wrong, Rule::gap_miscounted, counts(skipped, gaps) + " " + where);
+    tail_gaps_ += extra;
+    if (extra <= skipped.possible) return;
+    tail_gaps_min_ += extra - skipped.possible;
+    last_excess_ = counts(skipped, gaps) + " " + where;
   }
 
   std::string counts(const Skipped& skipped, std::uint64_t gaps) const {
@@ -134,7 +135,10 @@ class BroadcastChecker::StreamJudge {
   std::uint32_t next_ = 0;
   std::optional<ProcessId> started_;  // the process of the last delivered event
   std::vector<std::uint32_t> tails_;  // places of the owed events at the ends of stopped processes
-  std::uint64_t tail_gaps_ = 0, tail_gaps_max_ = 0;
+  std::uint64_t tail_events_ = 0;     // all undelivered events at those ends
+  // The most and the least that gaps have counted of them.
+  std::uint64_t tail_gaps_ = 0, tail_gaps_min_ = 0;
+  std::string last_excess_;
 };
 
 BroadcastChecker::BroadcastChecker(std::vector<bool> serf_peers, std::size_t event_slots)
@@ -210,7 +214,10 @@ void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User
   if (!sent.logged || serf_peers_[index_of(process.node)]) return;
   const bool replayed =
       event.sender == 0 && sent.sender != process && sent.submitted <= consumer.joined;
-  if (replayed) return;
+  // A Serf peer's push/pull drops a copy's log position. If no starling peer supplies the position,
+  // the copy cannot be told from an event of a Serf member.
+  const bool through_serf = event.sender == 0 && std::ranges::count(serf_peers_, true) > 0;
+  if (replayed || through_serf) return;
   Stream& stream = consumer.streams[sender];
   if (!stream.deliveries.empty() && sent.place < stream.deliveries.back().place) {
     return fault(Rule::out_of_order,

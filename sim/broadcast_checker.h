@@ -3,7 +3,8 @@
 //
 //  - No process delivers an event twice, an altered event, or an event that was rejected.
 //  - A starling member delivers the log events of each sender in order, also across the sender's
-//    restarts. Exempt are replayed events, which were sent before the member joined.
+//    restarts. Exempt are replayed events, which were sent before the member joined, and Serf
+//    copies that it has received only from Serf peers.
 //  - The gaps between two deliveries count exactly the events that were skipped.
 //  - A running starling member has each log event that was acknowledged after it joined, or a gap
 //    for it. Exempt are the last events of a stopped process that no running member has delivered.
