@@ -190,7 +190,7 @@ LogHead LogHeads::operator[](std::size_t index) const {
   return *read_log_head(raw.subspan(index * log_head_bytes, log_head_bytes));
 }
 
-Decoded<LogMessage> decode_log_message(Bytes body) {
+[[gnu::flatten]] Decoded<LogMessage> decode_log_message(Bytes body) {
   Reader in(body, "log message");
   const std::uint8_t kind = in.u8();
   const LogMessage message = read_log_body(kind, in);
@@ -199,7 +199,7 @@ Decoded<LogMessage> decode_log_message(Bytes body) {
   return message;
 }
 
-void encode_log_message(const LogMessage& message, Writer& out) {
+[[gnu::flatten]] void encode_log_message(const LogMessage& message, Writer& out) {
   out.u8(log_message_type);
   out.u8(static_cast<std::uint8_t>(message.index()));
   std::visit(LogBodyWriter{out}, message);

@@ -120,7 +120,8 @@ void EngineRunner::complete_stats(std::uint64_t request_id, const starling::Stat
 }
 
 void EngineRunner::drain() {
-  constexpr std::size_t events_max = 4096;
+  // The records for one batch still fit in the processor's cache when they are sent.
+  constexpr std::size_t events_max = 1024;
   bell_.acknowledge();
   const std::size_t drained = engine_->events().drain(events_max, [&](const Event& event) {
     if (const auto* done = event.as<events::Done>()) return answer(*done);

@@ -42,34 +42,37 @@ void append_response(std::string& out, std::uint64_t sequence, std::string_view 
              .error = std::string(error), .sequence = sequence, .warning = std::string(warning)});
 }
 
-[[gnu::flatten]] void append_user_event(std::string& out, std::uint64_t stream,
-                                        const UserEventView& event) {
-  const std::size_t bytes = record_overhead_bytes_max + event.name.size() + event.payload.size();
+void UserEventEncoder::append(std::string& out, std::uint64_t stream, const UserEventView& event) {
+  if (prefix_.empty() || stream != stream_ || event.time != time_ || event.coalesce != coalesce_ ||
+      event.name != name_) {
+    encode_prefix(stream, event);
+  }
+  const std::size_t bytes = prefix_.size() + record_overhead_bytes_max + event.payload.size();
   append_bounded(out, bytes, [&](Writer& writer) {
-    write_success_header(writer, stream);
-    // A map of five pairs. The constant parts are written as literals, because this is the largest
-    // cost per delivered event.
-    writer.put(
-        as_bytes("\x85\xa8"
-                 "Coalesce"));
-    msgpack::write_bool(writer, event.coalesce);
-    writer.put(
-        as_bytes("\xa5"
-                 "Event"
-                 "\xa4"
-                 "user"
-                 "\xa5"
-                 "LTime"));
-    msgpack::write_unsigned(writer, event.time);
-    writer.put(
-        as_bytes("\xa4"
-                 "Name"));
-    msgpack::write_str(writer, event.name);
-    writer.put(
-        as_bytes("\xa7"
-                 "Payload"));
+    writer.put(as_bytes(prefix_));
     if (event.payload.empty()) return msgpack::write_nil(writer);
     msgpack::write_bin(writer, as_bytes(event.payload));
+  });
+}
+
+void UserEventEncoder::encode_prefix(std::uint64_t stream, const UserEventView& event) {
+  stream_ = stream;
+  time_ = event.time;
+  coalesce_ = event.coalesce;
+  name_ = event.name;
+  prefix_.clear();
+  append_bounded(prefix_, record_overhead_bytes_max + event.name.size(), [&](Writer& writer) {
+    write_success_header(writer, stream);
+    msgpack::write_map_header(writer, 5);
+    msgpack::write_key(writer, "Coalesce");
+    msgpack::write_bool(writer, event.coalesce);
+    msgpack::write_key(writer, "Event");
+    msgpack::write_key(writer, "user");
+    msgpack::write_key(writer, "LTime");
+    msgpack::write_unsigned(writer, event.time);
+    msgpack::write_key(writer, "Name");
+    msgpack::write_str(writer, event.name);
+    msgpack::write_key(writer, "Payload");
   });
 }
 

@@ -353,8 +353,19 @@ struct UserEventView {
   std::string_view name, payload;
   bool coalesce = false;
 };
-// Appends the same bytes as a ResponseHeader and a UserEventRecord, but faster.
-void append_user_event(std::string& out, std::uint64_t stream, const UserEventView& event);
+// Appends the same bytes as a ResponseHeader and a UserEventRecord, but faster. The events of a
+// burst differ only in their payloads, so it reuses the rest of the previous record.
+class UserEventEncoder {
+ public:
+  void append(std::string& out, std::uint64_t stream, const UserEventView& event);
+
+ private:
+  void encode_prefix(std::uint64_t stream, const UserEventView& event);
+
+  std::string prefix_, name_;
+  std::uint64_t stream_ = 0, time_ = 0;
+  bool coalesce_ = false;
+};
 
 // Takes the place of user events that a stream will never receive.
 struct MissedRecord {

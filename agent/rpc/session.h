@@ -234,6 +234,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
   MemberSelector selector_;                        // empty once selection is complete
   std::function<void()> next_batch_;
+  UserEventEncoder user_event_encoder_;
   std::string held_back_;  // records to send after the list
 
   std::map<std::uint64_t, QueryTicket> queries_;  // open queries, by local number

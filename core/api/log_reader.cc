@@ -81,7 +81,7 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
   return user(partial->bytes);
 }
 
-const Event* LogReader::take_event() {
+[[gnu::flatten]] const Event* LogReader::take_event() {
   const Decoded<std::size_t> length = log_event_length(rest_);
   if (length && *length <= rest_.size()) {
     const Bytes record = rest_.first(*length);
@@ -108,12 +108,15 @@ const Event* LogReader::user(Bytes record) {
   if (event->serf_copy && !admit(Path::log, event->time, event->name, event->payload)) {
     return nullptr;
   }
-  event_.what.emplace<events::User>(events::User{.time = event->time,
-                                                 .coalesce = event->coalesce,
-                                                 .name = event->name,
-                                                 .payload = event->payload,
-                                                 .benchmark = event->benchmark,
-                                                 .sender = log_.sender});
+  // Assigning the fields one by one avoids a temporary, whose copy would stall on its stores.
+  auto* result = std::get_if<events::User>(&event_.what);
+  if (result == nullptr) result = &event_.what.emplace<events::User>();
+  result->time = event->time;
+  result->coalesce = event->coalesce;
+  result->name = event->name;
+  result->payload = event->payload;
+  result->benchmark = event->benchmark;
+  result->sender = log_.sender;
   return &event_;
 }
 

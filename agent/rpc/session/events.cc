@@ -92,11 +92,11 @@ bool RpcSession::add_user_event(std::uint64_t stream, const HandlerEvent& event,
     consumer_.missed();
     return false;
   }
-  append_user_event(listing_ ? held_back_ : output_, stream,
-                    {.time = to_number(event.time),
-                     .name = event.name,
-                     .payload = event.payload,
-                     .coalesce = coalesce});
+  user_event_encoder_.append(listing_ ? held_back_ : output_, stream,
+                             {.time = to_number(event.time),
+                              .name = event.name,
+                              .payload = event.payload,
+                              .coalesce = coalesce});
   consumer_.added(buffered(), buffered() - before);
   if (before == 0 || busy()) on_output_();
   return true;
