@@ -56,7 +56,8 @@ void close_packet(LogState& state, Instant now) {
     own.period_end = now + busy_period;
     own.period_first = log.head.packet;
   }
-  if (log.head.packet - own.period_first >= log.reporting.window / 8u) {
+  if (log.head.packet - own.period_first >= log.reporting.window / 8u ||
+      log.head.packet >= log.reporting.slowest + log.reporting.window / 2u) {
     log.reporting.busy_until = now + log_busy_time;
   }
   state.store(log, header, own.buffer.first(header.size), now < log.reporting.busy_until);
@@ -217,7 +218,7 @@ Instant raise_epoch(LogState& state, Instant now) {
   if (now < own.next_epoch_change) return own.next_epoch_change;
   own.next_epoch_change = now + epoch_change_interval;
   own.log->epoch = own.epoch_min;
-  // Every packet carries the epoch. An event that is half written has further packets anyway.
+  // An empty packet announces the epoch. An event that is half written has further packets anyway.
   if (own.event_written == 0) close_packet(state, now);
   return Instant::max();
 }

@@ -57,7 +57,8 @@ struct RunOrder {
 
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   RunOrder order;
-  const StoredPacket* const next = log.started ? nullptr : state.packet(log, log.delivered);
+  const StoredPacket* const next =
+      log.started || log.ordering.waited ? nullptr : state.packet(log, log.delivered);
   state.logs.for_each_run(log.id.sender, [&](const SenderLog& other) {
     if (&other == &log) return;
     // A run that had not heard of this one may have too low an epoch. The ages then show the order.
@@ -96,6 +97,7 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
     const RunOrder order = order_among_runs(state, log);
     if (order.superseded_by != nullptr)
       return handle_late_log(state, now, log, *order.superseded_by);
+    log.ordering.waited |= order.earlier_pending;
     if (order.earlier_pending) return now + delivery_recheck_max;
     log.ordering = {.checked_version = state.runs_version};
   }

@@ -1,6 +1,7 @@
 #include "core/events/flow_control.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace starling {
 
@@ -48,11 +49,13 @@ FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint
     return limit;
   }
   limit.end = limit.slowest + window;
-  if (now.time_since_epoch() / phase % 2 != 0) {
+  const std::int64_t phase_number = now.time_since_epoch() / phase;
+  if (phase_number % 2 != 0) {
     const std::span<std::uint64_t> sample = std::span(positions).first(sampled);
     const auto median = sample.begin() + static_cast<std::ptrdiff_t>(sampled / 2);
     std::ranges::nth_element(sample, median);
-    limit.end = std::max(limit.end, *median + window / 3);
+    if (std::exchange(median_phase_, phase_number) != phase_number) median_phase_first_ = head;
+    limit.end = std::max({limit.end, *median + window / 3, median_phase_first_ + 1});
   }
   return limit;
 }

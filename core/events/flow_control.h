@@ -52,6 +52,10 @@ class FlowControl {
   std::size_t count_ = 0;
   Instant unreported_until_ = Instant::min();
   std::uint64_t unreported_from_ = 0;
+  // Each phase that follows the median allows at least one packet. Members that had caught up and
+  // stopped reporting then report again, so a slow member is not the median for being the only one.
+  std::int64_t median_phase_ = 0;
+  std::uint64_t median_phase_first_ = 0;
 };
 
 }  // namespace starling

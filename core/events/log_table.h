@@ -28,9 +28,9 @@ struct LogRelay {
 struct LogParent {
   Endpoint at;
   std::uint16_t link = 0;
-  std::uint16_t received = 0;  // see LogAck::received
-  bool awaits_notice = false;  // the last ack reported a hole
-  std::uint64_t acked = 0;     // LogAck::complete of that ack
+  std::uint16_t received = 0;     // see LogAck::received
+  bool waits_for_repair = false;  // the last ack reported a hole
+  std::uint64_t acked = 0;        // LogAck::complete of that ack
   Instant pushed_at = Instant::min();
 };
 
@@ -43,7 +43,9 @@ struct LogRepair {
   std::uint32_t attempts = 0;  // since the last progress
   std::uint32_t gone_responses = 0;
   std::uint64_t gone_until = UINT64_MAX;  // lowest LogStatus::oldest among those responses
-  bool pending = false, progressed = false, asked_sender = false, cookie_retry = false;
+  bool pending = false, progressed = false, asked_sender = false;
+  // The next request, or the pending one, repeats its predecessor with the right cookie.
+  bool cookie_retry = false, repeated = false;
   bool sender_lacks = false;  // the sender has responded that it cannot supply the first hole
   SyncCookie cookie{};        // sent in the pending request
   Instant asked_at{}, due = Instant::min(), stuck_since = Instant::max();
@@ -64,6 +66,7 @@ struct LogReporting {
 struct LogOrdering {
   std::uint32_t checked_version = 0;  // LogState::runs_version when the log was found to be next
   std::uint8_t notices = 0;
+  bool waited = false;  // for a run with a lower epoch
   Instant late_since = Instant::max(), next_notice{};
 };
 

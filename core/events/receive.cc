@@ -12,7 +12,7 @@ namespace {
 
 // A packet's age omits the time in transit, so a second copy may appear younger by up to this much.
 constexpr Duration age_error_max = std::chrono::seconds(1);
-// How much a peer's packets may exceed this node's own. A tx buffer has more margin than that.
+// How much a peer's packets may exceed this node's own. They then still fit in a tx buffer.
 constexpr std::size_t foreign_packet_margin_bytes = 256;
 
 SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
@@ -33,7 +33,7 @@ SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
 
 void send_log_ack(LogState& state, SenderLog& log, std::uint32_t sent_at) {
   LogParent& parent = log.parent;
-  parent.awaits_notice = log.complete < log.received_end;
+  parent.waits_for_repair = log.complete < log.received_end;
   parent.acked = log.complete;
   state.send(parent.at, LogAck{.log = log.id,
                                .link = parent.link,
@@ -94,7 +94,9 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
     return;
   }
   SenderLog& log = find_or_add_log(state, now, data.log, data.epoch);
-  const std::uint64_t first = std::min(data.position.packet, log.complete);
+  // For a duplicate, one packet suffices: children request any earlier ones that they lack. An old
+  // packet, which an outsider can replay, then does not make the tree resend the log.
+  const std::uint64_t first = log.complete - (data.position.packet < log.complete ? 1 : 0);
   const bool advanced = store_received(state, now, log, data);
   note_flow_window(log, now, data);
   if (data.repair) {
@@ -111,7 +113,7 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
 }
 
 void notify_parent(LogState& state, SenderLog& log) {
-  if (log.parent.awaits_notice && log.complete > log.parent.acked) send_log_ack(state, log, 0);
+  if (log.parent.waits_for_repair && log.complete > log.parent.acked) send_log_ack(state, log, 0);
 }
 
 }  // namespace starling

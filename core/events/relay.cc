@@ -245,8 +245,8 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
     ++state.shard.counters.log_children_abandoned;
     return std::nullopt;
   }
-  if (link.next < log.oldest) link.next = link.acked = log.oldest;
   replace_lagging_relay(state, now, log, link);
+  if (link.next < log.oldest) link.next = link.acked = log.oldest;
   push_on_link(state, now, log, link, std::min(packets_max, out.packets_left()));
 
   const bool has_more = link.next < log.complete;
@@ -302,7 +302,8 @@ void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& a
   if (ack.sent_at == 0) return;
 
   const SendStamp stamp(ack.sent_at);
-  const Duration round_trip = stamp.age(now);
+  // A longer time means that one of the two processes was paused.
+  const Duration round_trip = std::min(stamp.age(now), link_ack_timeout_max);
   LogPeer& peer = state.peer(link->child.at);
   if (peer.avoid_until <= now + relay_avoid_time) peer.avoid_until = Instant::min();
   peer.round_trips.add(now, round_trip);

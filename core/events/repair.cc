@@ -52,6 +52,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   LogRepair& repair = log.repair;
   const std::optional<Endpoint> peer = choose_repair_peer(state, log);
   if (!repair.cookie_retry) ++repair.attempts;
+  repair.repeated = repair.cookie_retry;
   repair.due = now + repair_timeout_max;
   if (!peer) return;
 
@@ -68,7 +69,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   repair.asked_sender = state.sender_endpoint(log) == peer;
   repair.asked_at = now;
   repair.request = static_cast<std::uint16_t>(state.rng.next());
-  repair.cookie = state.peer(*peer).cookie;
+  if (!repair.cookie_retry) repair.cookie = state.peer(*peer).cookie;
   repair.pending = true;
   repair.progressed = repair.cookie_retry = false;
   repair.due = now + repair_timeout(state, repair);
@@ -92,7 +93,8 @@ std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const S
     return retained + (growing ? (log.head.packet - retained) / 8 : 0);
   }
   if (now - repair.stuck_since < repair_patience || repair.attempts < repair_round_attempts ||
-      (!repair.sender_lacks && state.sender_endpoint(log))) {
+      (!repair.sender_lacks && repair.gone_responses < repair_gone_responses &&
+       state.sender_endpoint(log))) {
     return std::nullopt;
   }
   const std::uint64_t end = std::min({retained, log.received_end, log.complete + repair_span});
@@ -205,15 +207,17 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   repair.pending = false;
   state.mark_ready(log);
   LogPeer& peer = state.peer(repair.asked);
-  pace_repair(repair, peer, now);
-  const bool had_cookie = std::exchange(peer.cookie, status.cookie) == status.cookie;
+  // A response long after the timeout has waited in the socket while this process was paused.
+  if (now < repair.due + repair_tail_delay) pace_repair(repair, peer, now);
+  peer.cookie = status.cookie;
   state.extend(log, status.head, now);
   const std::uint64_t hole = log.complete;
   state.skip_old(log, status.start, state.since());
 
   if (status.cookie != repair.cookie) {
-    repair.cookie_retry = true;
-    if (!had_cookie || repair.attempts <= 1) repair.due = now;
+    repair.cookie = status.cookie;
+    repair.cookie_retry = !repair.repeated;
+    if (repair.cookie_retry) repair.due = now;
   } else if (log.complete > hole || (repair.progressed && status.oldest <= log.complete)) {
     reset_attempts(repair);
     repair.source = repair.asked;
@@ -225,8 +229,10 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     repair.gone_until = std::min(repair.gone_until, status.oldest);
     repair.sender_lacks |= repair.asked_sender;
     if (++repair.gone_responses <= repair_round_attempts) repair.due = now;
-  } else if (status.head.packet <= log.complete) {
-    repair.sender_lacks |= repair.asked_sender;  // the sender has restarted
+  } else if (repair.asked_sender && status.head.packet == 0) {
+    repair.sender_lacks = true;  // the sender has restarted
+  } else if (repair.asked_sender && status.head.packet == log.received_end) {
+    log.head = status.head;  // another peer has claimed packets that do not exist
   }
 }
 

@@ -4,7 +4,8 @@
 // sender, and stays with any peer that helps. It gives up on a hole in two cases, and then delivers
 // a gap:
 // - Three responses, one of them from the sender, say that the packets are evicted.
-// - No peer has supplied them for five seconds, and the sender has failed or lacks them.
+// - No peer has supplied them for five seconds, and the sender has failed or lacks them, or three
+//   responses say that they are evicted.
 #pragma once
 
 #include "core/events/state.h"

@@ -197,7 +197,7 @@ LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Inst
 void LogState::send(const Endpoint& to, const LogMessage& message) {
   Writer out(shard.user_scratch);
   encode_log_message(message, out);
-  CHECK(out.ok());  // received packets are bounded by the size of a tx buffer
+  CHECK(out.ok());  // no stored packet is larger than a datagram
   send_uncompressed(shard, to, out.written(), !is_encrypting(shard));
 }
 

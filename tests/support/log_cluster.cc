@@ -79,6 +79,11 @@ void LogCluster::stop(int node) {
   nodes_.erase(node);
 }
 
+void LogCluster::pause(int node, Duration duration) {
+  nodes_.at(node).paused_until = now_ + duration;
+  run(duration);
+}
+
 void LogCluster::add_serf_peer(int node, int member) {
   EngineOptions options = LoneNode::options_named("n" + std::to_string(member));
   options.advertise = endpoint(member);
@@ -158,6 +163,7 @@ bool LogCluster::is_in_order(int node, std::size_t next) const {
 }
 
 void LogCluster::step(int index, Node& node) {
+  if (now_ < node.paused_until) return;
   for (; node.submitted < node.queued.size(); ++node.submitted) {
     commands::UserEvent event = node.queued[node.submitted].options;
     if (event.name.empty()) event.name = "e";

@@ -43,6 +43,8 @@ class LogCluster {
   // Starts a node, or restarts it without any state, and announces it to the running nodes.
   void start(int node);
   void stop(int node);
+  // Runs the other nodes for `duration`. Datagrams for `node` wait in its socket.
+  void pause(int node, Duration duration);
   // Makes `node` learn of `member` as a Serf peer that never responds.
   void add_serf_peer(int node, int member);
 
@@ -90,7 +92,7 @@ class LogCluster {
     std::unique_ptr<ArenaBlock> memory;
     std::optional<Engine> engine;
     EngineOptions options;
-    Instant due{};
+    Instant due{}, paused_until{};
     std::multimap<Instant, Datagram> inbox;
     std::vector<Queued> queued;
     std::size_t submitted = 0, numbered = 0, accounted = 0, missed = 0, allowance = 0;

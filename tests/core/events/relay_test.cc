@@ -88,5 +88,41 @@ TEST(Relay, LongLinkCarriesAFlowWindowPerRoundTrip) {
   EXPECT_LT(cluster.counters(1).log_packets_duplicate, 100u);
 }
 
+TEST(Relay, RelayThatLagsBeyondTheRetainedPacketsIsReplaced) {
+  LogCluster cluster({.nodes = 8, .zones = 4, .configure = [](int, EngineOptions& options) {
+                        options.capacity.log_store_bytes = 4u << 20;
+                      }});
+  Instant next_passes{};
+  cluster.on_log_message = [&](int from, int to, const LogMessage& message) {
+    if (to % 4 != 3 || from % 4 == 3 || !std::holds_alternative<LogData>(message)) return true;
+    if (cluster.now() + 20ms < next_passes) return false;
+    next_passes = std::max(next_passes, cluster.now()) + 500us;
+    return true;
+  };
+  for (int i = 0; i < 200; ++i) {
+    cluster.burst(0, 200, 1'200);
+    cluster.run(10ms);
+  }
+  ASSERT_TRUE(cluster.run_until_delivered(40'000, 20s));
+  EXPECT_TRUE(cluster.is_in_order(3));
+  EXPECT_EQ(cluster.missed(1), 0u);
+}
+
+TEST(Relay, ReplayedOldPacketDoesNotResendTheLog) {
+  LogCluster cluster({.nodes = 30});
+  LogId log;
+  int packets = 0;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) log = data->log, ++packets;
+    return true;
+  };
+  cluster.burst(0, 200, 1'200);
+  cluster.run(3s);
+  packets = 0;
+  cluster.receive(1, LogData{.log = log}, 99);
+  cluster.run(200ms);
+  EXPECT_LT(packets, 2 * 30);
+}
+
 }  // namespace
 }  // namespace starling

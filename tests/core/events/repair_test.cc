@@ -77,5 +77,56 @@ TEST(Repair, RequestWithoutTheCookieGetsOnlyAStatus) {
   EXPECT_EQ(responses.size(), 4u);
 }
 
+TEST(Repair, ConcurrentRepairsFromPeersThatShareACacheEntryComplete) {
+  const auto entry_of = [](int node) {
+    const Endpoint at = LogCluster::endpoint(node);
+    return hash_bytes(at.address.bytes(), at.port) % 256;
+  };
+  ASSERT_EQ(entry_of(3), entry_of(4));
+  LogCluster cluster({.nodes = 5});
+  cluster.on_log_message = [](int, int to, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    return data == nullptr || to != 0 || data->repair || data->position.packet != 0;
+  };
+  cluster.burst(3, 3, 1'200);
+  cluster.burst(4, 3, 1'200);
+  EXPECT_TRUE(cluster.run_until_delivered(6, 5ms));
+}
+
+TEST(Repair, PauseIsNotTakenAsARoundTrip) {
+  LogCluster cluster;
+  bool responded = false;
+  int requests_to_drop = 0;
+  cluster.on_log_message = [&](int, int to, const LogMessage& message) {
+    responded |= std::holds_alternative<LogStatus>(message);
+    if (std::holds_alternative<LogRequest>(message)) return requests_to_drop-- <= 0;
+    const auto* const data = std::get_if<LogData>(&message);
+    return data == nullptr || to != 2 || data->repair || data->position.packet != 0;
+  };
+  cluster.burst(0, 3, 1'200);
+  ASSERT_TRUE(cluster.run_until([&] { return responded; }, 10ms));
+  cluster.pause(2, 2s);
+  requests_to_drop = 1;
+  EXPECT_TRUE(cluster.run_until_delivered(3, 20ms));
+}
+
+TEST(Repair, HeadBeyondThatOfTheSenderIsNotSkippedTo) {
+  LogCluster cluster;
+  LogId log;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) log = data->log;
+    return true;
+  };
+  cluster.burst(0, 1);
+  cluster.run(1s);
+  std::array<std::byte, log_head_bytes> entry;
+  Writer out(entry);
+  put_log_head({.log = log, .head = {std::uint64_t{1} << 40, 1}}, out);
+  cluster.receive(1, LogHeads{.raw = entry}, 99);
+  cluster.run(20s);
+  cluster.burst(0, 10, 600);
+  EXPECT_TRUE(cluster.run_until_delivered(11, 10ms));
+}
+
 }  // namespace
 }  // namespace starling

@@ -61,5 +61,14 @@ TEST(Reports, OccasionalEventsCauseNoReports) {
   EXPECT_EQ(cluster.counters(0).log_reports_in, 0u);
 }
 
+TEST(Reports, StoppedMemberThatIsTheLastReporterDoesNotBlockTheSender) {
+  LogCluster cluster({.nodes = 5});
+  cluster.events_per_ms[4] = 0;
+  cluster.burst(0, 4'000, 1'200);
+  cluster.run(5s);
+  cluster.burst(0, 1, 100'000);
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.accounted(1) == 4'001; }, 260ms));
+}
+
 }  // namespace
 }  // namespace starling
