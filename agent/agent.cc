@@ -476,16 +476,11 @@ void Agent::stop_with(int status) {
 
 void Agent::shut_down() {
   if (!engine_) return;
-  router_->flush();
-  if (backend_->left() && status_ == 0) {
-    const Instant until = EventLoop::now() + last_handlers_max;
-    while (router_->handlers().unstarted() > 0 && EventLoop::now() < until) {
-      loop_.run_once(std::chrono::milliseconds(10));
-    }
-    if (const std::size_t left = router_->handlers().unstarted(); left > 0) {
-      log_.warn("agent: Shutting down: skipping handlers for {} queued events", left);
-    }
+  if (!engine_->finish_events(broadcast_timeout(config_, backend_->hosted()))) {
+    log_.warn("agent: Shutting down before all peers have received this agent's events");
   }
+  router_->flush();
+  if (backend_->left() && status_ == 0) router_->start_queued_handlers(last_handlers_max);
   servers_.reset();
   log_.info("agent: requesting serf shutdown");
   if (!backend_->left()) log_.warn("serf: Shutdown without a Leave");

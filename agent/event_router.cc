@@ -133,6 +133,16 @@ void EventRouter::flush() {
   for (BurstCounter* sums : {&user_metrics_, &user_lines_, &dropped_lines_}) sums->flush();
 }
 
+void EventRouter::start_queued_handlers(Duration limit) {
+  const Instant until = EventLoop::now() + limit;
+  while (handlers_.unstarted() > 0 && EventLoop::now() < until) {
+    parts_.loop.run_once(std::chrono::milliseconds(10));
+  }
+  if (const std::size_t left = handlers_.unstarted(); left > 0) {
+    parts_.log.warn("agent: Shutting down: skipping handlers for {} queued events", left);
+  }
+}
+
 void EventRouter::take(Instant at, const events::User& event) {
   if (event.benchmark) return parts_.bench_tally.take(at, event);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_user_event(to_number(event.time));
@@ -142,7 +152,7 @@ void EventRouter::take(Instant at, const events::User& event) {
   if (user_event_.name != event.name) user_event_.name = event.name;
   user_event_.time = event.time;
   user_event_.payload = as_text(event.payload);
-  pipeline_.user(user_event_, event.coalesce);
+  pipeline_.user(user_event_, event.coalesce, event.sender);
   if (event.payload.size() > reused_payload_bytes_max) std::string().swap(user_event_.payload);
 }
 

@@ -67,6 +67,8 @@ class EventRouter {
   // Immediately delivers all events that are buffered for coalescing, and reports the sums of
   // metrics and log lines.
   void flush();
+  // Runs the event loop until every queued event has started its handlers, for at most `limit`.
+  void start_queued_handlers(Duration limit);
   // Replaces the handlers after a configuration reload.
   void set_handlers(const std::vector<std::string>& handlers);
   EventHandlers& handlers() { return handlers_; }

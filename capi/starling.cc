@@ -108,7 +108,7 @@ EngineOptions engine_options(const starling_options& options) {
   engine.capacity.event_slab_bytes = 1u << 18;
   engine.capacity.event_ring_bytes = 1u << 20;
   engine.capacity.command_ring_bytes = 1u << 17;
-  engine.capacity.log_store_bytes = std::size_t{options.shards} << 21;
+  engine.capacity.log_store_bytes = 2u << 20;
   engine.capacity.log_ring_bytes = 1u << 17;
   // One log per member, and one for its previous run.
   engine.capacity.logs_max = std::clamp(2 * options.members_max, 16u, engine.capacity.logs_max);

@@ -153,8 +153,9 @@ int run_event(std::span<const std::string> arguments, Console& console) {
     const int status = console.fail("Error sending event: " + warning.error());
     if (warning.error().contains("user event exceeds") && !options.starling_only &&
         options.gossip.empty()) {
-      console.err << "Hint: a starling agent sends up to 16 MiB with -starling-only. Serf members "
-                     "do not receive such an event.\n";
+      console.out
+          << "\nHint: a starling agent sends up to 16 MiB with -starling-only. Serf members "
+             "do not receive such an event.\n";
     }
     return status;
   }

@@ -56,6 +56,9 @@ class EngineRunner {
   EventLoop& loop() { return loop_; }
   // Returns the transport of shard 0.
   io::Transport& transport() { return *transport_.front(); }
+  // Executes commands::FinishEvents, and runs the event loop until it completes, for at most
+  // `limit`. Returns false if peers may lack acknowledged events.
+  bool finish_events(Duration limit);
   // Stops the threads. Idempotent. The sockets stay open until the runner is destroyed.
   void stop();
 

@@ -554,8 +554,8 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"event_retention",
      &Config::event_retention,
      {"event-retention", "bytes",
-      "Memory for recent user events, which serves repair and\n"
-      "slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."},
+      "Memory per shard for recent user events, which serves repair\n"
+      "and slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."},
      {.min = 256 << 10, .max = 1 << 30}},
     {"disable_bench",
      &Config::disable_bench,

@@ -25,13 +25,13 @@ void EventPipeline::member(MemberEventKind change, MemberInfo member, Duration w
   schedule();
 }
 
-void EventPipeline::user(const HandlerEvent& event, bool coalesce) {
+void EventPipeline::user(const HandlerEvent& event, bool coalesce, std::uint64_t sender) {
   if (!coalesce) return sink_(event, false);
   const Instant now = EventLoop::now();
   const bool was_scheduled = users_.due().has_value();
-  if (!users_.add(event.time, event.name, event, now)) {
+  if (!users_.add(event.time, event.name, event, now, sender)) {
     flush_users();
-    users_.add(event.time, event.name, event, now);
+    users_.add(event.time, event.name, event, now, sender);
   }
   user_bytes_ += event.name.size() + event.payload.size();
   if (user_bytes_ >= user_bytes_max_) flush_users();

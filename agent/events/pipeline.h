@@ -33,7 +33,8 @@ class EventPipeline {
 
   // `wait` is the maximum delay of a failure or recovery; zero uses the coalescing periods.
   void member(MemberEventKind change, MemberInfo member, Duration wait = {});
-  void user(const HandlerEvent& event, bool coalesce);
+  // `sender` is events::User::sender.
+  void user(const HandlerEvent& event, bool coalesce, std::uint64_t sender = 0);
   // Delivers all pending events now.
   void flush();
 

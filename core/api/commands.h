@@ -63,9 +63,9 @@ struct SetMeta {
 // With `ok`, Done::number is the number of live Serf members that will not receive the event, and
 // Done::text gives the reason if that number is not 0.
 //
-// Error: too_large. The limit is EventOptions::event_bytes_max for an event in the log. It is
-// SerfOptions::user_event_bytes_max for a gossiped event, and while the cluster has Serf members
-// unless `starling_only` is set.
+// Errors: not_alive after FinishEvents, and too_large. The limit is EventOptions::event_bytes_max
+// for an event in the log. It is SerfOptions::user_event_bytes_max for a gossiped event, and while
+// the cluster has Serf members unless `starling_only` is set.
 struct UserEvent {
   std::string_view name;  // at most event_name_bytes_max bytes
   Bytes payload;
@@ -81,6 +81,12 @@ struct UserEvent {
   static constexpr auto views =
       std::tuple(&UserEvent::name, &UserEvent::payload, &UserEvent::stamp);
 };
+
+// Prepares for the engine's destruction. Further UserEvent commands fail with not_alive. Completes
+// when this node's children in the tree have acked its whole sender log, or have stopped
+// responding. Errors: broadcast_timeout, with the number of unacked packets in Done::number, and
+// leave_in_progress while an earlier such command is waiting.
+struct FinishEvents {};
 
 // Adds a hosted member. Errors: name_taken, hosting_full, no_capacity, and too_large for any field
 // that validate(HostedView) rejects.
@@ -199,7 +205,7 @@ struct DirectMessage {
 // Any one command.
 using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
                          Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
-                         Acknowledge, EndQuery, TraceEvent, DirectMessage>;
+                         Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents>;
 
 }  // namespace commands
 

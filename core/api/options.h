@@ -58,7 +58,9 @@ struct SwimOptions {
   unsigned retransmit_mult = 4;
   // How long a dead member still receives gossip, so that it can refute.
   Duration gossip_to_the_dead_time = std::chrono::seconds(30);
-  std::size_t udp_buffer_bytes = 1400;  // target datagram size, 512 to 60000
+  // Target datagram size. Sender logs require that it differs by at most 256 between starling
+  // peers.
+  std::size_t udp_buffer_bytes = 1400;  // 512 to 60000
 
   // Time between anti-entropy exchanges. The engine scales it up in large clusters.
   Duration push_pull_interval = std::chrono::seconds(30);
@@ -156,8 +158,8 @@ struct CapacityOptions {
   std::size_t queue_slab_bytes = 16u << 20;   // storage for queued broadcasts
   std::size_t event_ring_bytes = 8u << 20;    // from each shard to the application
   std::size_t command_ring_bytes = 1u << 20;  // each of two, from the application to shard 0
-  // Packets of sender logs that the node retains for repair and for a slow application, divided
-  // among the shards; 256 KiB to 1 GiB. The oldest are overwritten first.
+  // Packets of sender logs that each shard retains for repair and for a slow application; 256 KiB
+  // to 1 GiB. The oldest are overwritten first.
   std::size_t log_store_bytes = 64u << 20;
   std::size_t log_ring_bytes =
       1u << 20;  // events of sender logs, from each shard to the application

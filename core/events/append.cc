@@ -25,8 +25,7 @@ std::uint32_t flow_window(const LogState& state) {
   const std::int32_t busy = state.shared().busy_logs.load(std::memory_order_relaxed);
   // Peers that have the same settings must be able to retain several windows.
   const EngineOptions& options = state.shard.options;
-  const std::size_t retained =
-      options.capacity.log_store_bytes / options.shards / options.swim.udp_buffer_bytes;
+  const std::size_t retained = options.capacity.log_store_bytes / options.swim.udp_buffer_bytes;
   const auto total =
       static_cast<std::uint32_t>(std::min<std::size_t>(flow_window_total, retained / 4));
   return std::max(total / static_cast<std::uint32_t>(std::max(busy, 1)),

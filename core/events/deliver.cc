@@ -12,6 +12,8 @@ using std::chrono::milliseconds;
 constexpr std::uint64_t delivered_packets_max = 128;
 constexpr Duration quiet_after_gap = std::chrono::seconds(30);
 constexpr Duration late_log_patience = std::chrono::seconds(5);
+constexpr Duration new_run_delay = milliseconds(50);
+constexpr int comparison_peer_draws = 16;
 constexpr Duration late_notice_interval = milliseconds(100);
 // Nothing wakes the shard when the application drains the ring, or when an earlier run completes.
 constexpr Duration delivery_recheck_min = milliseconds(1), delivery_recheck_max = milliseconds(20);
@@ -52,7 +54,7 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
 
 struct RunOrder {
   const SenderLog* superseded_by = nullptr;  // the started run with the highest epoch, if late
-  bool earlier_pending = false;
+  bool has_earlier = false, earlier_pending = false;
 };
 
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
@@ -64,6 +66,7 @@ RunOrder order_among_runs(LogState& state, const SenderLog& log) {
     // A run that had not heard of this one may have too low an epoch. The ages then show the order.
     const bool appended_earlier = next != nullptr && next->appended_at < other.started_at;
     if (other.epoch < log.epoch && !appended_earlier) {
+      order.has_earlier = true;
       order.earlier_pending |= !log.started && other.ordering.late_since == Instant::max() &&
                                (other.skipped || other.delivered < other.head.packet);
     } else if (other.started &&
@@ -72,6 +75,21 @@ RunOrder order_among_runs(LogState& state, const SenderLog& log) {
     }
   });
   return order;
+}
+
+// This member may have missed the end of the earlier run, which the restarted sender does not know.
+// It therefore compares its heads with another peer before it starts the new run.
+bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
+  if (log.ordering.compared_until != Instant::max()) return now < log.ordering.compared_until;
+  const std::optional<Endpoint> sender = state.sender_endpoint(log);
+  for (int draws = 0; draws < comparison_peer_draws; ++draws) {
+    const std::optional<Endpoint> peer = state.random_peer();
+    if (!peer || peer == sender) continue;
+    compare_heads_with(state, *peer);
+    log.ordering.compared_until = now + new_run_delay;
+    return true;
+  }
+  return false;
 }
 
 Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const SenderLog& newer) {
@@ -98,6 +116,9 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
     if (order.superseded_by != nullptr)
       return handle_late_log(state, now, log, *order.superseded_by);
     log.ordering.waited |= order.earlier_pending;
+    if (order.has_earlier && !log.started && waits_for_comparison(state, now, log)) {
+      return log.ordering.compared_until;
+    }
     if (order.earlier_pending) return now + delivery_recheck_max;
     log.ordering = {.checked_version = state.runs_version};
   }

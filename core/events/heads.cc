@@ -135,8 +135,12 @@ void compare_heads(LogState& state, Instant now) {
   state.shard.wheel.arm(state.timer(LogTimer::comparison),
                         now + state.shard.options.swim.probe_interval * factor);
   if (const std::optional<Endpoint> peer = state.random_peer()) {
-    state.send(*peer, summary_for(state, *peer, SummaryStage::probe));
+    compare_heads_with(state, *peer);
   }
+}
+
+void compare_heads_with(LogState& state, const Endpoint& peer) {
+  state.send(peer, summary_for(state, peer, SummaryStage::probe));
 }
 
 void send_log_hello(LogState& state, Slot slot) {

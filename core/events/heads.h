@@ -17,6 +17,8 @@ void update_checksum(LogState& state, Instant now, SenderLog& log);
 void remove_from_checksum(LogState& state, SenderLog& log);
 // Compares at the higher frequency for a while, because a peer may have missed events.
 void compare_heads_soon(LogState& state, Instant now);
+// Starts a comparison with `peer` now.
+void compare_heads_with(LogState& state, const Endpoint& peer);
 // Timer handler.
 void compare_heads(LogState& state, Instant now);
 

@@ -39,7 +39,7 @@ struct LogRepair {
   Endpoint source;  // the first peer to ask; has no port if none is known
   Endpoint asked;
   std::uint16_t request = 0;
-  std::uint16_t batch = 16;    // packets per request
+  std::uint16_t batch = 8;     // packets per request
   std::uint32_t attempts = 0;  // since the last progress
   std::uint32_t gone_responses = 0;
   std::uint64_t gone_until = UINT64_MAX;  // lowest LogStatus::oldest among those responses
@@ -66,7 +66,8 @@ struct LogReporting {
 struct LogOrdering {
   std::uint32_t checked_version = 0;  // LogState::runs_version when the log was found to be next
   std::uint8_t notices = 0;
-  bool waited = false;  // for a run with a lower epoch
+  bool waited = false;                      // for a run with a lower epoch
+  Instant compared_until = Instant::max();  // the wait for news of the earlier run
   Instant late_since = Instant::max(), next_notice{};
 };
 

@@ -9,6 +9,7 @@ using std::chrono::milliseconds;
 constexpr Duration link_ack_interval = milliseconds(20);  // in a steady stream
 constexpr Duration link_tail_delay = milliseconds(5);     // until the end of a burst is resent
 constexpr Duration link_idle_time = milliseconds(50);
+constexpr Duration link_repair_time = std::chrono::seconds(1);  // idle, while the child has holes
 constexpr Duration link_ack_timeout_max = std::chrono::seconds(2);
 constexpr Duration relay_avoid_time = std::chrono::seconds(1);
 // A relay is replaced if it is this many packets behind, which flow control allows only to a slow
@@ -36,9 +37,9 @@ Duration ack_timeout(const LogState& state, const TreeLink& link) {
   const bool measured = peer != nullptr && peer->round_trips.smoothed > Duration::zero();
   const Duration round_trip =
       measured ? peer->round_trips.smoothed : state.typical_round_trip[crosses_zones(link)];
-  const std::uint32_t doublings =
-      std::max<std::uint32_t>(link.attempts + 1u, tree_attempts_without_backoff) -
-      tree_attempts_without_backoff;
+  // A child that has acked is probably behind a queue, which quick retries would lengthen.
+  const std::uint32_t quick = link.responded ? 1 : tree_attempts_without_backoff;
+  const std::uint32_t doublings = std::max<std::uint32_t>(link.attempts + 1u, quick) - quick;
   return std::min(std::max(tree_ack_timeout_min, 4 * round_trip) * (1 << doublings),
                   link_ack_timeout_max);
 }
@@ -261,7 +262,9 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
     return std::max(link.waiting_since + ack_timeout(state, link), now + milliseconds(1));
   }
   if (link.next < log.received_end) return Instant::max();  // waits for this node's own repair
-  if (now < link.sent_at + link_idle_time) return link.sent_at + link_idle_time;
+  const Instant idle_at =
+      link.sent_at + (link.acked < link.next ? link_repair_time : link_idle_time);
+  if (now < idle_at) return idle_at;
   return std::nullopt;
 }
 
@@ -320,6 +323,14 @@ void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& a
                                 .base = peer.round_trips.base(),
                                 .sent = stamp.sent(),
                                 .received = ack.received});
+}
+
+std::uint64_t unacked_packets(LogState& state, const SenderLog& log) {
+  std::uint64_t acked = log.complete;
+  for (std::uint32_t at = log.relay.first_link; at != list_end; at = link_at(state, at).next_link) {
+    acked = std::min(acked, link_at(state, at).acked);
+  }
+  return log.complete - acked;
 }
 
 void end_relay(LogState& state, SenderLog& log) {

@@ -4,7 +4,8 @@
 // child means loss. The first packet after a pause requests an ack, and so do four packets per
 // congestion window and the end of a burst. Without an ack, the parent retries, with another member
 // of the branch if there is one. This one rule replaces dead relays and detects the loss of a last
-// packet. Each log prefers different relays. A link is released 50 ms after its last packet.
+// packet. Each log prefers different relays. A link is released 50 ms after its last packet, or
+// later while the child repairs.
 #pragma once
 
 #include "core/events/state.h"
@@ -18,6 +19,8 @@ void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t dept
 // tx buffers.
 Instant relay_log(LogState& state, Instant now, SenderLog& log);
 void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& ack);
+// Returns the most packets that any child has not acked.
+std::uint64_t unacked_packets(LogState& state, const SenderLog& log);
 // Releases all links of the log.
 void end_relay(LogState& state, SenderLog& log);
 

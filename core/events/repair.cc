@@ -11,8 +11,9 @@ using std::chrono::milliseconds;
 
 constexpr Duration repair_timeout_min = milliseconds(2), repair_timeout_max = milliseconds(1'000);
 // Packets after the last one received are probably on their way along the tree. They are requested
-// only if the parent has been silent for this long.
-constexpr Duration repair_tail_delay = milliseconds(100);
+// only if the parent has been silent for this long. A busy log may be waiting in a queue.
+constexpr Duration repair_tail_delay = milliseconds(100),
+                   busy_repair_tail_delay = milliseconds(1'000);
 constexpr Duration repair_patience = std::chrono::seconds(5);
 constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
 constexpr std::uint16_t repair_batch_min = 4, repair_batch_max = 256;
@@ -27,8 +28,8 @@ Duration repair_timeout(const LogState& state, const LogRepair& repair) {
   const Duration round_trip =
       measured ? peer->round_trips.smoothed : state.typical_round_trip[other_zones];
   const Duration first = std::max(repair_timeout_min, 3 * round_trip);
-  return std::max(first,
-                  std::min(first * (1 << std::min(repair.attempts / 2, 10u)), repair_timeout_max));
+  return std::max(first, std::min(first * (1 << std::min(std::max(repair.attempts, 2u) - 2, 10u)),
+                                  repair_timeout_max));
 }
 
 void reset_attempts(LogRepair& repair) {
@@ -57,9 +58,11 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   if (!peer) return;
 
   std::array<std::byte, LogRequest::wanted_bytes_max> wanted{};
+  // Without a response, the packets may still be in a queue. Requesting all again would lengthen
+  // it.
+  const std::size_t batch = repair.pending ? 1 : repair.batch;
   std::size_t wanted_bytes = 0, count = 0;
-  for (std::uint64_t i = 0; i < std::min(end - log.complete, repair_span) && count < repair.batch;
-       ++i) {
+  for (std::uint64_t i = 0; i < std::min(end - log.complete, repair_span) && count < batch; ++i) {
     if (state.packet(log, log.complete + i) != nullptr) continue;
     wanted[i / 8] |= std::byte{1} << i % 8;
     wanted_bytes = i / 8 + 1;
@@ -154,7 +157,9 @@ void pace_repair(LogRepair& repair, LogPeer& peer, Instant now) {
 
 Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
-  const Instant tail_due = log.parent.pushed_at + repair_tail_delay;
+  const Instant tail_due =
+      log.parent.pushed_at +
+      (log.reporting.counted_busy ? busy_repair_tail_delay : repair_tail_delay);
   const std::uint64_t end = now >= tail_due ? log.head.packet : log.received_end;
   if (log.complete >= end) {
     reset_attempts(repair);

@@ -18,8 +18,8 @@ namespace {
 
 // Logs served per poll; the rest stay at the front of the queue.
 constexpr std::uint32_t served_logs_max = 64;
-// Serving a log sends up to three datagrams besides its packets, and at least one of those.
-constexpr std::size_t served_log_packets_min = 4;
+// Serving a log sends up to four datagrams besides its packets, and at least one of those.
+constexpr std::size_t served_log_packets_min = 5;
 
 struct LogMessageVisitor {
   LogState& state;
@@ -73,6 +73,27 @@ bool SenderLogs::end_batch(Instant now) {
   if (!std::exchange(in_batch_, false)) return false;
   end_append(state_, now);
   return state_.own.wait != OwnLog::Wait::none;
+}
+
+void SenderLogs::finish(Instant now, std::uint64_t request_id) {
+  finishing_ = true;
+  if (finish_request_id_ != 0) {
+    return state_.shard.report.done(now, request_id, CommandResult::leave_in_progress);
+  }
+  finish_request_id_ = request_id;
+  finish_until_ = now + state_.shard.options.serf.broadcast_timeout;
+  continue_finish(now);
+}
+
+Instant SenderLogs::continue_finish(Instant now) {
+  if (finish_request_id_ == 0) return Instant::max();
+  const SenderLog* const log = state_.own.log;
+  const std::uint64_t unacked = log == nullptr ? 0 : unacked_packets(state_, *log);
+  if (unacked > 0 && now < finish_until_) return finish_until_;
+  state_.shard.report.done(now, std::exchange(finish_request_id_, 0),
+                           unacked > 0 ? CommandResult::broadcast_timeout : CommandResult::ok,
+                           unacked);
+  return Instant::max();
 }
 
 void SenderLogs::on_join(Instant now) {
@@ -174,6 +195,7 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
       shard.wheel.arm(state_.timer(log), due);
     }
   }
+  end.next_due = std::min(end.next_due, continue_finish(now));
   if (state_.ready_count > 0) end.next_due = now;
   end.delivered = std::exchange(state_.ring_written, false);
   return end;

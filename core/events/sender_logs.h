@@ -41,6 +41,10 @@ class SenderLogs final : private LogListener {
   bool append(Instant now, std::uint64_t request_id, const commands::UserEvent& command);
   // Ends a batch of append() calls. Returns true if its last event is waiting for a limit.
   bool end_batch(Instant now);
+  // Executes commands::FinishEvents. The caller must append no further event once finishing() is
+  // true. Shard 0 only.
+  void finish(Instant now, std::uint64_t request_id);
+  bool finishing() const { return finishing_; }
   // Call before a join. If the node has no peers, it will not deliver events that precede `now`.
   void on_join(Instant now);
 
@@ -65,10 +69,13 @@ class SenderLogs final : private LogListener {
   void on_peer_event_clock() override;
 
   void apply(Instant now, Bytes message, const Endpoint& from);
+  Instant continue_finish(Instant now);
   Instant serve(Instant now, SenderLog& log);
 
   LogState state_;
-  bool in_batch_ = false;
+  bool in_batch_ = false, finishing_ = false;
+  std::uint64_t finish_request_id_ = 0;  // of the waiting command; 0 if none
+  Instant finish_until_{};
   std::uint32_t known_peers_ = 0;  // log peers at the end of the previous poll
 };
 

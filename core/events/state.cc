@@ -17,8 +17,7 @@ std::size_t links_max(const CapacityOptions& capacity) {
 
 // Each store holds at least a few of the largest packets.
 std::size_t store_bytes(const EngineOptions& options, std::size_t eighths) {
-  return std::max(options.capacity.log_store_bytes / options.shards / 8 * eighths,
-                  16 * options.tx_buffer_bytes());
+  return std::max(options.capacity.log_store_bytes / 8 * eighths, 16 * options.tx_buffer_bytes());
 }
 
 // Derives from the entropy if there is any. The start time separates runs that share a seed.

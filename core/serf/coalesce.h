@@ -244,8 +244,10 @@ class UserCoalescer {
   UserCoalescer(CoalescePeriods periods, std::size_t events_max)
       : timer_(periods), events_max_(events_max) {}
 
-  // Returns false when full; flush and retry.
-  bool add(LamportTime time, std::string_view name, Event event, Instant now) {
+  // Returns false when full; flush and retry. `sender` identifies a sender whose events arrive in
+  // order, or is 0. Its event replaces its earlier one with the same name and Lamport time.
+  bool add(LamportTime time, std::string_view name, Event event, Instant now,
+           std::uint64_t sender = 0) {
     auto at = latest_.find(name);
     const bool older = at != latest_.end() && time < at->second.time;
     const bool newer = at != latest_.end() && at->second.time < time;
@@ -259,32 +261,40 @@ class UserCoalescer {
       latest.events.clear();
       latest.time = time;
     }
-    latest.events.push_back(std::move(event));
+    if (sender != 0) {
+      size_ -=
+          std::erase_if(latest.events, [&](const Kept& kept) { return kept.sender == sender; });
+    }
+    latest.events.push_back({std::move(event), sender, ++arrivals_});
     ++size_;
     return true;
   }
 
   std::optional<Instant> due() const { return timer_.due(); }
 
-  // Calls on_event(Event&&) for each retained event, ordered by Lamport time, then name, then
-  // arrival.
+  // Calls on_event(Event&&) for each retained event, ordered by Lamport time, then by arrival.
   template <class OnEvent>
   void flush(OnEvent&& on_event) {
     timer_.stop();
-    std::multimap<LamportTime, Latest*> by_time;  // keeps insertion order for equal times
-    for (auto& [name, latest] : latest_) by_time.emplace(latest.time, &latest);
-    for (const auto& [time, latest] : by_time) {
-      for (Event& event : latest->events) on_event(std::move(event));
+    std::map<std::pair<LamportTime, std::uint64_t>, Event*> ordered;
+    for (auto& [name, latest] : latest_) {
+      for (Kept& kept : latest.events) ordered[{latest.time, kept.arrival}] = &kept.event;
     }
+    for (const auto& [place, event] : ordered) on_event(std::move(*event));
     latest_.clear();
     size_ = 0;
   }
 
  private:
+  struct Kept {
+    Event event;
+    std::uint64_t sender, arrival;
+  };
   struct Latest {
     LamportTime time;
-    std::vector<Event> events;
+    std::vector<Kept> events;
   };
+  std::uint64_t arrivals_ = 0;
   CoalesceTimer timer_;
   std::size_t events_max_;
   std::size_t size_ = 0;

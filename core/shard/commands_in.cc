@@ -171,6 +171,7 @@ struct CommandVisitor {
   }
   void operator()(const commands::SetMeta& command) { set_meta(shard, now, request_id, command); }
   void operator()(const commands::UserEvent&) {}  // has its own ring; see user_event_queue.h
+  void operator()(const commands::FinishEvents&) { components.logs.finish(now, request_id); }
   void operator()(const commands::Host& command) { host_member(shard, now, request_id, command); }
   void operator()(const commands::Unhost& command) {
     unhost_member(shard, now, request_id, command);

@@ -131,6 +131,12 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
                             const commands::UserEvent& command) {
   const bool plain = command.stamp.empty() && clamped(command.gossip) == StopRule{};
   const bool to_log = logs_.enabled() && (plain || command.benchmark);
+  if (!appending_ && logs_.finishing()) {
+    ++shard_.counters.commands;
+    gossip_waits_since_ = Instant::max();
+    shard_.report.done(now, request_id, CommandResult::not_alive);
+    return true;
+  }
   if (!appending_) {
     const std::optional<LimitText> exceeded =
         to_log ? exceeded_log_limit(shard_, command) : exceeded_serf_limit(shard_, command);

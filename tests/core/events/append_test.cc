@@ -71,8 +71,8 @@ TEST(Append, RestartWithoutStateRaisesTheEpoch) {
     cluster.start(0);
     cluster.run(1ms);
     cluster.send(0, LogCluster::numbered(run, 600));  // too large to advance the event clock
-    ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(1) > run; }, 5ms));
-    cluster.run(5ms);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(1) > run; }, 60ms));
+    cluster.run(60ms);
   }
   EXPECT_TRUE(cluster.is_in_order(1));
   EXPECT_EQ(cluster.missed(1), 0u);

@@ -48,5 +48,21 @@ TEST(Deliver, EventOfAnEarlierRunBecomesAGapAfterTheNewRunHasStarted) {
   EXPECT_EQ(cluster.delivered(0).back().gap, 1u);
 }
 
+TEST(Deliver, MemberThatMissedTheEndOfARunFetchesItBeforeTheNextRun) {
+  LogCluster cluster;
+  cluster.send(0, LogCluster::numbered(0, 600));
+  cluster.run(100ms);
+  cluster.on_log_message = [](int, int to, const LogMessage&) { return to != 2; };
+  cluster.send(0, LogCluster::numbered(1, 600));
+  cluster.run(1ms);
+  cluster.start(0);
+  cluster.run(1ms);
+  cluster.on_log_message = {};
+  cluster.send(0, LogCluster::numbered(2, 600));
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(2) == 3; }, 200ms));
+  EXPECT_TRUE(cluster.is_in_order(2));
+  EXPECT_EQ(cluster.missed(2), 0u);
+}
+
 }  // namespace
 }  // namespace starling

@@ -59,5 +59,19 @@ TEST(SenderLogs, MessageInsideACompoundIsDropped) {
   EXPECT_EQ(cluster.counters(0).messages_dropped, 2u);
 }
 
+TEST(SenderLogs, FinishWaitsForTheAcksAndRefusesFurtherEvents) {
+  LogCluster cluster({.latency = 5ms});
+  cluster.burst(0, 1, 1u << 20);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.completions(0).size() == 1; }, 100ms));
+  ASSERT_EQ(cluster.accounted(1), 0u);
+  cluster.command(0, commands::FinishEvents{});
+  cluster.run(1ms);
+  cluster.burst(0, 1);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.completions(0).size() == 3; }, 1s));
+  EXPECT_EQ(cluster.completions(0)[1].result(), CommandResult::not_alive);
+  EXPECT_EQ(cluster.completions(0)[2].result(), CommandResult::ok);
+  EXPECT_EQ(cluster.accounted(1) + cluster.accounted(2), 2u);
+}
+
 }  // namespace
 }  // namespace starling

@@ -289,5 +289,14 @@ TEST(UserCoalescer, KeepsNewestPerNameWithinCapacity) {
   EXPECT_TRUE(coalescer.add(LamportTime{1}, "c", "c1", start));
 }
 
+TEST(UserCoalescer, EventsOfOneSenderWithOneTimeAreCoalescedAndKeepTheirOrder) {
+  Users coalescer(periods, 100);
+  coalescer.add(LamportTime{1}, "stop", "stop", start, 7);
+  coalescer.add(LamportTime{1}, "deploy", "v3", start, 7);
+  coalescer.add(LamportTime{1}, "deploy", "other sender", start, 8);
+  coalescer.add(LamportTime{1}, "deploy", "v4", start, 7);
+  EXPECT_EQ(flushed(coalescer), (std::vector<std::string>{"stop", "other sender", "v4"}));
+}
+
 }  // namespace
 }  // namespace starling
