@@ -60,7 +60,7 @@ class SendStamp {
 
 class CongestionWindow {
  public:
-  static constexpr std::uint32_t packets_initial = 16, packets_min = 4, packets_max = 2'048;
+  static constexpr std::uint32_t packets_initial = 10, packets_min = 4, packets_max = 2'048;
   static constexpr Duration queue_delay_max = std::chrono::milliseconds(20);
   // The loss rate is judged over at least this many packets.
   static constexpr std::uint32_t loss_sample_min = 32;

@@ -8,7 +8,13 @@ namespace starling {
 
 namespace {
 
-constexpr std::size_t log_peers_max = 256;
+constexpr std::size_t log_peers_max = 256, log_peers_per_set = 8;
+
+std::span<LogPeer> peer_set(std::span<LogPeer> peers, const Endpoint& at) {
+  const std::size_t set =
+      hash_bytes(at.address.bytes(), at.port) % (log_peers_max / log_peers_per_set);
+  return peers.subspan(set * log_peers_per_set, log_peers_per_set);
+}
 
 // Enough for 100 simultaneous logs at the top of the tree of a million members.
 std::size_t links_max(const CapacityOptions& capacity) {
@@ -146,14 +152,20 @@ void LogState::mark_ready(const SenderLog& log) {
 }
 
 LogPeer& LogState::peer(const Endpoint& at) {
-  LogPeer& entry = peers[hash_bytes(at.address.bytes(), at.port) % peers.size()];
-  if (entry.at != at) entry = {.at = at};
-  return entry;
+  const std::span<LogPeer> set = peer_set(peers, at);
+  auto entry = std::ranges::find(set, at, &LogPeer::at);
+  if (entry == set.end()) {
+    entry = std::ranges::min_element(set, {}, &LogPeer::last_use);
+    *entry = {.at = at};
+  }
+  entry->last_use = ++peer_uses;
+  return *entry;
 }
 
 const LogPeer* LogState::find_peer(const Endpoint& at) const {
-  const LogPeer& entry = peers[hash_bytes(at.address.bytes(), at.port) % peers.size()];
-  return entry.at == at ? &entry : nullptr;
+  const std::span<LogPeer> set = peer_set(peers, at);
+  const auto entry = std::ranges::find(set, at, &LogPeer::at);
+  return entry == set.end() ? nullptr : &*entry;
 }
 
 std::optional<Endpoint> LogState::sender_endpoint(const SenderLog& log) const {

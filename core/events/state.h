@@ -35,6 +35,7 @@ struct LogPeer {
   Endpoint at;
   SyncCookie cookie{};  // issued by the peer
   RoundTrips round_trips;
+  std::uint64_t last_use = 0;
   Instant avoid_until = Instant::min();  // the peer missed an ack, so other relays are preferred
 };
 
@@ -156,7 +157,8 @@ struct LogState {
   std::span<TreeLink> links;
   std::uint32_t links_used = 0, free_link = list_end;
   std::uint16_t last_tag = 0;
-  std::span<LogPeer> peers;
+  std::span<LogPeer> peers;  // a set-associative cache
+  std::uint64_t peer_uses = 0;
   // Estimates for peers without an entry: in this zone, and in another.
   std::array<Duration, 2> typical_round_trip{std::chrono::microseconds(500),
                                              std::chrono::milliseconds(50)};

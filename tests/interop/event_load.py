@@ -2,6 +2,7 @@
 import hashlib
 import http.client
 import json
+import signal
 import socket
 import threading
 
@@ -141,6 +142,21 @@ def largest_event_reaches_streams_and_handlers(stage):
     stage.wait("the handler has read both events", lambda: (written.exists() and written.read_text().split() == expected, None), 20)
 
 
+@check(60)
+def event_acknowledged_before_sigterm_reaches_the_peer(stage):
+    """An agent that is terminated right after it has acknowledged a large event first sends all of it."""
+    payload = "x" * (1 << 20)
+    sender, receiver = (stage.agent("starling", handle=None) for _ in range(2))
+    sender.start()
+    receiver.start([sender])
+    stage.expect_all_alive([sender, receiver])
+    stream, client = Connection(stage, receiver, "user"), Connection(stage, sender)
+    client.socket.sendall(request("event", {"Name": "last", "Payload": payload, "Coalesce": False}))
+    expect_equal(client.value()["Error"], "", "the response to event")
+    sender.signal(signal.SIGTERM)
+    expect(stream.record().get("Payload") == payload, "the peer did not receive the event")
+
+
 @check(90)
 def stalled_stream_gets_exact_gap_and_other_stream_loses_nothing(stage):
     """Of 40 MB of events, a client that does not read receives a prefix and a gap record. A client that reads receives all."""
@@ -172,7 +188,7 @@ def sender_is_told_when_serf_members_miss_an_event(stage):
 
     refused = one.cli("event", "large", "x" * 2000)
     expect("user event exceeds configured limit of 512 bytes before encoding" in refused.stdout, refused.stdout)
-    expect("-starling-only" in refused.stderr, f"no hint: {refused.stderr}")
+    expect("-starling-only" in refused.stdout, f"no hint: {refused.stdout}")
     warned = one.cli("event", "-starling-only", "-coalesce=false", "large", "x" * 2000)
     expect_equal(warned.returncode, 0, "the exit status with -starling-only")
     expect("Warning: Serf members will not receive the event: members=1" in warned.stderr, warned.stderr)

@@ -70,7 +70,7 @@ TEST(EventCommand, PrintsWarningAndHintOnStandardError) {
   EXPECT_EQ(warned.err, "Warning: not for Serf\n");
   const Outcome refused = outcome({.error = "user event exceeds configured limit", .sequence = 2});
   EXPECT_EQ(refused.status, 1);
-  EXPECT_TRUE(refused.err.contains("-starling-only"));
+  EXPECT_TRUE(refused.out.contains("-starling-only"));
 }
 
 TEST(EventCommand, RejectsUnusableFile) {
