@@ -217,6 +217,7 @@ void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User
   // A Serf peer's push/pull drops a copy's log position. If no starling peer supplies the position,
   // the copy cannot be told from an event of a Serf member.
   const bool through_serf = event.sender == 0 && std::ranges::count(serf_peers_, true) > 0;
+  if (through_serf) consumer.through_serf.insert(found->second);
   if (replayed || through_serf) return;
   Stream& stream = consumer.streams[sender];
   if (!stream.deliveries.empty() && sent.place < stream.deliveries.back().place) {
@@ -295,7 +296,8 @@ BroadcastChecker::Verdict BroadcastChecker::judge(Instant now, std::span<const P
           (continues && known[place + 1]) || std::ranges::any_of(running, [&](ProcessId process) {
             const auto consumer = consumers_.find(process);
             return !serf_peers_[index_of(process.node)] && consumer != consumers_.end() &&
-                   consumer->second.has(log[place]);
+                   consumer->second.has(log[place]) &&
+                   !consumer->second.through_serf.contains(log[place]);
           });
     }
     for (const auto& [process, consumer] : consumers_) {

@@ -16,6 +16,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <unordered_map>
@@ -85,8 +86,9 @@ class BroadcastChecker {
   };
   struct Consumer {
     Instant joined = Instant::max();
-    std::vector<bool> delivered;  // by index into `sent_`
-    std::vector<Stream> streams;  // by sender
+    std::vector<bool> delivered;           // by index into `sent_`
+    std::set<std::uint32_t> through_serf;  // those that may have come only from Serf peers
+    std::vector<Stream> streams;           // by sender
     std::uint64_t gossip_gaps = 0;
     bool has(std::uint32_t event) const { return event < delivered.size() && delivered[event]; }
   };

@@ -100,7 +100,8 @@ LogMessage read_log_body(std::uint8_t kind, Reader& in) {
                        .cookie = SyncCookie{in.u32()},
                        .oldest = read_u48(in),
                        .start = read_log_position(in),
-                       .head = read_log_position(in)};
+                       .head = read_log_position(in),
+                       .own = in.u8() != 0};
     case 4:
       return LogReport{.log = read_log_id(in),
                        .member = in.u64(),
@@ -161,6 +162,7 @@ struct LogBodyWriter {
     put_u48(status.oldest, out);
     put_log_position(status.start, out);
     put_log_position(status.head, out);
+    out.u8(status.own ? 1 : 0);
   }
   void operator()(const LogReport& report) {
     put_log_id(report.log, out);

@@ -10,7 +10,8 @@
 //                  depth u8, hops u8, link u16, sent at u32, window u16, slowest u48, bytes
 //    1 LogAck      log id, link u16, sent at u32, complete u48, received u16
 //    2 LogRequest  log id, request u16, cookie u32, since u32, first u48, bitmap
-//    3 LogStatus   log id, request u16, cookie u32, oldest u48, start position, head position
+//    3 LogStatus   log id, request u16, cookie u32, oldest u48, start position, head position,
+//                  own u8
 //    4 LogReport   log id, member u64, delivered u48, sampled u8
 //    5 LogSummary  stage u8, member u64, other u64, cookie u32, echoed cookie u32, checksum u32,
 //                  then nothing or 64 bucket checksums u32
@@ -103,6 +104,7 @@ struct LogStatus {
   std::uint64_t oldest = 0;  // the peer will never have an earlier packet
   LogPosition start;         // all earlier packets are older than LogRequest::since_ms
   LogPosition head;          // follows the last packet that the peer knows of
+  bool own = false;          // the peer is the run that writes the log, so no later packet exists
 };
 
 // A member's delivery progress, for the sender's flow control.

@@ -66,6 +66,7 @@ struct LogShown {
     return {{"kind", "status"},
             {"log", log_id_json(status.log)},
             {"request", status.request},
+            {"own", status.own},
             {"oldest", status.oldest},
             {"start", position_json(status.start)},
             {"head", position_json(status.head)}};

@@ -196,6 +196,7 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
   if (const SenderLog* const log = state.logs.find(request.log)) {
     status.oldest = log->oldest;
     status.head = log->head;
+    status.own = log == state.own.log;
     if (request.since_ms != LogRequest::any_age) {
       status.start = first_since(state, *log, now - milliseconds(request.since_ms));
     }
@@ -234,10 +235,10 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     repair.gone_until = std::min(repair.gone_until, status.oldest);
     repair.sender_lacks |= repair.asked_sender;
     if (++repair.gone_responses <= repair_round_attempts) repair.due = now;
-  } else if (repair.asked_sender && status.head.packet == 0) {
-    repair.sender_lacks = true;  // the sender has restarted
-  } else if (repair.asked_sender && status.head.packet == log.received_end) {
+  } else if (status.own && status.head.packet == log.received_end) {
     log.head = status.head;  // another peer has claimed packets that do not exist
+  } else if (repair.asked_sender && !status.own && !repair.progressed) {
+    repair.sender_lacks = true;  // the sender has restarted
   }
 }
 

@@ -123,5 +123,27 @@ TEST(Repair, HeadBeyondThatOfTheSenderIsNotSkippedTo) {
   EXPECT_TRUE(cluster.run_until_delivered(11, 10ms));
 }
 
+TEST(Repair, RestartedSenderThatKnowsLessOfItsEarlierRunDoesNotHideAGap) {
+  LogCluster cluster({.nodes = 2});
+  LogId log;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) log = data->log;
+    return true;
+  };
+  cluster.burst(0, 1, 600);
+  cluster.run(100ms);
+  cluster.start(0);
+  cluster.run(3s);
+  cluster.on_log_message = [](int, int, const LogMessage& message) {
+    return !std::holds_alternative<LogSummary>(message);
+  };
+  std::array<std::byte, log_head_bytes> entry;
+  Writer out(entry);
+  put_log_head({.log = log, .head = {3, 3}}, out);
+  cluster.receive(1, LogHeads{.raw = entry}, 99);
+  cluster.run(7s);
+  EXPECT_EQ(cluster.missed(1), 2u);
+}
+
 }  // namespace
 }  // namespace starling
