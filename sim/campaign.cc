@@ -55,6 +55,8 @@ void sample_broadcast_options(const RunOptions& options, WorldOptions& world) {
   // The bursts of a run exceed these sizes, so that packets are evicted and rings fill up.
   if (random.chance(0.5)) world.log_store_bytes = std::size_t{256 << 10} << random.below(3);
   if (random.chance(0.5)) world.log_ring_bytes = 1u << 16;
+  // One push/pull can produce a user event or a trace for each of Serf's 512 slots.
+  world.event_ring_bytes = std::max<std::size_t>(world.event_ring_bytes, 1u << 18);
   if (options.broadcast && !options.shards && random.chance(0.4)) {
     world.shards = static_cast<std::uint32_t>(random.between(2, 8));
   }

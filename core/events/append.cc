@@ -17,6 +17,10 @@ constexpr std::uint64_t appended_packets_max = 128;
 constexpr Duration busy_period = std::chrono::seconds(1);
 // The byte rate may be exceeded by what it allows in this time, which covers late wakeups.
 constexpr Duration byte_rate_burst = std::chrono::milliseconds(10);
+// The budget for Serf copies while the gossip queue is long. It is not zero, because the queue may
+// hold the burst of another sender.
+constexpr std::uint32_t long_queue_burst = 8;
+constexpr Duration long_queue_interval = std::chrono::milliseconds(500);
 // Two live nodes with one name would otherwise raise their epochs in a tight loop.
 constexpr Duration epoch_change_interval = std::chrono::seconds(1);
 
@@ -87,8 +91,11 @@ void begin_event(LogState& state, Instant now, const commands::UserEvent& comman
       .time = shard.events.time(), .coalesce = command.coalesce, .benchmark = command.benchmark};
   own.not_for_serf = {};
   if (command.benchmark) return;
+  const bool queue_is_long =
+      shard.event_queue.size() >= serf_copy_burst && shard.peers_without_logs() > 0;
   if (own.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||
-      (shard.event_queue.size() >= serf_copy_burst && shard.peers_without_logs() > 0)) {
+      (queue_is_long &&
+       own.long_queue_spent_until > now + (long_queue_burst - 1) * long_queue_interval)) {
     own.not_for_serf = "the event exceeds the rate that Serf's gossip carries";
   }
   if (command.name.size() + payload.size() > shard.options.serf.user_event_bytes_max ||
@@ -98,6 +105,8 @@ void begin_event(LogState& state, Instant now, const commands::UserEvent& comman
   }
   if (!own.not_for_serf.empty()) return;
   own.event.serf_copy = true;
+  if (queue_is_long)
+    own.long_queue_spent_until = std::max(own.long_queue_spent_until, now) + long_queue_interval;
   own.copies_spent_until = std::max(own.copies_spent_until, now) + serf_copy_interval;
   shard.events.witness(own.event.time);
 }

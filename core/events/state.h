@@ -75,6 +75,7 @@ struct OwnLog {
   // Rate limits, each as the time until which its budget is spent (the generic cell rate
   // algorithm).
   Instant bytes_spent_until = Instant::min(), copies_spent_until = Instant::min();
+  Instant long_queue_spent_until = Instant::min();
   Instant period_end = Instant::min();  // the log is busy if it grows enough in one period
   std::uint64_t period_first = 0;
   // When and where the log was last seen to be not busy.

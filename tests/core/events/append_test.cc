@@ -81,5 +81,16 @@ TEST(Append, RestartWithoutStateRaisesTheEpoch) {
   EXPECT_LT(epochs[runs[1]], epochs[runs[2]]);
 }
 
+TEST(Append, BurstOfAnotherSenderDoesNotKeepAnEventFromSerfMembers) {
+  LogCluster cluster;
+  for (int node = 0; node < 3; ++node) cluster.add_serf_peer(node, 9);
+  cluster.burst(0, 5'000);
+  ASSERT_TRUE(cluster.run_until_delivered(5'000, 50ms));
+  ASSERT_GE(cluster.stats(1).event_queue, serf_copy_burst);
+  cluster.burst(1, 1);
+  cluster.run(1ms);
+  EXPECT_EQ(cluster.completions(1).back().number(), 0u);
+}
+
 }  // namespace
 }  // namespace starling
