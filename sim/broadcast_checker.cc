@@ -216,7 +216,10 @@ void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User
       event.sender == 0 && sent.sender != process && sent.submitted <= consumer.joined;
   // A Serf peer's push/pull drops a copy's log position. If no starling peer supplies the position,
   // the copy cannot be told from an event of a Serf member.
-  const bool through_serf = event.sender == 0 && std::ranges::count(serf_peers_, true) > 0;
+  const bool through_serf =
+      event.sender == 0 && std::ranges::any_of(consumers_, [&](const auto& other) {
+        return bool{serf_peers_[index_of(other.first.node)]};
+      });
   if (through_serf) consumer.through_serf.insert(found->second);
   if (replayed || through_serf) return;
   Stream& stream = consumer.streams[sender];

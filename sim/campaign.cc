@@ -231,7 +231,7 @@ class Run {
   }
 
   // Checks events sent during fault injection. If the sending process still runs, the event must
-  // have reached every process that has run since it was sent.
+  // have reached every process that has run since it was sent, or a gap must count it.
   void check_chaos_events(const Chaos& chaos) {
     if (chaos.sent_events().empty()) return;
     world_.run_until(world_.now() + delivery(swim(), members()));
@@ -242,6 +242,10 @@ class Run {
         if (world_.checkers().serf().deliveries(node, event.name) == 1) continue;
         const ProcessId process{node, world_.generation(node)};
         if (broadcast_ && broadcast_->checker().may_lack(process, event.name)) continue;
+        if (world_.checkers().serf().deliveries(node, event.name) == 0 &&
+            world_.checkers().serf().take_gap(node, event.sender)) {
+          continue;
+        }
         fail(Rule::event_lost,
              name_of(node) + " never received " + event.name + " from " + name_of(event.sender));
       }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/hash.h"
+
 namespace starling::sim {
 
 namespace {
@@ -39,7 +41,8 @@ SerfChecker::SerfChecker(std::size_t nodes, Violations& violations)
       endpoint_(nodes),
       endpoints_ever_(nodes),
       coalesced_(nodes),
-      delivered_(nodes) {
+      delivered_(nodes),
+      gaps_(nodes) {
   for (std::size_t i = 0; i < nodes; ++i) {
     const NodeId node{static_cast<std::uint16_t>(i)};
     on_address(node, endpoint_of(node));
@@ -55,6 +58,7 @@ void SerfChecker::on_start(NodeId node, std::string_view meta) {
   leaving_[index_of(node)] = false;
   coalesced_[index_of(node)] = false;
   delivered_[index_of(node)].clear();
+  gaps_[index_of(node)].clear();
   on_meta(node, meta);
 }
 
@@ -115,6 +119,17 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
     violations_.add(Rule::event_twice, now, observer,
                     name + " at " + std::to_string(to_number(event.time)));
   }
+}
+
+void SerfChecker::on_gap(NodeId observer, const events::Gap& gap) {
+  gaps_[index_of(observer)][gap.sender] += gap.count;
+}
+
+bool SerfChecker::take_gap(NodeId node, NodeId sender) {
+  std::uint64_t& left = gaps_[index_of(node)][to_number(hash_name(name_of(sender)))];
+  if (left == 0) return false;
+  --left;
+  return true;
 }
 
 std::uint32_t SerfChecker::rows(NodeId observer) const {

@@ -48,6 +48,10 @@ class SerfChecker {
   const Endpoint& endpoint(NodeId node) const { return endpoint_[index_of(node)]; }
   // Returns how often the node's current process has delivered the event.
   std::size_t deliveries(NodeId node, std::string_view name) const;
+  void on_gap(NodeId observer, const events::Gap& gap);
+  // Uses up one of the events that the node's gaps from `sender` have counted. Returns false if
+  // none is left.
+  bool take_gap(NodeId node, NodeId sender);
 
  private:
   void fault(Rule rule, Instant now, NodeId observer, NodeId subject, std::string text);
@@ -65,6 +69,7 @@ class SerfChecker {
   // By node, the stamps with which each event was delivered; "" means no stamp.
   std::vector<std::map<std::tuple<std::string, std::string, LamportTime>, std::set<std::string>>>
       delivered_;
+  std::vector<std::map<std::uint64_t, std::uint64_t>> gaps_;  // by observer, then Gap::sender
 };
 
 }  // namespace starling::sim

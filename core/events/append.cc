@@ -159,13 +159,13 @@ void count_wait(LogState& state, Instant now) {
 void begin_append(LogState& state, Instant now) {
   OwnLog& own = state.own;
   SenderLog& log = own_log(state, now);
-  count_wait(state, now);
-  const std::uint32_t window = flow_window(state);
-  FlowControl::Limit limit = own.flow.limit(now, log.head.packet, window);
-  if (now >= log.reporting.busy_until) {
+  if (now >= log.reporting.busy_until && own.wait != AppendWait::peers) {
     own.quiet_at = now;
     own.quiet_head = log.head.packet;
   }
+  count_wait(state, now);
+  const std::uint32_t window = flow_window(state);
+  FlowControl::Limit limit = own.flow.limit(now, log.head.packet, window, own.quiet_at);
   // At the start of a burst, near members report first. They must not set the pace before the
   // reports of distant members can have arrived.
   const std::uint32_t peers = state.shard.log_peers();

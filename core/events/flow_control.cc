@@ -28,7 +28,8 @@ void FlowControl::on_report(Instant now, const LogReport& report) {
   *reporter = updated;
 }
 
-FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint32_t window) {
+FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint32_t window,
+                                      Instant burst_start) {
   drop_expired(now);
   Limit limit{.slowest = head};
   std::array<std::uint64_t, reporters_max> positions;
@@ -49,12 +50,13 @@ FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint
     return limit;
   }
   limit.end = limit.slowest + window;
-  const std::int64_t phase_number = now.time_since_epoch() / phase;
+  const std::int64_t phase_number = (now - burst_start) / phase;
   if (phase_number % 2 != 0) {
     const std::span<std::uint64_t> sample = std::span(positions).first(sampled);
     const auto median = sample.begin() + static_cast<std::ptrdiff_t>(sampled / 2);
     std::ranges::nth_element(sample, median);
-    if (std::exchange(median_phase_, phase_number) != phase_number) median_phase_first_ = head;
+    const Instant phase_start = burst_start + phase_number * phase;
+    if (std::exchange(median_phase_start_, phase_start) != phase_start) median_phase_first_ = head;
     limit.end = std::max({limit.end, *median + window / 3, median_phase_first_ + 1});
   }
   return limit;

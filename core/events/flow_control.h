@@ -37,8 +37,8 @@ class FlowControl {
 
   void on_report(Instant now, const LogReport& report);
   // `head` is the number of the next packet. Without reports, allows one window per report
-  // interval.
-  Limit limit(Instant now, std::uint64_t head, std::uint32_t window);
+  // interval. Phases count from `burst_start`, and the first follows the slowest reporter.
+  Limit limit(Instant now, std::uint64_t head, std::uint32_t window, Instant burst_start = {});
 
  private:
   struct Reporter {
@@ -54,7 +54,7 @@ class FlowControl {
   std::uint64_t unreported_from_ = 0;
   // Each phase that follows the median allows at least one packet. Members that had caught up and
   // stopped reporting then report again, so a slow member is not the median for being the only one.
-  std::int64_t median_phase_ = 0;
+  Instant median_phase_start_{};
   std::uint64_t median_phase_first_ = 0;
 };
 

@@ -268,6 +268,16 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
   return std::nullopt;
 }
 
+// Moves the first link to the end, so that the links take turns when tx buffers are short.
+void rotate_links(LogState& state, SenderLog& log) {
+  if (log.relay.links < 2) return;
+  const std::uint32_t first = log.relay.first_link;
+  log.relay.first_link = std::exchange(link_at(state, first).next_link, list_end);
+  std::uint32_t last = log.relay.first_link;
+  while (link_at(state, last).next_link != list_end) last = link_at(state, last).next_link;
+  link_at(state, last).next_link = first;
+}
+
 }  // namespace
 
 void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t depth,
@@ -292,6 +302,7 @@ Instant relay_log(LogState& state, Instant now, SenderLog& log) {
     if (due) next_due = std::min(next_due, *due);
     return !due;
   });
+  if (state.shard.out.packets_left() == 0) rotate_links(state, log);
   return next_due;
 }
 

@@ -15,6 +15,8 @@ constexpr Duration repair_timeout_min = milliseconds(2), repair_timeout_max = mi
 constexpr Duration repair_tail_delay = milliseconds(100),
                    busy_repair_tail_delay = milliseconds(1'000);
 constexpr Duration repair_patience = std::chrono::seconds(5);
+// The patience if no later event waits, and the packets may still exist beyond a partition.
+constexpr Duration repair_tail_patience = std::chrono::seconds(60);
 constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
 constexpr std::uint16_t repair_batch_min = 4, repair_batch_max = 256;
 // Limit on the packet numbers that one request, or one search for a stored packet, examines.
@@ -100,6 +102,11 @@ std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const S
        state.sender_endpoint(log))) {
     return std::nullopt;
   }
+  bool blocks = log.complete < log.received_end;
+  state.logs.for_each_run(log.id.sender,
+                          [&](const SenderLog& run) { blocks |= run.epoch > log.epoch; });
+  if (!blocks && !repair.sender_lacks && now - repair.stuck_since < repair_tail_patience)
+    return std::nullopt;
   const std::uint64_t end = std::min({retained, log.received_end, log.complete + repair_span});
   for (std::uint64_t number = log.complete; number < end; ++number) {
     if (state.packet(log, number) != nullptr) return number;

@@ -5,7 +5,7 @@
 // a gap:
 // - Three responses, one of them from the sender, say that the packets are evicted.
 // - No peer has supplied them for five seconds, and the sender has failed or lacks them, or three
-//   responses say that they are evicted.
+//   responses say that they are evicted. If no later packet waits, the member waits for a minute.
 #pragma once
 
 #include "core/events/state.h"

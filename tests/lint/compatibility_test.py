@@ -125,7 +125,7 @@ class Compatibility(unittest.TestCase):
     def test_rpc_commands_match_starling(self):
         source = (ROOT / "agent/rpc/session.cc").read_text()
         table = re.search(r"Command, \d+> commands(.*?)}};", source, re.DOTALL)[1]
-        self.compare("RPC", set(re.findall(r'\("([a-z-]+)"\)', table)))
+        self.compare("RPC", set(re.findall(r'[({]"([a-z-]+)"[),]', table)))
 
 
 if __name__ == "__main__":

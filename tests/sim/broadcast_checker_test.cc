@@ -139,6 +139,17 @@ TEST_F(BroadcastCheckerTest, OnlyEventsFromBeforeJoinMayBeMissingOrReplayedLate)
   EXPECT_EQ(broken(), Rules{Rule::out_of_order});
 }
 
+TEST_F(BroadcastCheckerTest, CopyThatMayHaveComeFromASerfPeerMayBeLateButNotRepeated) {
+  checker_.on_joined(tick(), serf_peer);
+  join(member);
+  send(2);
+  deliver(member, {1});
+  deliver(member, {0}, 0);
+  EXPECT_EQ(broken(), Rules{});
+  deliver(member, {0});
+  EXPECT_EQ(broken(), Rules{Rule::event_twice});
+}
+
 TEST_F(BroadcastCheckerTest, EventsOfStoppedSenderAreOwedOnceRunningMemberHasThem) {
   join(member);
   join(witness);

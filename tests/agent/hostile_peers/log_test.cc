@@ -171,9 +171,11 @@ std::vector<LogTrigger> log_triggers() {
   // The queries' Lamport times must increase. An input that also triggers another entry's kind of
   // line comes after that entry.
   return {
+      // Lamport times from 1 on leave no gap that would hold the events back.
       {"event-received", "agent: Received event: user-event: flood", singles,
-       datagram(
-           [](int number) { return event_datagram("flood-" + std::to_string(number), number); })},
+       datagram([](int number) {
+         return event_datagram("flood-" + std::to_string(number), number - 9);
+       })},
       {"query-seen", "serf: messageQueryType: seen", lots,
        datagram([](int number) { return query_datagram("seen", number, ""); })},
       {"packet-dropped", "memberlist: Packet rejected", few,

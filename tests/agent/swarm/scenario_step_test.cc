@@ -67,8 +67,8 @@ TEST_F(ScenarioStepTest, EventsReachEveryEngineWithAutoAndCount) {
     by_auto = run_one_step("event 5");
   EXPECT_TRUE(by_auto.passed) << by_auto.verdict;
   EXPECT_EQ(by_auto.times.reported_by_all, 5u);
-  // With three engines, the sender sends a copy to both others.
-  EXPECT_GE(by_auto.copies, 2.0 / 3 - 0.01);
+  // With three engines, the sender sends to both others. The five events may share a packet.
+  EXPECT_GE(by_auto.copies, 2.0 / 3 / 5 - 0.01);
   EXPECT_LT(by_auto.copies, 1.1) << "repeated requests must be rare";
   const StepResult counted = run_one_step("event 5 count");
   EXPECT_TRUE(counted.passed) << counted.verdict;

@@ -115,8 +115,9 @@ TEST(Successors, OnlyFirstHostedMemberAdvertisesHeartbeats) {
     const auto alive = decode_alive(body_of(message), scratch);
     abilities[std::string(alive->node)] = versions_in(alive->versions).abilities;
   }
-  EXPECT_EQ(abilities["me"], ability_extensions | ability_heartbeats);
-  EXPECT_EQ(abilities["guest"], ability_extensions);
+  EXPECT_EQ(abilities["me"],
+            ability_extensions | ability_heartbeats | ability_logs | ability_log_relay);
+  EXPECT_EQ(abilities["guest"], ability_extensions | ability_logs);
 }
 
 }  // namespace
