@@ -91,7 +91,7 @@ void run_echo(const io::BoundSockets& sockets) {
       if (tag.kind != io::RingTag::Kind::receive) return;
       if ((flags & IORING_CQE_F_MORE) == 0) armed = false;
       if ((flags & IORING_CQE_F_BUFFER) == 0 || result < 0) return;
-      const std::size_t buffer = io::BufferRing::of(flags);
+      const std::size_t buffer = buffers->take(flags);
       const MutableBytes record = buffers->at(buffer);
       io_uring_recvmsg_out out;
       std::memcpy(&out, record.data(), sizeof out);
