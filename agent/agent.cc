@@ -21,7 +21,7 @@ namespace starling::agent {
 namespace {
 
 constexpr Duration graceful_leave_max = std::chrono::seconds(3);
-// How long shutdown waits for the handlers of queued events to start.
+// How long shutdown waits for the handlers of queued events to start, and ordered ones to exit.
 constexpr Duration last_handlers_max = std::chrono::seconds(1);
 // Delay before the number of suppressed log lines is logged.
 constexpr Duration summary_delay = std::chrono::seconds(1);
@@ -206,7 +206,6 @@ void Agent::start_components(const EngineOptions& options) {
           .engine = *engine_,
           .log = log_,
           .members = members_,
-          .snapshot = snapshot_.get(),
           .on_ordered = [this](const HandlerEvent& event) { router_->on_ordered(event); },
           .on_change =
               [this](const KvChange& change) {
@@ -214,13 +213,15 @@ void Agent::start_components(const EngineOptions& options) {
               },
           .is_hosted_member =
               [this](std::string_view name) { return backend_->is_hosted_member(name); },
+          .rejoins = join_manager_->rejoins(),
           .seed = random_seed()},
       options.keyring, std::exchange(files_.map, std::nullopt));
+  join_manager_->joiner().on_success([this] { ordered_broadcast_->map().on_joined(); });
   const auto add_stats = [this](Tags& numbers) {
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
     const auto* const http = servers_ ? servers_->http() : nullptr;
     if (http != nullptr) numbers["http_clients"] = std::to_string(http->clients());
-    numbers["handler_events_dropped"] = std::to_string(router_->handlers().dropped());
+    numbers["handler_events_dropped"] = std::to_string(router_->handler_stats().dropped);
   };
   const auto on_leave = [this] {
     health_.leaving();
@@ -314,6 +315,7 @@ bool Agent::start_servers() {
                                 .log = log_,
                                 .health = health_,
                                 .backend = *backend_,
+                                .kv = ordered_broadcast_->map(),
                                 .history = history_,
                                 .metrics = metrics_,
                                 .facts = {.bind = format_endpoint(addresses_.bind),
@@ -321,7 +323,7 @@ bool Agent::start_servers() {
                                           .io = std::string(engine_->transport().name()),
                                           .shards = shards_,
                                           .memory_reserved = memory_.reserved_bytes()},
-                                .handlers = &router_->handlers()});
+                                .handler_stats = [this] { return router_->handler_stats(); }});
   if (!servers) {
     output(servers.error());
     return false;
@@ -479,6 +481,7 @@ void Agent::shut_down() {
   if (!engine_->finish_events(broadcast_timeout(config_, backend_->hosted()))) {
     log_.warn("agent: Shutting down before all peers have received this agent's events");
   }
+  router_->ordered_handlers().stop(last_handlers_max);
   router_->flush();
   if (backend_->left() && status_ == 0) router_->start_queued_handlers(last_handlers_max);
   servers_.reset();

@@ -95,13 +95,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
   parts_.engine.user_events().on_warning([this](std::string_view warning) {
     if (event_warnings_.add()) parts_.log.warn("agent: {}", warning);
   });
-  parts_.ordered_broadcast.on_claim([this](std::uint64_t since) {
-    TagsRequest change;
-    if (since == 0) {
-      change.delete_tags = {"sequencer", since_tag};
-    } else {
-      change.tags = {{"sequencer", parts_.config.sequencer}, {since_tag, std::to_string(since)}};
-    }
+  parts_.ordered_broadcast.on_advertise([this](const TagsRequest& change) {
     change_tags(change, [this](const std::string& error) {
       if (error.empty()) return;
       parts_.log.err("agent: Failed to update sequencer tag: {}", error);
@@ -164,12 +158,6 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
   return {};
 }
 
-void AgentBackend::publish(const PublishRequest& request, PublishDone done) {
-  const auto rule = rule_for(request.name, request.gossip);
-  if (!rule) return done({}, rule.error());
-  parts_.ordered_broadcast.publish(request, *rule, std::move(done));
-}
-
 // Returns the event's stop rule: the requested one if given, otherwise the configured one.
 std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view event,
                                                             std::string_view requested) const {
@@ -224,8 +212,8 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
 // Returns the tags to persist, omitting those that the agent generates itself.
 Tags AgentBackend::tags_for_file(Tags tags) const {
   if (!parts_.config.sequencer.empty()) {
-    tags.erase("sequencer");
-    tags.erase(since_tag);
+    tags.erase(order::sequencer_tag);
+    tags.erase(order::since_tag);
   }
   // A check result is stale after a restart, so it is not stored. The only service tag stored is
   // that of a service that has no check and is down, because an operator set that state.
@@ -237,7 +225,7 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
     if (service->check || !state || state->up) tags.erase(tag);
   }
   const auto detect = tags.find(std::string(detect_tag));
-  if (detect != tags.end() && detect->second == parts_.config.detect) tags.erase(detect);
+  if (detect != tags.end() && detect->second == own_detect_time(parts_.config)) tags.erase(detect);
   const auto zone = tags.find(std::string(zone_tag));
   if (zone != tags.end() && zone->second == parts_.config.zone) tags.erase(zone);
   return tags;
@@ -469,7 +457,7 @@ void AgentBackend::trace_event(const TraceEventRequest& request, TraceEventDone 
 
 void AgentBackend::kv(const KvRequest& request, KvDone done) {
   const auto answer = parts_.ordered_broadcast.map().handle(request);
-  done(answer.value_or(KvResponse{}), answer ? "" : answer.error());
+  done(answer.value_or(KvResponse{}), answer ? "" : answer.error().text);
 }
 
 }  // namespace starling::agent

@@ -84,21 +84,19 @@ class AgentBackend : public Backend {
 
   EventAdmission submit_event(const EventView& event,
                               const std::shared_ptr<EventSender>& sender) override;
-  void flush_events() override { parts_.engine.flush_user_events(); }
+  void flush_events() override { parts_.engine.flush(); }
   std::shared_ptr<void> permit_large_request(const std::shared_ptr<EventSender>& sender) override {
     return parts_.engine.user_events().permit_large_request(sender);
+  }
+
+  order::Ordering& ordering() override { return parts_.ordered_broadcast.ordering(); }
+  void on_ordering_space(std::function<void()> callback) override {
+    parts_.ordered_broadcast.on_ordering_space(std::move(callback));
   }
 
   void join(const JoinRequest& request, JoinDone done) override;
   void leave(Done done) override;
   void force_leave(const ForceLeaveRequest& request, Done done) override;
-  void publish(const PublishRequest& request, PublishDone done) override;
-  std::vector<HandlerEvent> recent_events(const FollowRequest& request) override {
-    return parts_.ordered_broadcast.ordering().lately(request);
-  }
-  void topics(const TopicsRequest& request, ExplainDone done) override {
-    parts_.ordered_broadcast.ordering().topics(request, std::move(done));
-  }
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override;
   void list_keys(KeysDone done) override;
 

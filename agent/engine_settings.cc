@@ -7,12 +7,12 @@
 #include "agent/base/text_file.h"
 #include "agent/base/version.h"
 #include "agent/cluster/hosting.h"
-#include "agent/cluster/total_order.h"
 #include "agent/config/keyring_file.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tags_file.h"
 #include "agent/members/tag_text.h"
 #include "core/serf/event_limits.h"
+#include "order/host.h"
 
 namespace starling::agent {
 namespace {
@@ -58,11 +58,6 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
     tags->merge(files.tags);  // on conflict the file's value wins
     files.tags = std::move(*tags);
   }
-  // The `sequencer` tag is normally set only when the sequencer becomes active. With a shared
-  // journal it is set at startup, because standby sequencers advertise it too.
-  if (!config.sequencer.empty() && shares_journal(config)) {
-    files.tags["sequencer"] = config.sequencer;
-  }
   if (!config.keyring_file.empty()) {
     auto keyring = read_keyring_file(config.keyring_file);
     if (!keyring) return std::unexpected(keyring.error());
@@ -71,7 +66,7 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   if (!config.kv_file.empty() && file_exists(config.kv_file)) {
     auto content = read_text_file(config.kv_file);
     if (!content) return std::unexpected("kv_file: " + content.error());
-    auto map = order::MapFile::read(std::move(*content));
+    auto map = kv::MapFile::read(std::move(*content));
     if (!map) {
       return std::unexpected("kv_file: " + config.kv_file + " is " + map.error() +
                              "; move the file aside to start without it");
@@ -153,8 +148,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
 
   if (!in.config.sequencer.empty()) {
     Tags later = in.files.tags;
-    later["sequencer"] = in.config.sequencer;
-    later[since_tag] = "1700000000000000";
+    later[order::sequencer_tag] = in.config.sequencer;
+    later[order::since_tag] = "1700000000000000";
     const auto fits = metadata_of(later, options.versions.delegate_current);
     if (!fits) return std::unexpected(fits.error());
   }

@@ -10,16 +10,16 @@
 #include "agent/config/hosted_members.h"
 #include "agent/snapshot/recovery.h"
 #include "core/api/options.h"
-#include "order/kv_file_format.h"
+#include "kv/kv_file_format.h"
 
 namespace starling::agent {
 
 // Settings that are, or can be, loaded from files named in the configuration.
 struct NamedFiles {
   Tags tags;
-  Keyring keyring;                         // excludes the configured encrypt_key
-  std::vector<HostedSpec> hosted;          // excludes the local member
-  std::optional<order::MapFile> map = {};  // the saved KV store, if any
+  Keyring keyring;                      // excludes the configured encrypt_key
+  std::vector<HostedSpec> hosted;       // excludes the local member
+  std::optional<kv::MapFile> map = {};  // the saved KV store, if any
 };
 // The error is a message for the user.
 std::expected<NamedFiles, std::string> read_named_files(const Config& config);

@@ -33,6 +33,7 @@ std::string event_text(const HandlerEvent& event) {
     case HandlerEvent::Kind::voided:
       return std::string(event.kind_text()) + " event: " + event.name;
     case HandlerEvent::Kind::member:
+    case HandlerEvent::Kind::progress:
       break;
   }
   return std::string(event.kind_text());
@@ -71,6 +72,17 @@ EventRouter::EventRouter(Parts parts)
     : parts_(std::move(parts)),
       detect_others_(detect_time_from(parts_.config.detect_others).value_or(DetectTime())),
       handlers_(handler_options()),
+      ordered_handlers_(
+          {.loop = parts_.loop,
+           .log = parts_.log,
+           .ordering = parts_.ordered_broadcast.ordering(),
+           .runner = handlers_,
+           .self = std::bind_front(&EventRouter::handler_self, this),
+           .store =
+               [this](const std::string& key, const std::string& cursor) {
+                 if (parts_.snapshot != nullptr) parts_.snapshot->set_cursor(key, cursor);
+               }},
+          parts_.snapshot != nullptr ? parts_.snapshot->recovered().cursors : HandlerCursors()),
       delayed_(
           parts_.loop,
           {.still_applies = [this](MemberEventKind change,
@@ -104,6 +116,7 @@ EventRouter::EventRouter(Parts parts)
 void EventRouter::set_handlers(const std::vector<std::string>& handlers) {
   std::vector<EventScript> scripts = scripts_of(handlers);
   delayed_.set_scripts(scripts);
+  ordered_handlers_.set_scripts(scripts);
   handlers_.set_scripts(std::move(scripts));
 }
 
@@ -145,15 +158,24 @@ void EventRouter::start_queued_handlers(Duration limit) {
 
 void EventRouter::take(Instant at, const events::User& event) {
   if (event.benchmark) return parts_.bench_tally.take(at, event);
-  if (parts_.snapshot != nullptr) parts_.snapshot->on_user_event(to_number(event.time));
-  if (user_metrics_.add(event.name)) count_user_events(event.name, 1);
   if (parts_.ordered_broadcast.take(event)) return;
+  record_user_event(event.name, event.time);
   user_event_.kind = HandlerEvent::Kind::user;
   if (user_event_.name != event.name) user_event_.name = event.name;
   user_event_.time = event.time;
   user_event_.payload = as_text(event.payload);
   pipeline_.user(user_event_, event.coalesce, event.sender);
   if (event.payload.size() > reused_payload_bytes_max) std::string().swap(user_event_.payload);
+}
+
+void EventRouter::on_ordered(const HandlerEvent& event) {
+  record_user_event(event.name, event.time);
+  publish(event, false);
+}
+
+void EventRouter::record_user_event(std::string_view name, LamportTime time) {
+  if (parts_.snapshot != nullptr) parts_.snapshot->on_user_event(to_number(time));
+  if (user_metrics_.add(name)) count_user_events(name, 1);
 }
 
 void EventRouter::count_user_events(std::string_view name, std::uint64_t count) {
@@ -164,6 +186,7 @@ void EventRouter::count_user_events(std::string_view name, std::uint64_t count) 
 
 void EventRouter::take(Instant, const events::Gap& gap) {
   parts_.bench_tally.take(gap);
+  parts_.ordered_broadcast.take(gap);
   parts_.log.refused("event-gap")
       .warn("agent: Missed user events: sender={} count={}",
             gap.name.empty() ? "unknown" : gap.name, gap.count);

@@ -15,6 +15,7 @@
 #include "agent/config/config.h"
 #include "agent/events/delayed_events.h"
 #include "agent/events/handlers.h"
+#include "agent/events/ordered_handlers.h"
 #include "agent/events/path_log.h"
 #include "agent/events/pipeline.h"
 #include "agent/log/log.h"
@@ -61,9 +62,8 @@ class EventRouter {
   void on_event(const Event& event);
   // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
-  // Handles an ordered event that is ready for delivery, or a gap (a report of lost ordered
-  // events).
-  void on_ordered(const HandlerEvent& event) { publish(event, false); }
+  // Passes an ordered event to the clients and handlers of ordinary user events.
+  void on_ordered(const HandlerEvent& event);
   // Immediately delivers all events that are buffered for coalescing, and reports the sums of
   // metrics and log lines.
   void flush();
@@ -72,6 +72,10 @@ class EventRouter {
   // Replaces the handlers after a configuration reload.
   void set_handlers(const std::vector<std::string>& handlers);
   EventHandlers& handlers() { return handlers_; }
+  OrderedHandlers& ordered_handlers() { return ordered_handlers_; }
+  HandlerStats handler_stats() const {
+    return {handlers_.dropped() + ordered_handlers_.dropped(), ordered_handlers_.lags()};
+  }
 
  private:
   void take(Instant at, const events::Member& event);
@@ -93,6 +97,7 @@ class EventRouter {
   // Returns the longest time for which coalescing may delay this event. Zero selects Serf's default
   // periods.
   Duration coalesce_delay(const events::Member& event, bool was_failed) const;
+  void record_user_event(std::string_view name, LamportTime time);
   void count_user_events(std::string_view name, std::uint64_t count);
   void count_query(std::string_view name);
   EventHandlers::Options handler_options();
@@ -107,6 +112,7 @@ class EventRouter {
   const DetectTime detect_others_;  // the detection time of members without a `detect` tag
   std::vector<Listener> listeners_;
   EventHandlers handlers_;
+  OrderedHandlers ordered_handlers_;
   DelayedEvents delayed_;
   EventPipeline pipeline_;
   // Both are reused, so that a user event needs no allocation.

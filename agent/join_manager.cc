@@ -79,6 +79,14 @@ void JoinManager::finish_attempt(bool& open) {
   if (ended && tried_ && !retry_join_pending_ && !rejoin_pending_) tried_();
 }
 
+bool JoinManager::rejoins() const {
+  const auto is_other = [this](const SnapshotNode& node) {
+    return node.name != parts_.config.node_name;
+  };
+  return parts_.snapshot != nullptr &&
+         std::ranges::any_of(parts_.snapshot->recovered().nodes, is_other);
+}
+
 void JoinManager::start_rejoin() {
   if (parts_.snapshot == nullptr) return;
   rejoin_ = std::make_unique<SnapshotRejoin>(parts_.engine, parts_.log);

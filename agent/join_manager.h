@@ -45,6 +45,8 @@ class JoinManager {
   JoinManager& operator=(const JoinManager&) = delete;
 
   Joiner& joiner() { return joiner_; }
+  // Whether the snapshot names other members to rejoin.
+  bool rejoins() const;
   // Starts mDNS discovery if it is configured. Returns an error if multicast is unavailable.
   std::expected<void, std::string> start_mdns();
   // `exhausted` is called when the last attempt has failed.

@@ -1,4 +1,5 @@
 fmt = dependency('fmt')
+libcurl = dependency('libcurl')
 re2 = dependency('re2')
 nlohmann_json = dependency('nlohmann_json')
 resolv = meson.get_compiler('cpp').find_library('resolv')  # part of the C library
@@ -29,29 +30,27 @@ agent_sources = files(
   'cluster/event_queue.cc',
   'cluster/event_trace.cc',
   'cluster/single_event.cc',
-  'cluster/failed_sequencer_query.cc',
   'cluster/hosting.cc',
   'cluster/joiner.cc',
+  'cluster/journal_factory.cc',
   'cluster/key_manager.cc',
   'cluster/kv_manager.cc',
   'cluster/name_conflict.cc',
   'cluster/direct_dispatcher.cc',
-  'cluster/delivery.cc',
+  'cluster/ordered_requests.cc',
   'cluster/path_query.cc',
   'cluster/process_watch.cc',
   'cluster/query_manager.cc',
   'cluster/query_filters.cc',
   'cluster/retry_join.cc',
   'cluster/auto_rejoin.cc',
-  'cluster/sequencer_election.cc',
-  'cluster/total_order.cc',
-  'cluster/total_order_fetch.cc',
   'config/changes.cc',
   'config/config.cc',
   'config/listen_socket.cc',
   'config/event_rules.cc',
   'config/file.cc',
   'config/hosted_members.cc',
+  'config/journal_options.cc',
   'config/keyring_file.cc',
   'config/shard_choice.cc',
   'config/node_addresses.cc',
@@ -69,6 +68,7 @@ agent_sources = files(
   'events/event.cc',
   'events/filter.cc',
   'events/handlers.cc',
+  'events/ordered_handlers.cc',
   'events/delayed_events.cc',
   'events/path_log.cc',
   'events/pipeline.cc',
@@ -99,10 +99,12 @@ agent_sources = files(
   'metrics/top_stats.cc',
   'rpc/members_decoder.cc',
   'rpc/messages.cc',
+  'rpc/order_messages.cc',
   'rpc/server.cc',
   'rpc/session.cc',
   'rpc/session/events.cc',
   'rpc/session/lists.cc',
+  'rpc/session/ordered.cc',
   'rpc/streams.cc',
   'rpc/auth_throttle.cc',
   'snapshot/file.cc',
@@ -112,7 +114,7 @@ agent_sources = files(
   'snapshot/writer.cc',
 )
 agent_lib = static_library('starling_agent', agent_sources, include_directories: root,
-  dependencies: [io, order, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
+  dependencies: [io, kv, order, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
 
 # Separate libraries keep rebuilds small after a server change: unity builds compile 8 files as one.
 subdir('bench')
@@ -134,7 +136,7 @@ discovery_lib = static_library('starling_discovery',
   'discovery/service_pages.cc',
   include_directories: root, dependencies: [io, fmt, nlohmann_json, libcurl])
 agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib, load_lib], include_directories: root,
-  dependencies: [io, order, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
+  dependencies: [io, kv, order, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
   compile_args: agent_arguments)
 
 subdir('decode')

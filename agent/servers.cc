@@ -7,7 +7,10 @@
 #include "agent/base/text_file.h"
 #include "agent/base/version.h"
 #include "agent/http/actions.h"
+#include "agent/http/kv_routes.h"
 #include "agent/http/member_map.h"
+#include "agent/http/order_metrics.h"
+#include "agent/http/order_routes.h"
 #include "agent/http/topics.h"
 #include "agent/web/page.h"
 
@@ -21,6 +24,12 @@ HttpResponse health_response(std::string_view reason, std::string_view ok_text) 
   return {.status = reason.empty() ? 200U : 503U,
           .body = std::string(reason.empty() ? ok_text : reason) + "\n",
           .type = plain_type};
+}
+
+// Not part of Health, because systemd restarts an agent that does not become ready.
+std::string journal_error(const order::Ordering& ordering) {
+  if (ordering.sequencer_state() != order::SequencerState::failing) return "";
+  return "journal is failing: " + printable(ordering.status(EventLoop::now()).sequencer_detail);
 }
 
 }  // namespace
@@ -75,6 +84,8 @@ void Servers::add_routes() {
                  streams_.open(request, done);
                }});
   add_actions(routes_, parts_.backend, parts_.loop);
+  add_order_routes(routes_, parts_.backend, parts_.loop);
+  add_kv_routes(routes_, streams_, parts_.kv);
   routes_.add_index();
 }
 
@@ -111,6 +122,7 @@ void Servers::add_metrics() {
          const auto& last = stats_history_.last();
          if (!last) return done(http_error(503, "statistics are not available yet"));
          const AgentProperties& facts = parts_.facts;
+         const HandlerStats handlers = parts_.handler_stats();
          done({.body = metrics_page(
                            last->stats, changes_,
                            {.version = program_version,
@@ -119,10 +131,12 @@ void Servers::add_metrics() {
                             .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
                             .memory_reserved = facts.memory_reserved}) +
                        path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
-                       missed_event_metrics(
-                           {.by_streams = parts_.backend.backpressure().missed(),
-                            .by_handlers = parts_.handlers ? parts_.handlers->dropped() : 0}) +
-                       propagation_.metrics() + discovery_->metrics() + process_metrics(),
+                       missed_event_metrics({.by_streams = parts_.backend.backpressure().missed(),
+                                             .by_handlers = handlers.dropped}) +
+                       order_metrics(parts_.backend.ordering().status(EventLoop::now()),
+                                     handlers.lags) +
+                       propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
+                       process_metrics(),
                .type = metrics_type});
        }});
 }
@@ -133,14 +147,19 @@ void Servers::add_health() {
                .description = "Liveness check: returns ok, or 503 with the reason.",
                .right = HttpPermission::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 done(health_response(parts_.health.liveness_error(EventLoop::now()), "ok"));
+                 // A restart does not repair a journal, so its error does not change the status.
+                 const std::string journal = journal_error(parts_.backend.ordering());
+                 done(health_response(parts_.health.liveness_error(EventLoop::now()),
+                                      journal.empty() ? "ok" : "ok\n" + journal));
                }});
   routes_.add({.method = "GET",
                .path = "/readyz",
                .description = "Readiness check: returns ready, or 503 with the reason.",
                .right = HttpPermission::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 done(health_response(parts_.health.readiness_error(EventLoop::now()), "ready"));
+                 std::string error(parts_.health.readiness_error(EventLoop::now()));
+                 if (error.empty()) error = journal_error(parts_.backend.ordering());
+                 done(health_response(error, "ready"));
                }});
 }
 

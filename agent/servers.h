@@ -9,10 +9,11 @@
 #include <string>
 
 #include "agent/cluster/backend.h"
+#include "agent/cluster/kv_manager.h"
 #include "agent/config/config.h"
 #include "agent/discovery/discovery.h"
 #include "agent/events/event.h"
-#include "agent/events/handlers.h"
+#include "agent/events/ordered_handlers.h"
 #include "agent/health.h"
 #include "agent/http/agent_pages.h"
 #include "agent/http/event_stream.h"
@@ -39,10 +40,11 @@ class Servers {
     Log& log;
     const Health& health;
     Backend& backend;
+    KvManager& kv;
     const MemberHistory& history;
     Metrics& metrics;
     AgentProperties facts;
-    const EventHandlers* handlers = nullptr;  // for /metrics
+    std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
   };
   // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);

@@ -7,90 +7,33 @@
 // client sends as fast as the sockets accept. Each subscriber has one bit per event, so loss and
 // duplicates are exact. NATS core has no acks, so a written event counts as accepted. The program
 // uses no starling code: both systems get the same client, and it builds in seconds.
-#include <arpa/inet.h>
-#include <fcntl.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
-#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <random>
-#include <sstream>
 #include <string>
 #include <vector>
 
+#include "bench/load_client.h"
+
 namespace {
 
-using Text = std::string_view;
+using namespace load;
 
-constexpr std::int64_t second_ns = 1'000'000'000;
 constexpr std::int64_t batch_ns = 100'000;  // events that are due this close share a write
 constexpr std::int64_t quiet_ns = 3 * second_ns / 2;  // missing events are lost after this silence
 constexpr std::size_t write_bytes = 64U << 10, read_bytes = 256U << 10;
 constexpr std::size_t latencies_max = 4'000'000;
 
-[[noreturn]] void fail(const std::string& message) {
-  std::fprintf(stderr, "event_load: %s\n", message.c_str());
-  std::exit(1);
-}
-
-std::int64_t now_ns() {
-  return std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch()).count();
-}
-
 // The first bytes of each payload. A probe has the due time 0, and its publisher as `number`.
 struct Stamp {
   std::uint32_t run = 0, number = 0;
   std::int64_t due_ns = 0;
-};
-
-// Reads msgpack from a buffer that may end within a value.
-struct Unpacker {
-  Text rest;
-  bool complete = true;
-
-  Text take(std::size_t bytes) {
-    if (bytes > rest.size()) {
-      complete = false;
-      rest = {};
-      return {};
-    }
-    const Text taken(rest.data(), bytes);
-    rest.remove_prefix(bytes);
-    return taken;
-  }
-  std::size_t integer(std::size_t bytes) {
-    std::size_t value = 0;
-    for (const char byte : take(bytes)) value = value << 8 | static_cast<unsigned char>(byte);
-    return value;
-  }
-  // Returns a string's bytes. Skips any other scalar, and returns an empty view for it.
-  Text scalar() {
-    const std::size_t lead = integer(1);
-    if (lead >= 0xa0 && lead <= 0xbf) return take(lead - 0xa0);
-    if (lead < 0x80 || lead >= 0xe0 || (lead >= 0xc0 && lead <= 0xc3)) return {};
-    if (lead >= 0xc4 && lead <= 0xc6) return take(integer(std::size_t{1} << (lead - 0xc4)));
-    if (lead >= 0xd9 && lead <= 0xdb) return take(integer(std::size_t{1} << (lead - 0xd9)));
-    if (lead < 0xcc || lead > 0xd3) fail("unexpected msgpack type: byte=" + std::to_string(lead));
-    take(std::size_t{1} << (lead & 3));
-    return {};
-  }
-  // Reads a map of scalars, and returns the string under `key`.
-  Text field_of_map(Text key) {
-    const std::size_t lead = integer(1);
-    if (complete && lead >> 4 != 8) fail("expected a msgpack map: byte=" + std::to_string(lead));
-    Text found;
-    for (std::size_t pairs = lead & 15; pairs > 0; --pairs) {
-      const bool wanted = scalar() == key;
-      if (const Text value = scalar(); wanted) found = value;
-    }
-    return found;
-  }
 };
 
 struct Connection {
@@ -191,13 +134,6 @@ class Load {
            });
   }
 
-  static std::string packed(Text text) {
-    return static_cast<char>(0xa0 + text.size()) + std::string(text);
-  }
-  // Neither agent requires distinct sequence numbers.
-  static std::string rpc_header(Text command) {
-    return "\x82" + packed("Command") + packed(command) + packed("Seq") + "\x01";
-  }
   void encode_request() {
     if (nats_) {
       request_ = "PUB load " + std::to_string(payload_.size()) + "\r\n";
@@ -212,18 +148,8 @@ class Load {
   }
 
   void connect_all(const std::string& addresses, bool publisher) {
-    std::istringstream list(addresses);
-    for (std::string host, port; std::getline(list, host, ':') && std::getline(list, port, ',');) {
-      sockaddr_in address{.sin_family = AF_INET,
-                          .sin_port = htons(static_cast<std::uint16_t>(std::stoi(port)))};
-      Connection connection{.socket = socket(AF_INET, SOCK_STREAM, 0), .publisher = publisher};
-      if (inet_pton(AF_INET, host.c_str(), &address.sin_addr) != 1 ||
-          connect(connection.socket, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) {
-        fail("failed to connect: address=" + host + ":" + port);
-      }
-      const int on = 1;
-      setsockopt(connection.socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      fcntl(connection.socket, F_SETFL, O_NONBLOCK);
+    for (const std::string& address : split_list(addresses)) {
+      Connection connection{.socket = dial(address), .publisher = publisher};
       if (nats_) {
         connection.output = "CONNECT {\"verbose\":false}\r\n";
         if (!publisher) connection.output += "SUB load 1\r\n";

@@ -44,15 +44,11 @@ digest_bench = executable('digest_bench',
   dependencies: [core, benchmark_library, benchmark_main], build_by_default: false,
   override_options: ['unity=off'])
 benchmark('digest', digest_bench, timeout: 600)
-# Ordered events: file journals (several hundred megabytes), etcd journals, hold-back queues and a simulated cluster.
-order_bench = executable('order_bench',
-  files('order_bench.cc', 'order_cluster.cc', 'order_exchange.cc', 'order_holdback.cc',
-    'order_journals.cc'),
-  dependencies: [journals, sim, openssl, dependency('gtest')], build_by_default: false)
-benchmark('order', order_bench, timeout: 300)
 # User event ids compared with full events. With --members, also simulates a busy cluster.
 event_bench = executable('event_bench', files('bench_node.cc', 'event_bench.cc', 'samples.cc'),
   dependencies: [core, io, sim], build_by_default: false)
 benchmark('events', event_bench, timeout: 120)
-# The load client of bench/peers/events, which compiles its own copy.
-executable('event_load', 'event_load.cc', build_by_default: false)
+# The load clients of bench/peers/events and bench/peers/order, which compile their own copies.
+executable('event_load', 'event_load.cc', include_directories: root, build_by_default: false)
+executable('order_load', 'order_load.cc', dependencies: dependency('libnghttp2'), include_directories: root,
+  build_by_default: false)

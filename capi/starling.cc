@@ -13,10 +13,12 @@
 #include <arpa/inet.h>
 
 #include "capi/shared_table.h"
+#include "core/base/hash.h"
 #include "core/engine/engine.h"
 #include "core/serf/event_limits.h"
 #include "core/serf/tags.h"
 #include "core/swim/detect_time.h"
+#include "wire/order_batch.h"
 #include "wire/tags.h"
 
 #ifndef STARLING_VERSION
@@ -202,16 +204,28 @@ struct starling_node {
   std::array<char, text_bytes> strings{};  // name and payload of the last event
   // payload of the last STARLING_COUNTERS event
   std::array<starling_counter, counter_count> counters{};
+  Bytes batch_entries{};  // not yet reported; valid until the next drain()
 
   // Appends a NUL-terminated copy of `text` at offset `used` of `strings`, truncated to fit.
   const char* copy_text(std::string_view text, std::size_t& used) {
     if (used == strings.size()) return &strings.back();
     const std::size_t bytes = std::min(text.size(), strings.size() - used - 1);
     char* const copy = strings.data() + used;
-    std::memcpy(copy, text.data(), bytes);
+    text.copy(copy, bytes);
     copy[bytes] = 0;
     used += bytes + 1;
     return copy;
+  }
+
+  // Converts the next sequenced event to an ordinary user event. Returns false if none is left.
+  bool convert_batch_entry(starling_event& out) {
+    if (batch_entries.empty()) return false;
+    Reader in(batch_entries);
+    const BatchEntry entry = read_entry(in);
+    batch_entries = in.rest();
+    const events::User user{
+        .name = entry.name, .payload = entry.payload, .sender = to_number(hash_name(entry.sender))};
+    return convert({.what = user}, out);
   }
 
   // Converts `event` to `out` and updates the table. Returns false if the C API omits this event.
@@ -229,7 +243,12 @@ struct starling_node {
       return true;
     }
     if (const auto* user = event.as<events::User>()) {
-      if (user->benchmark) return false;
+      if (user->auxiliary && !user->stamp.empty() && stamp_kind(user->stamp) == StampKind::batch) {
+        const Decoded<Batch> batch = decode_batch(user->payload);
+        if (batch) batch_entries = batch->entries;
+        return convert_batch_entry(out);
+      }
+      if (user->benchmark || user->auxiliary || user->repeated) return false;
       const bool fits = user->name.size() + user->payload.size() <= user_event_bytes_sane;
       // Like Serf, the engine does not limit the size of a gossiped event, and a compressed
       // datagram can carry a very large one. Its ring record is freed when this call returns.
@@ -395,7 +414,7 @@ int starling_next_event(starling_node* node, starling_event* event) try {
     return STARLING_EINVAL;
   starling_event out{};
   out.size = std::min(event->size, sizeof out);
-  bool found = false;
+  bool found = node->convert_batch_entry(out);
   const auto convert = [&](const Event& one) { found = node->convert(one, out); };
   while (!found && node->engine.events().drain(1, convert) != 0) {
   }

@@ -31,7 +31,7 @@ starling::Endpoint endpoint_of(const char* text) {
 
 void print(const starling::Event& event) {
   std::string line;
-  if (const auto* user = event.as<starling::events::User>()) {
+  if (const auto* user = event.as<starling::events::User>(); user && !user->auxiliary) {
     line = "event " + std::string(user->name);
   } else if (const auto* member = event.as<starling::events::Member>(); member && member->change) {
     line = std::string(to_text(*member->change)) + " " + std::string(member->name);

@@ -1,364 +1,226 @@
 #include "order/messages.h"
 
-#include <algorithm>
-#include <functional>
-#include <map>
-#include <vector>
+#include <utility>
 
-#include "wire/base/check.h"
+#include "order/api.h"
 #include "wire/varint.h"
 
 namespace starling::order {
 
 namespace {
 
-// The byte that begins an item.
-constexpr std::uint8_t item_head = 1;
-constexpr std::uint8_t coalesce_bit = 2;
+constexpr std::uint8_t frame_flag_opening = 1, frame_flag_reset = 2;
 
-std::string_view take_short(Reader& in, const char* field, std::size_t bytes_max) {
-  in.set_field(field);
-  const std::size_t start = in.offset();
-  const std::uint8_t size = in.u8();
-  if (in.ok() && size > bytes_max) in.fail_at(WireFault::too_large, start);
-  return as_text(in.take(size));
+void put_position(Position position, Writer& out) {
+  put_varint(position.epoch, out);
+  put_varint(position.counter, out);
 }
-void put_short(std::string_view text, Writer& out) {
-  CHECK(text.size() <= UINT8_MAX);
-  out.u8(static_cast<std::uint8_t>(text.size()));
-  out.put(as_bytes(text));
-}
-Bytes take_long(Reader& in, const char* field) {
-  in.set_field(field);
-  const std::uint64_t size = read_varint(in);
-  return in.take(size);
-}
-void put_long(Bytes bytes, Writer& out) {
-  put_varint(bytes.size(), out);
-  out.put(bytes);
-}
-std::string_view take_topic(Reader& in) {
-  return take_short(in, "topic", topic_bytes_max);
-}
-// Reads an assigned timestamp, which is never 0.
-Hlc take_given(Reader& in, const char* field) {
-  in.set_field(field);
-  const Hlc hlc{in.u64()};
-  if (in.ok() && hlc == Hlc{}) in.fail(WireFault::out_of_range);
-  return hlc;
+Position read_position(Reader& in) {
+  return {.epoch = read_varint(in), .counter = read_varint(in)};
 }
 
-// Reads an item's header. Returns false at the end of the list.
-bool take_head(Reader& in, std::uint8_t bits_allowed, std::uint8_t& head) {
-  if (!in.ok() || in.left() == 0) return false;
-  in.set_field("item");
-  const std::size_t start = in.offset();
-  head = in.u8();
-  if (head == 0) return false;
-  if ((head & ~bits_allowed) == 0 && (head & item_head) != 0) return true;
-  in.fail_at(WireFault::unsupported, start);
-  return false;
+void put_optional(const std::optional<Position>& position, Writer& out) {
+  out.u8(position.has_value());
+  if (position) put_position(*position, out);
+}
+std::optional<Position> read_optional(Reader& in) {
+  return in.u8() == 0 ? std::nullopt : std::optional(read_position(in));
 }
 
-// Reads up to the end of the list.
-template <class Item>
-Items<Item> take_items(Reader& in) {
-  const Items<Item> items(in.ok() ? in.rest() : Bytes());
-  Item item;
-  while (take_item(in, item)) {
-  }
-  return items;
+template <class Enum>
+Enum read_enum(Reader& in, Enum first, Enum last) {
+  const Enum value{in.u8()};
+  if (value < first || value > last) in.fail(WireFault::out_of_range);
+  return value;
 }
 
-Submission read_submission(Reader& in) {
-  Submission message;
-  message.topic = take_topic(in);
-  message.sender = take_short(in, "sender", UINT8_MAX);
-  message.events = take_items<SubmittedEvent>(in);
-  // Timestamps must increase, so that the sender's order is unambiguous.
-  in.set_field("mark");
-  Hlc last{};
-  for (const SubmittedEvent& event : message.events) {
-    if (in.ok() && event.hlc <= last) in.fail(WireFault::out_of_range);
-    last = event.hlc;
-  }
+void expect_kind(Reader& in, DirectMessageKind kind) {
+  read_enum(in, kind, kind);
+}
+
+template <class Message>
+Decoded<Message> decoded_if_ok(const Reader& in, Message message) {
+  if (!in.ok()) return std::unexpected(in.error());
   return message;
-}
-
-Refused read_refused(Reader& in) {
-  Refused message;
-  message.topic = take_topic(in);
-  in.set_field("submitted");
-  message.submitted = Hlc{in.u64()};
-  in.set_field("why");
-  message.why = Refusal{in.u8()};
-  message.sequencer = take_short(in, "sequencer", UINT8_MAX);
-  return message;
-}
-
-FetchRequest read_after(Reader& in) {
-  FetchRequest message;
-  message.topic = take_topic(in);
-  in.set_field("mark");
-  message.hlc = Hlc{in.u64()};
-  return message;
-}
-
-Events read_events(Reader& in) {
-  Events message;
-  message.topic = take_topic(in);
-  in.set_field("after");
-  message.after = Hlc{in.u64()};
-  message.until = Hlc{in.u64()};
-  message.last = Hlc{in.u64()};
-  // A response cannot cover events beyond the topic's head.
-  const bool known =
-      message.until >= message.after && message.until <= std::max(message.after, message.last);
-  if (in.ok() && !known) in.fail(WireFault::out_of_range);
-  message.events = take_items<StampedEvent>(in);
-  return message;
-}
-
-void put_kind(DirectMessageKind kind, Writer& out) {
-  out.u8(static_cast<std::uint8_t>(kind));
 }
 
 }  // namespace
 
-bool take_item(Reader& in, SubmittedEvent& item) {
-  std::uint8_t head = 0;
-  if (!take_head(in, item_head | coalesce_bit, head)) return false;
-  item.coalesce = (head & coalesce_bit) != 0;
-  item.hlc = take_given(in, "mark");
-  item.name = as_text(take_long(in, "name"));
-  item.payload = take_long(in, "payload");
-  return in.ok();
-}
-void put_item(const SubmittedEvent& item, Writer& out) {
-  out.u8(item.coalesce ? item_head | coalesce_bit : item_head);
-  out.u64(to_number(item.hlc));
-  put_long(as_bytes(item.name), out);
-  put_long(item.payload, out);
+void encode_frame(const Frame& frame, Writer& out) {
+  out.u8(std::to_underlying(frame.from_server ? DirectMessageKind::server_frame
+                                              : DirectMessageKind::client_frame));
+  out.u32(std::to_underlying(frame.group));
+  out.u64(frame.connection);
+  out.u8(static_cast<std::uint8_t>((frame.opening ? frame_flag_opening : 0) |
+                                   (frame.reset ? frame_flag_reset : 0)));
+  put_varint(frame.ack, out);
+  out.u64(frame.also_acked);
+  put_varint(frame.packet, out);
+  out.put(frame.data);
 }
 
-bool take_item(Reader& in, AcceptedEvent& item) {
-  std::uint8_t head = 0;
-  if (!take_head(in, item_head, head)) return false;
-  item.submitted = take_given(in, "submitted");
-  item.hlc = take_given(in, "mark");
-  in.set_field("back");
-  const std::uint64_t back = read_varint(in);
-  if (in.ok() && back >= to_number(item.hlc)) in.fail(WireFault::out_of_range);
-  item.before = back == 0 ? Hlc{} : Hlc{to_number(item.hlc) - back};
-  in.set_field("key");
-  item.key = in.u8();
-  item.token = as_bytes(take_short(in, "token", token_bytes_max));
-  return in.ok();
-}
-void put_item(const AcceptedEvent& item, Writer& out) {
-  CHECK(item.before < item.hlc);
-  out.u8(item_head);
-  out.u64(to_number(item.submitted));
-  out.u64(to_number(item.hlc));
-  put_varint(item.before == Hlc{} ? 0 : to_number(item.hlc) - to_number(item.before), out);
-  out.u8(item.key);
-  put_short(as_text(item.token), out);
+Decoded<Frame> decode_frame(Bytes message) {
+  Reader in(message, "frame");
+  Frame frame;
+  frame.from_server = read_enum(in, DirectMessageKind::client_frame,
+                                DirectMessageKind::server_frame) == DirectMessageKind::server_frame;
+  frame.group = GroupId{in.u32()};
+  frame.connection = in.u64();
+  const std::uint8_t flags = in.u8();
+  frame.opening = (flags & frame_flag_opening) != 0;
+  frame.reset = (flags & frame_flag_reset) != 0;
+  frame.ack = read_varint(in);
+  frame.also_acked = in.u64();
+  frame.packet = read_varint(in);
+  frame.data = in.rest();
+  return decoded_if_ok(in, frame);
 }
 
-bool take_item(Reader& in, StampedEvent& item) {
-  std::uint8_t head = 0;
-  if (!take_head(in, item_head | coalesce_bit, head)) return false;
-  item.coalesce = (head & coalesce_bit) != 0;
-  item.stamp = take_long(in, "stamp");
-  item.name = as_text(take_long(in, "name"));
-  item.payload = take_long(in, "payload");
-  return in.ok();
-}
-void put_item(const StampedEvent& item, Writer& out) {
-  out.u8(item.coalesce ? item_head | coalesce_bit : item_head);
-  put_long(item.stamp, out);
-  put_long(as_bytes(item.name), out);
-  put_long(item.payload, out);
+void encode_head_notice(const HeadNotice& notice, Writer& out) {
+  out.u8(std::to_underlying(DirectMessageKind::head_notice));
+  out.u32(std::to_underlying(notice.group));
+  put_position(notice.head, out);
 }
 
-bool take_item(Reader& in, TopicHead& item) {
-  std::uint8_t head = 0;
-  if (!take_head(in, item_head, head)) return false;
-  item.topic = take_topic(in);
-  item.last = take_given(in, "last");
-  return in.ok();
-}
-void put_item(const TopicHead& item, Writer& out) {
-  out.u8(item_head);
-  put_short(item.topic, out);
-  out.u64(to_number(item.last));
+Decoded<HeadNotice> decode_head_notice(Bytes message) {
+  Reader in(message, "head notice");
+  expect_kind(in, DirectMessageKind::head_notice);
+  return decoded_if_ok(in, HeadNotice{.group = GroupId{in.u32()}, .head = read_position(in)});
 }
 
-bool take_item(Reader& in, FailedSequencer& item) {
-  std::uint8_t head = 0;
-  if (!take_head(in, item_head, head)) return false;
-  item.name = take_short(in, "name", UINT8_MAX);
-  item.topics = as_text(take_long(in, "topics"));
-  in.set_field("since");
-  item.since = Hlc{in.u64()};
-  return in.ok();
-}
-void put_item(const FailedSequencer& item, Writer& out) {
-  out.u8(item_head);
-  put_short(item.name, out);
-  put_long(as_bytes(item.topics), out);
-  out.u64(to_number(item.since));
+void encode_failed_request(std::string_view topics, Writer& out) {
+  out.u8(std::to_underlying(DirectMessageKind::failed_request));
+  put_sized(as_bytes(topics), out);
+  while (out.ok() && out.size() < direct_message_bytes_max) out.u8(0);
 }
 
-std::string_view to_text(Refusal why) {
-  switch (why) {
-    case Refusal::elsewhere:
-      return "this member is not the topic's sequencer";
-    case Refusal::starting:
-      return "the sequencer is starting";
-    case Refusal::busy:
-      return "the sequencer is overloaded";
-    case Refusal::full:
-      return "the sequencer's journal is full";
-    case Refusal::failed:
-      return "the sequencer's journal is unavailable";
-    case Refusal::too_large:
-      return "the event is too large for total order";
-    case Refusal::forgotten:
-      return "the sequencer has already sequenced later events";
+Decoded<std::string_view> decode_failed_request(Bytes message) {
+  Reader in(message, "failed request");
+  expect_kind(in, DirectMessageKind::failed_request);
+  if (message.size() < direct_message_bytes_max) in.fail(WireFault::truncated);
+  return decoded_if_ok(in, as_text(read_sized(in, topic_list_bytes_max)));
+}
+
+void encode_failed(const std::vector<Directory::Failed>& failed, Writer& out) {
+  out.u8(std::to_underlying(DirectMessageKind::failed));
+  for (const Directory::Failed& sequencer : failed) {
+    const std::size_t size = out.size();
+    put_sized(as_bytes(sequencer.name), out);
+    put_sized(as_bytes(sequencer.topics), out);
+    out.u64(sequencer.since);
+    if (!out.ok()) return out.rewind(size);
   }
-  return "the sequencer rejected the event for an unknown reason";  // newer version
 }
 
-Decoded<OrderMessage> decode_order_message(Bytes message) {
-  Reader in(message, "order message");
-  in.set_field("kind");
-  const auto kind = DirectMessageKind{in.u8()};
-  OrderMessage read;
-  switch (kind) {
-    case DirectMessageKind::submit:
-      read = read_submission(in);
-      break;
-    case DirectMessageKind::accepted: {
-      const std::string_view topic = take_topic(in);
-      read = Accepted{.topic = topic, .events = take_items<AcceptedEvent>(in)};
-      break;
-    }
-    case DirectMessageKind::refused:
-      read = read_refused(in);
-      break;
-    case DirectMessageKind::fetch_request:
-      read = read_after(in);
-      break;
-    case DirectMessageKind::events:
-      read = read_events(in);
-      break;
-    case DirectMessageKind::heads_request:
-      read = HeadsRequest{take_items<TopicHead>(in)};
-      break;
-    case DirectMessageKind::heads:
-      read = Heads{take_items<TopicHead>(in)};
-      break;
-    case DirectMessageKind::failed_request:
-      read = FailedSequencersRequest{as_text(take_long(in, "topics"))};
-      break;
-    case DirectMessageKind::failed:
-      read = Failed{take_items<FailedSequencer>(in)};
-      break;
-    case DirectMessageKind::optimistic:
-    case DirectMessageKind::withdrawn: {
-      const Submission what = read_submission(in);
-      read = OptimisticMessage{.withdrawn = kind == DirectMessageKind::withdrawn,
-                               .topic = what.topic,
-                               .sender = what.sender,
-                               .events = what.events};
-      break;
-    }
-    default:
-      if (in.ok()) in.fail_at(WireFault::unsupported, 0);
-      break;
+Decoded<std::vector<Directory::Failed>> decode_failed(Bytes message) {
+  Reader in(message, "failed sequencers");
+  expect_kind(in, DirectMessageKind::failed);
+  std::vector<Directory::Failed> failed;
+  while (in.ok() && in.left() > 0) {
+    failed.push_back({.name = std::string(as_text(read_sized(in, sender_bytes_max))),
+                      .topics = std::string(as_text(read_sized(in, topic_list_bytes_max))),
+                      .since = in.u64()});
   }
-  in.set_field("padding");
-  const Bytes padding = in.take(in.left());
-  if (std::ranges::any_of(padding, [](std::byte byte) { return byte != std::byte{0}; })) {
-    in.fail(WireFault::malformed);
-  }
-  if (!in.ok()) return std::unexpected(in.error());
-  return read;
+  return decoded_if_ok(in, std::move(failed));
 }
 
-void begin_submission(std::string_view topic, std::string_view sender, Writer& out) {
-  put_kind(DirectMessageKind::submit, out);
-  put_short(topic, out);
-  put_short(sender, out);
-}
-void begin_accepted(std::string_view topic, Writer& out) {
-  put_kind(DirectMessageKind::accepted, out);
-  put_short(topic, out);
-}
-void begin_optimistic(const OptimisticMessage& head, Writer& out) {
-  put_kind(head.withdrawn ? DirectMessageKind::withdrawn : DirectMessageKind::optimistic, out);
-  put_short(head.topic, out);
-  put_short(head.sender, out);
-}
-void begin_events(const Events& head, Writer& out) {
-  put_kind(DirectMessageKind::events, out);
-  put_short(head.topic, out);
-  out.u64(to_number(head.after));
-  out.u64(to_number(head.until));
-  out.u64(to_number(head.last));
-}
-void begin_heads(DirectMessageKind kind, Writer& out) {
-  CHECK(kind == DirectMessageKind::heads_request || kind == DirectMessageKind::heads);
-  put_kind(kind, out);
-}
-void begin_failed(Writer& out) {
-  put_kind(DirectMessageKind::failed, out);
-}
-void put_failed_request(const FailedSequencersRequest& message, Writer& out) {
-  put_kind(DirectMessageKind::failed_request, out);
-  put_long(as_bytes(message.topics), out);
-}
-void put_refused(const Refused& message, Writer& out) {
-  put_kind(DirectMessageKind::refused, out);
-  put_short(message.topic, out);
-  out.u64(to_number(message.submitted));
-  out.u8(static_cast<std::uint8_t>(message.why));
-  put_short(message.sequencer, out);
-}
-void put_after(const FetchRequest& message, Writer& out) {
-  put_kind(DirectMessageKind::fetch_request, out);
-  put_short(message.topic, out);
-  out.u64(to_number(message.hlc));
-  // Pad to the size of an empty response, so that the sequencer may respond to an unverified
-  // address. The response carries a cookie, with which the next request verifies the address.
-  for (int i = 0; i < 2; ++i) out.u64(0);
+void encode_request(const Request& request, Writer& out) {
+  out.u8(std::to_underlying(request.kind));
+  put_varint(request.number, out);
+  put_position(request.head, out);
+  put_optional(request.retry_after, out);
+  put_varint(request.age_us, out);
 }
 
-void put_heads(const HeadsRequest& request, std::span<const std::pair<std::string, Hlc>> positions,
-               Writer& out) {
-  std::map<std::string_view, Hlc> known;
-  for (const TopicHead& head : request.heads) known[head.topic] = head.last;
-  std::vector<TopicHead> heads;
-  for (const auto& [topic, last] : positions) {
-    const auto named = known.find(topic);
-    if (last > (named == known.end() ? Hlc{} : named->second))
-      heads.push_back({.topic = topic, .last = last});
-  }
-  std::ranges::sort(heads, std::greater(), [&](const TopicHead& head) {
-    return std::pair(known.contains(head.topic), head.last);
+Decoded<Request> decode_request(Bytes message) {
+  Reader in(message, "request");
+  return decoded_if_ok(in,
+                       Request{.kind = read_enum(in, Request::Kind::submit, Request::Kind::fetch),
+                               .number = read_varint(in),
+                               .head = read_position(in),
+                               .retry_after = read_optional(in),
+                               .age_us = read_varint(in),
+                               .body = in.rest()});
+}
+
+void encode_response(const Response& response, Writer& out) {
+  put_varint(response.number, out);
+  out.u8(std::to_underlying(response.status));
+  put_position(response.position, out);
+}
+
+Decoded<Response> decode_response(Bytes message) {
+  Reader in(message, "response");
+  return decoded_if_ok(in, Response{.number = read_varint(in),
+                                    .status = read_enum(in, Response::Status::ok,
+                                                        Response::Status::too_many_consumers),
+                                    .position = read_position(in),
+                                    .body = in.rest()});
+}
+
+void append_commit(const Commit& commit, Buffer& buffer) {
+  append_encoded(buffer, commit.name.size() + message_header_bytes_max, [&](Writer& out) {
+    put_sized(as_bytes(commit.name), out);
+    put_optional(commit.position, out);
   });
-  // A new sequencer must learn the highest id of all.
-  const auto newest = std::ranges::max_element(heads, {}, &TopicHead::last);
-  if (newest != heads.end()) std::rotate(heads.begin(), newest, newest + 1);
-  begin_heads(DirectMessageKind::heads, out);
-  for (const TopicHead& head : heads) {
-    if (!put(head, out)) return;
-  }
 }
 
-void pad_to(std::size_t bytes, Writer& out) {
-  while (out.ok() && out.size() < bytes) out.u8(0);
+Commit read_commit(Reader& in) {
+  return {.name = as_text(read_sized(in, consumer_name_bytes_max)), .position = read_optional(in)};
+}
+
+void append_fetch(const Fetch& fetch, Buffer& buffer) {
+  const std::size_t bytes_max = fetch.topic.size() + fetch.name.size() + message_header_bytes_max;
+  append_encoded(buffer, bytes_max, [&](Writer& out) {
+    out.u8(std::to_underlying(fetch.start));
+    put_position(fetch.after, out);
+    put_sized(as_bytes(fetch.topic), out);
+    put_sized(as_bytes(fetch.name), out);
+  });
+}
+
+Decoded<Fetch> decode_fetch(Bytes body) {
+  Reader in(body, "fetch");
+  return decoded_if_ok(in, Fetch{.start = read_enum(in, Fetch::Start::after, Fetch::Start::age),
+                                 .after = read_position(in),
+                                 .topic = as_text(read_sized(in, topic_bytes_max)),
+                                 .name = as_text(read_sized(in, consumer_name_bytes_max))});
+}
+
+void append_fetched(const Fetched& fetched, Buffer& buffer) {
+  std::size_t bytes_max = 2 * message_header_bytes_max;
+  for (const Bytes batch : fetched.batches) bytes_max += varint_bytes_max + batch.size();
+  append_encoded(buffer, bytes_max, [&](Writer& out) {
+    put_optional(fetched.gap_after, out);
+    put_varint(fetched.missed, out);
+    put_position(fetched.start, out);
+    put_position(fetched.head, out);
+    for (const Bytes batch : fetched.batches) put_sized(batch, out);
+  });
+}
+
+Decoded<Fetched> decode_fetched(Bytes body) {
+  Reader in(body, "fetched");
+  Fetched fetched{.gap_after = read_optional(in),
+                  .missed = read_varint(in),
+                  .start = read_position(in),
+                  .head = read_position(in)};
+  while (in.ok() && in.left() > 0) {
+    fetched.batches.push_back(read_sized(in, body.size()));
+    if (fetched.batches.back().size() < batch_header_bytes) in.fail(WireFault::truncated);
+  }
+  return decoded_if_ok(in, std::move(fetched));
+}
+
+Decoded<JournalRecord> decode_record(Journal::Content content) {
+  Reader in(*content, "journal record");
+  const Bytes bytes = in.take(in.u32());
+  const Bytes commits = in.rest();
+  while (in.ok() && in.left() > 0) read_commit(in);
+  if (!in.ok()) return std::unexpected(in.error());
+  const Decoded<Batch> batch = decode_batch(bytes);
+  if (!batch) return std::unexpected(batch.error());
+  return JournalRecord{{std::move(content), bytes, *batch}, commits};
 }
 
 }  // namespace starling::order

@@ -1,236 +1,141 @@
-// The direct messages of total order, exchanged by publishers, sequencers and fetching members.
+// The messages between members and sequencers, and the format of a journal record.
 //
-// wire/direct_message.h lists the kinds. A message is one datagram: the kind, the fields in
-// declaration order, then a list up to the end. Integers are big-endian. Strings have a u8 length
-// prefix; event names, payloads and stamps have a varint one. Each list item begins with a nonzero
-// byte, and trailing zeros are padding. Padding lets a request be as long as its response, because
-// an unverified address never receives more bytes than it sent.
-//
-// Decoding validates the whole message and returns views, without allocating.
+// The notation is that of wire/stamp.h; a position is two varints. Decoding returns views into the
+// input. Values and pure functions.
 #pragma once
 
-#include <iterator>
-#include <string>
-#include <utility>
-#include <variant>
+#include <vector>
 
-#include "wire/base/bytes.h"
+#include "order/directory.h"
+#include "order/journal.h"
 #include "wire/direct_message.h"
-#include "wire/stamp.h"
 
 namespace starling::order {
 
-// ---- list items ---------------------------------------------------------------------------------
+using Buffer = std::vector<std::byte>;
 
-// An event submitted to the sequencer.
-struct SubmittedEvent {
-  Hlc hlc{};  // the sender's timestamp, which identifies the submission
-  std::string_view name;
-  Bytes payload;
-  bool coalesce = false;  // Serf's coalesce flag
+// Appends what `encode(Writer&)` writes, which must be at most `bytes_max` bytes.
+template <class Encode>
+void append_encoded(Buffer& buffer, std::size_t bytes_max, Encode&& encode) {
+  const std::size_t start = buffer.size();
+  buffer.resize(start + bytes_max);
+  Writer out(MutableBytes(buffer).subspan(start));
+  encode(out);
+  CHECK(out.ok());
+  buffer.resize(start + out.size());
+}
+
+// A valid batch and its storage.
+struct StoredBatch {
+  Journal::Content storage;
+  Bytes bytes;  // within `storage`
+  Batch batch;
 };
 
-// The sequencer's acknowledgment of one event, from which the sender builds the stamp.
-struct AcceptedEvent {
-  Hlc submitted{};  // the sender's timestamp
-  Hlc hlc{};
-  Hlc before{};  // the predecessor in the topic; 0: none
-  std::uint8_t key = 0;
-  Bytes token;
+// ---- direct messages ----------------------------------------------------------------------------
+
+// One packet of a connection (order/connection.h).
+struct Frame {
+  bool from_server = false;
+  GroupId group{};
+  std::uint64_t connection = 0;  // random; chosen by the client
+  bool opening = false;          // the client has not had a packet acked yet
+  bool reset = false;            // the server does not know the connection
+  std::uint64_t ack = 0;         // all packets below this number have been received
+  std::uint64_t also_acked = 0;  // bit i: packet ack + i has been received
+  std::uint64_t packet = 0;      // the number of `data`
+  Bytes data;                    // empty in a pure ack
 };
+inline constexpr std::size_t frame_data_bytes_max = direct_message_bytes_max - 42;
+void encode_frame(const Frame& frame, Writer& out);
+Decoded<Frame> decode_frame(Bytes message);
 
-// A sequenced event, as in commands::UserEvent and events::User.
-struct StampedEvent {
-  std::string_view name;
-  Bytes payload;
-  Bytes stamp;  // wire/stamp.h
-  bool coalesce = false;
+// Informs a leader that a member has seen a higher epoch than the leader's.
+struct HeadNotice {
+  GroupId group{};
+  Position head;
 };
+void encode_head_notice(const HeadNotice& notice, Writer& out);
+Decoded<HeadNotice> decode_head_notice(Bytes message);
 
-// A member's position in a topic.
-struct TopicHead {
-  std::string_view topic;
-  Hlc last{};
+// A request for the failed sequencers that share a prefix with `topics`. It is padded to the full
+// size of a direct message, so that no response amplifies it.
+void encode_failed_request(std::string_view topics, Writer& out);
+Decoded<std::string_view> decode_failed_request(Bytes message);
+// Encodes as many sequencers as fit.
+void encode_failed(const std::vector<Directory::Failed>& failed, Writer& out);
+Decoded<std::vector<Directory::Failed>> decode_failed(Bytes message);
+
+// ---- messages on a connection -------------------------------------------------------------------
+
+struct Request {
+  enum class Kind : std::uint8_t { submit = 1, commit = 2, fetch = 3 };
+  Kind kind = Kind::submit;
+  std::uint64_t number = 0;  // returned in the response
+  Position head;             // the newest position that the member knows
+  // Set if the request was sent before: `head` at that time.
+  std::optional<Position> retry_after = {};
+  std::uint64_t age_us = 0;  // for Fetch::Start::age: the time since the subscription
+  Bytes body = {};           // a BatchEntry, a Commit or a Fetch
 };
-
-// A sequencer that is marked as failed. Its topics stay assigned to it, because it may only be
-// partitioned.
-struct FailedSequencer {
-  std::string_view name;
-  std::string_view topics;  // the value of its tag
-  Hlc since{};              // when it became active; 0 if it uses a shared journal
-};
-
-// Each returns false at the end of the list or if `in` fails.
-bool take_item(Reader& in, SubmittedEvent& item);
-bool take_item(Reader& in, AcceptedEvent& item);
-bool take_item(Reader& in, StampedEvent& item);
-bool take_item(Reader& in, TopicHead& item);
-bool take_item(Reader& in, FailedSequencer& item);
-void put_item(const SubmittedEvent& item, Writer& out);
-void put_item(const AcceptedEvent& item, Writer& out);
-void put_item(const StampedEvent& item, Writer& out);
-void put_item(const TopicHead& item, Writer& out);
-void put_item(const FailedSequencer& item, Writer& out);
-
-// A list that was validated when its message was decoded, for range-based loops.
-template <class Item>
-class Items {
- public:
-  class Iterator {
-   public:
-    explicit Iterator(Bytes raw) : in_(raw) { ++*this; }
-    const Item& operator*() const { return item_; }
-    const Item* operator->() const { return &item_; }
-    Iterator& operator++() {
-      ended_ = !take_item(in_, item_);
-      return *this;
-    }
-    bool operator==(std::default_sentinel_t) const { return ended_; }
-
-   private:
-    Reader in_;
-    Item item_;
-    bool ended_ = false;
+struct Response {
+  enum class Status : std::uint8_t {
+    ok,
+    duplicate,  // an earlier event had the same client id
+    too_large,  // for the journal; `position.counter` is the limit in bytes
+    elsewhere,  // another group owns the topic
+    expired,    // a retry is too old for the sequencer to know whether it has sequenced the event
+    too_many_consumers,
   };
-
-  Items() = default;
-  explicit Items(Bytes raw) : raw_(raw) {}
-  Iterator begin() const { return Iterator(raw_); }
-  std::default_sentinel_t end() const { return {}; }
-  bool empty() const { return begin() == end(); }
-
- private:
-  Bytes raw_;
+  std::uint64_t number = 0;
+  Status status = Status::ok;
+  Position position = {};
+  Bytes body = {};  // for a fetch: a sized BatchStamp, then a Fetched
 };
+// The encoders omit the body, which follows without a length.
+inline constexpr std::size_t message_header_bytes_max = 72;
+void encode_request(const Request& request, Writer& out);
+Decoded<Request> decode_request(Bytes message);
+void encode_response(const Response& response, Writer& out);
+Decoded<Response> decode_response(Bytes message);
 
-// ---- messages -----------------------------------------------------------------------------------
-
-// Asks the sequencer to sequence these events, always starting at the oldest unacknowledged one.
-struct Submission {
-  std::string_view topic;
-  std::string_view sender;  // the member's name
-  Items<SubmittedEvent> events;
+// The position of a durable consumer.
+struct Commit {
+  std::string_view name;
+  std::optional<Position> position;  // nullopt deletes the name
 };
-// Announces tentative events while they are being sequenced (order/optimistic.h), or withdraws
-// them. In a withdrawal, only the timestamps of the events are used.
-struct OptimisticMessage {
-  bool withdrawn = false;
-  std::string_view topic;
-  std::string_view sender;
-  Items<SubmittedEvent> events;
-};
-struct Accepted {
-  std::string_view topic;
-  Items<AcceptedEvent> events;
-};
+void append_commit(const Commit& commit, Buffer& out);
+Commit read_commit(Reader& in);
 
-enum class Refusal : std::uint8_t {  // append only
-  elsewhere = 1,                     // this member does not sequence the topic
-  starting = 2,                      // the sequencer is not ready yet
-  busy = 3,                          // too many submissions are queued
-  full = 4,                          // the journal is out of space
-  failed = 5,                        // the journal has failed
-  too_large = 6,                     // final: the sequenced event would not fit in a message
-  forgotten = 7,  // final: sequenced long ago, or overtaken by a later event of its sender
+// A read of the journal.
+struct Fetch {
+  // `age` starts with the first batch that is younger than Request::age_us, but not after `after`.
+  enum class Start : std::uint8_t { after, oldest, age };
+  Start start = Start::after;
+  Position after = {};
+  std::string_view topic;  // the reader's; a loss of only other topics is no gap
+  std::string_view name;   // if this consumer has a committed position, it replaces the start
 };
-std::string_view to_text(Refusal why);
-constexpr bool is_final(Refusal why) {
-  return why == Refusal::too_large || why == Refusal::forgotten;
-}
-struct Refused {
-  std::string_view topic;
-  // The timestamp of the rejected event, or of the first event if the whole submission is rejected.
-  // 0 if a FetchRequest is rejected.
-  Hlc submitted{};
-  Refusal why{};
-  std::string_view sequencer;  // the member to try instead; empty: unknown
+void append_fetch(const Fetch& fetch, Buffer& out);
+Decoded<Fetch> decode_fetch(Bytes body);
+
+struct Fetched {
+  std::optional<Position> gap_after = {};  // set if events between it and `start` are gone
+  std::uint64_t missed = 0;                // see Delivery::missed
+  Position start, head;
+  std::vector<Bytes> batches = {};  // consecutive; the first contains `start`
 };
+void append_fetched(const Fetched& fetched, Buffer& out);
+Decoded<Fetched> decode_fetched(Bytes body);
 
-// A FetchRequest with this id asks for the sequencer's clock instead of events. The response has
-// the clock in `after` and `until`. A member uses it to convert its join time to the sequencer's
-// clock when it starts a new topic, because its own clock may be wrong.
-inline constexpr Hlc clock_request_hlc{UINT64_MAX};
-// Requests the events after an id.
-struct FetchRequest {
-  std::string_view topic;
-  Hlc hlc{};
+// ---- journal records ----------------------------------------------------------------------------
+
+// A record is a batch's size (u32), the batch, and any number of commits.
+inline constexpr std::size_t record_header_bytes = 4 + batch_header_bytes;
+struct JournalRecord {
+  StoredBatch stored;
+  Bytes commits;  // valid for read_commit()
 };
-// The response to a FetchRequest. It can span several messages, each of them self-contained.
-struct Events {
-  std::string_view topic;
-  Hlc after{};
-  // Of the topic's events in (after, until], only those in the list are still retained.
-  Hlc until{};
-  Hlc last{};  // the topic's head; if above `until`, more events exist
-  Items<StampedEvent> events;
-};
-
-// Carries the requester's heads and asks where the peer is ahead. Sent by a recovering sequencer,
-// and periodically by every member (order/anti_entropy.h).
-struct HeadsRequest {
-  Items<TopicHead> heads;
-};
-// The topics in which the responder is ahead, or which the request did not name.
-struct Heads {
-  Items<TopicHead> heads;
-};
-
-// Asks a peer for the failed sequencers of these topics, because a new member cannot learn of them
-// through gossip. `topics` has the format of a sequencer's tag value.
-struct FailedSequencersRequest {
-  std::string_view topics;
-};
-struct Failed {
-  Items<FailedSequencer> sequencers;
-};
-
-using OrderMessage = std::variant<Submission, Accepted, Refused, FetchRequest, Events, HeadsRequest,
-                                  Heads, OptimisticMessage, FailedSequencersRequest, Failed>;
-
-// Decodes one complete message. Kinds that do not belong to total order are `unsupported`.
-Decoded<OrderMessage> decode_order_message(Bytes message);
-
-// Each begins a message; put() then appends items.
-void begin_submission(std::string_view topic, std::string_view sender, Writer& out);
-void begin_accepted(std::string_view topic, Writer& out);
-void begin_optimistic(const OptimisticMessage& head, Writer& out);
-void begin_events(const Events& head, Writer& out);
-void begin_heads(DirectMessageKind kind, Writer& out);
-void begin_failed(Writer& out);
-// Each writes a complete message.
-void put_refused(const Refused& message, Writer& out);
-void put_after(const FetchRequest& message, Writer& out);
-void put_failed_request(const FailedSequencersRequest& message, Writer& out);
-
-// Returns false, and writes nothing, if the item does not fit.
-template <class Item>
-bool put(const Item& item, Writer& out) {
-  const std::size_t before = out.size();
-  put_item(item, out);
-  if (out.ok()) return true;
-  out.rewind(before);
-  return false;
-}
-// Writes the response to a HeadsRequest, given the local heads (HoldbackQueue::heads). Includes as
-// many topics in which this member is ahead as fit. The topic with the highest id comes first, then
-// the topics that the request names, then the others, each group newest first.
-void put_heads(const HeadsRequest& request, std::span<const std::pair<std::string, Hlc>> positions,
-               Writer& out);
-// Pads a request to the size of the largest response that it should allow.
-void pad_to(std::size_t bytes, Writer& out);
-
-// ---- sizes --------------------------------------------------------------------------------------
-
-// The maximum size of an AcceptedEvent, with a signature as its token.
-inline constexpr std::size_t accepted_bytes_max = 1 + 8 + 8 + 10 + 1 + 1 + token_bytes_max;
-// The maximum combined size of name and payload, such that the sequenced and signed event fits in a
-// message. At least 600.
-constexpr std::size_t submitted_bytes_max(std::string_view topic, std::string_view sender) {
-  constexpr std::size_t message = 2 + 3 * 8;
-  constexpr std::size_t item = 1 + 3 * 2;
-  constexpr std::size_t stamp = 3 + 8 + 10 + 8 + 2 + token_bytes_max;
-  return direct_message_bytes_max - message - item - stamp - 2 * topic.size() - sender.size();
-}
+Decoded<JournalRecord> decode_record(Journal::Content content);
 
 }  // namespace starling::order

@@ -9,8 +9,6 @@
 
 #include "wire/base/bytes.h"
 #include "wire/base/check.h"
-#include "wire/direct_message.h"
-#include "wire/varint.h"
 
 namespace starling::order {
 
@@ -68,30 +66,28 @@ TokenDigest hmac_of(evp_mac_ctx_st* context, Bytes message) {
   return digest;
 }
 
-// The bytes that a token covers; any event that fits in a direct message fits here. Strings are
-// length-prefixed, so that the encoding is unambiguous.
-class TokenMessage {
- public:
-  TokenMessage(const Stamp& stamp, std::string_view name, Bytes payload) : out_(buffer_) {
-    for (const std::string_view text : {stamp.topic, stamp.sender, name}) {
-      put_varint(text.size(), out_);
-      out_.put(as_bytes(text));
-    }
-    for (const Hlc hlc : {stamp.hlc, stamp.before, stamp.submitted}) out_.u64(to_number(hlc));
-    out_.put(payload);
-  }
-  bool fits() const { return out_.ok(); }
-  Bytes bytes() const { return out_.written(); }
-
- private:
-  std::array<std::byte, direct_message_bytes_max> buffer_{};
-  Writer out_;
-};
-
 struct FreeDigest {
   void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
 };
 using DigestContext = std::unique_ptr<EVP_MD_CTX, FreeDigest>;
+
+TokenDigest digest_of(TokenKeys::Purpose purpose, const BatchStamp& stamp, Bytes content) {
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer prefix(buffer);
+  prefix.u8(std::to_underlying(purpose));
+  put_sized(as_bytes(stamp.leader), prefix);
+  put_sized(as_bytes(stamp.topics), prefix);
+  const DigestContext context(EVP_MD_CTX_new());
+  TokenDigest digest;
+  CHECK(prefix.ok() && context != nullptr);
+  CHECK(EVP_DigestInit_ex(context.get(), EVP_sha256(), nullptr) == 1);
+  for (const Bytes part : {prefix.written(), content}) {
+    CHECK(EVP_DigestUpdate(context.get(), part.data(), part.size()) == 1);
+  }
+  CHECK(EVP_DigestFinal_ex(context.get(), reinterpret_cast<unsigned char*>(digest.data()),
+                           nullptr) == 1);
+  return digest;
+}
 
 bool verifies(EVP_PKEY* key, Bytes message, Bytes signature) {
   const DigestContext context(EVP_MD_CTX_new());
@@ -167,12 +163,11 @@ bool TokenKeys::trust(std::span<const Bytes> open_keys) {
   return true;
 }
 
-Token TokenKeys::make(const Stamp& stamp, std::string_view name, Bytes payload) {
-  const TokenMessage message(stamp, name, payload);
+Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
+  const TokenDigest message = digest_of(purpose, stamp, content);
   Token token;
-  if (!message.fits()) return token;
   if (!signer_) {
-    const TokenDigest digest = hmac_of(secrets_[0].mac.get(), message.bytes());
+    const TokenDigest digest = hmac_of(secrets_[0].mac.get(), message);
     token.key = secrets_[0].name;
     token.size = token_bytes;
     std::ranges::copy(Bytes(digest).first(token_bytes), token.bytes.begin());
@@ -183,26 +178,24 @@ Token TokenKeys::make(const Stamp& stamp, std::string_view name, Bytes payload) 
   std::size_t size = signature_bytes;
   CHECK(EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, signer_->key.get()) == 1);
   CHECK(EVP_DigestSign(context.get(), reinterpret_cast<unsigned char*>(token.bytes.data()), &size,
-                       raw(message.bytes()), message.bytes().size()) == 1);
+                       raw(message), message.size()) == 1);
   token.key = signer_->name;
   token.size = static_cast<std::uint8_t>(size);
   return token;
 }
 
-bool TokenKeys::check(const Stamp& stamp, std::string_view name, Bytes payload) {
-  const TokenMessage message(stamp, name, payload);
-  if (!message.fits()) return false;
+bool TokenKeys::check(Purpose purpose, const BatchStamp& stamp, Bytes content) {
+  const TokenDigest message = digest_of(purpose, stamp, content);
   if (!trusted_.empty()) {
     return stamp.token.size() == signature_bytes &&
            std::ranges::any_of(trusted_, [&](const Signer& signer) {
-             return signer.name == stamp.key &&
-                    verifies(signer.key.get(), message.bytes(), stamp.token);
+             return signer.name == stamp.key && verifies(signer.key.get(), message, stamp.token);
            });
   }
   return stamp.token.size() == token_bytes &&
          std::ranges::any_of(secrets_, [&](const Secret& secret) {
            if (secret.name != stamp.key) return false;
-           const TokenDigest digest = hmac_of(secret.mac.get(), message.bytes());
+           const TokenDigest digest = hmac_of(secret.mac.get(), message);
            return CRYPTO_memcmp(digest.data(), stamp.token.data(), token_bytes) == 0;
          });
 }

@@ -1,13 +1,13 @@
-// Tokens, which prove that a sequencer has ordered an event.
+// Tokens, which prove that a sequencer has ordered a batch of events.
 //
-// A token is an HMAC-SHA256, truncated to 16 bytes, over topic, sender, id, submitted timestamp,
-// predecessor, name and payload. Its key is derived from a gossip key, so it needs no configuration
-// and follows key rotation. Without encryption the key is fixed, and a token is only a checksum.
-// Any holder of a gossip key can create tokens. Clusters that do not trust all members use Ed25519
-// signatures instead, with the public key on every member; HMAC tokens are then rejected.
+// A token covers the SHA-256 digest of its purpose, the leader's name, the topic list and the
+// content. By default it is an HMAC-SHA256, truncated to 16 bytes. Its key is derived from a gossip
+// key, so it needs no configuration and follows key rotation. Without encryption the key is fixed,
+// and a token is only a checksum. Any holder of a gossip key can create tokens. Clusters that do
+// not trust all members use Ed25519 signatures instead, with the public key on every member; HMAC
+// tokens are then rejected.
 //
-// A TokenKeys is single-threaded. Creating or checking an HMAC token takes under a microsecond. A
-// signature takes a few hundred microseconds.
+// A TokenKeys is single-threaded.
 #pragma once
 
 #include <memory>
@@ -60,10 +60,11 @@ class TokenKeys {
   // without changes, if a key is invalid.
   bool trust(std::span<const Bytes> open_keys);
 
-  // Ignores the stamp's own token. An event too large for a direct message gets an empty token.
-  Token make(const Stamp& stamp, std::string_view name, Bytes payload);
-  // Whether the stamp's token is valid.
-  bool check(const Stamp& stamp, std::string_view name, Bytes payload);
+  enum class Purpose : std::uint8_t { broadcast = 1, fetch = 2 };
+  // Uses the stamp's leader and topics.
+  Token make(Purpose purpose, const BatchStamp& stamp, Bytes content);
+  // Returns true if the stamp's token is valid.
+  bool check(Purpose purpose, const BatchStamp& stamp, Bytes content);
 
  private:
   struct FreeMac {

@@ -8,13 +8,13 @@ namespace {
 constexpr Duration paused_application_interval = std::chrono::milliseconds(100);
 }  // namespace
 
-Hlc clock_of(Instant now) {
+std::uint64_t clock_of(Instant now) {
   constexpr std::uint64_t start = 1'700'000'000'000'000;
   const auto since = now.time_since_epoch() / std::chrono::microseconds(1);
-  return Hlc{start + static_cast<std::uint64_t>(since)};
+  return start + static_cast<std::uint64_t>(since);
 }
 
-order::ReplyTo reply_to_of(const events::DirectMessage& message) {
+ReplyTo reply_to_of(const events::DirectMessage& message) {
   return {.at = message.at, .cookie = message.cookie, .proven = message.proven};
 }
 
@@ -53,7 +53,7 @@ void ApplicationSender::send_to_random_peer(Bytes message) {
   send_message({.to = {}, .at = {}, .content = message});
 }
 
-void ApplicationSender::reply(const order::ReplyTo& requester, Bytes message) {
+void ApplicationSender::reply(const ReplyTo& requester, Bytes message) {
   send_message(
       {.to = {}, .at = requester.at, .echoed_cookie = requester.cookie, .content = message});
 }

@@ -8,21 +8,16 @@
 #include <functional>
 #include <memory>
 
-#include "order/direct_sender.h"
+#include "core/api/direct_sender.h"
 #include "sim/world.h"
-#include "wire/stamp.h"
 
 namespace starling::sim {
 
-// To allow for clock skew, a hold-back queue does not wait for missing events for this long after
-// its start.
-inline constexpr Duration holdback_startup_grace = std::chrono::seconds(15);
+// Returns the wall clock in microseconds since 1970.
+std::uint64_t clock_of(Instant now);
+ReplyTo reply_to_of(const events::DirectMessage& message);
 
-// Returns the wall clock in microseconds since 1970. All nodes have the same clock.
-Hlc clock_of(Instant now);
-order::ReplyTo reply_to_of(const events::DirectMessage& message);
-
-class ApplicationSender final : public order::DirectSender {
+class ApplicationSender final : public DirectSender {
  public:
   // Binds to the process that currently runs on `node`.
   ApplicationSender(World& world, NodeId node, std::function<void()> on_wake);
@@ -37,7 +32,7 @@ class ApplicationSender final : public order::DirectSender {
 
   void send(std::string_view member, Bytes message) override;
   void send_to_random_peer(Bytes message) override;
-  void reply(const order::ReplyTo& requester, Bytes message) override;
+  void reply(const ReplyTo& requester, Bytes message) override;
 
  private:
   void send_message(const commands::DirectMessage& message);

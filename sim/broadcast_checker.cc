@@ -161,7 +161,7 @@ void BroadcastChecker::on_joined(Instant at, ProcessId process) {
 
 void BroadcastChecker::on_submitted(Instant at, ProcessId sender, std::uint64_t request_id,
                                     const commands::UserEvent& event) {
-  if (!event.stamp.empty()) return;
+  if (event.auxiliary) return;
   consumer_of(sender);
   const auto index = static_cast<std::uint32_t>(sent_.size());
   const Bytes payload = event.borrowed_payload.empty() ? event.payload : event.borrowed_payload;
@@ -171,7 +171,8 @@ void BroadcastChecker::on_submitted(Instant at, ProcessId sender, std::uint64_t 
        .sender = sender,
        .digest = payload_digest(payload),
        .logged = event.gossip.kind == StopKind::automatic && !serf_peers_[index_of(sender.node)],
-       .many_packets = payload.size() > one_packet_bytes,
+       .stamped = !event.stamp.empty(),
+       .many_packets = event.stamp.size() + payload.size() > one_packet_bytes,
        .place = static_cast<std::uint32_t>(log.size()),
        .submitted = at});
   if (sent_.back().logged) log.push_back(index);
@@ -186,12 +187,14 @@ void BroadcastChecker::on_done(Instant at, const events::Done& done, bool knows_
   sent.rejected = done.result != CommandResult::ok;
   if (sent.rejected) return;
   sent.acknowledged = at;
-  sent.for_serf = !sent.logged || (knows_serf_member && done.number == 0);
+  sent.for_serf = !sent.logged || (!sent.stamped && knows_serf_member && done.number == 0);
 }
 
 void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User& event) {
+  if (event.auxiliary) return;
   const auto found = by_name_.find(std::string(event.name));
-  if (found == by_name_.end()) {
+  if (found == by_name_.end() || sent_[found->second].stamped == event.stamp.empty()) {
+    newest_time_ = std::max(newest_time_, to_number(event.time));
     if (event.sender == 0) return;
     return wrong_.add(Rule::unexpected_event, at, process.node, std::string(event.name));
   }
@@ -212,14 +215,13 @@ void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User
   consumer.delivered[found->second] = true;
 
   if (!sent.logged || serf_peers_[index_of(process.node)]) return;
-  const bool replayed =
-      event.sender == 0 && sent.sender != process && sent.submitted <= consumer.joined;
+  const bool by_copy = event.sender == 0 || event.repeated;
+  const bool replayed = by_copy && sent.sender != process && sent.submitted <= consumer.joined;
   // A Serf peer's push/pull drops a copy's log position. If no starling peer supplies the position,
   // the copy cannot be told from an event of a Serf member.
-  const bool through_serf =
-      event.sender == 0 && std::ranges::any_of(consumers_, [&](const auto& other) {
-        return bool{serf_peers_[index_of(other.first.node)]};
-      });
+  const bool through_serf = by_copy && std::ranges::any_of(consumers_, [&](const auto& other) {
+                              return bool{serf_peers_[index_of(other.first.node)]};
+                            });
   if (through_serf) consumer.through_serf.insert(found->second);
   if (replayed || through_serf) return;
   Stream& stream = consumer.streams[sender];

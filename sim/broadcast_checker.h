@@ -12,7 +12,8 @@
 //    buffer has reused the event's slot. For a Serf peer, log events count as gossiped unless their
 //    completion reported that Serf members do not receive them.
 //
-// Event names must be unique. Ordered (stamped) events are ignored. Single-threaded.
+// Event names must be unique. Auxiliary events and the Serf copies of ordered events are ignored.
+// Single-threaded.
 #pragma once
 
 #include <map>
@@ -27,13 +28,6 @@
 #include "sim/violation.h"
 
 namespace starling::sim {
-
-// One run of a node.
-struct ProcessId {
-  NodeId node{};
-  std::uint32_t generation = 0;
-  friend auto operator<=>(const ProcessId&, const ProcessId&) = default;
-};
 
 class BroadcastChecker {
  public:
@@ -66,6 +60,7 @@ class BroadcastChecker {
     ProcessId sender;
     std::uint64_t digest = 0;
     bool logged = false;
+    bool stamped = false;
     bool many_packets = false;
     std::uint32_t place = 0;  // index into the sender's entry of `logs_`
     Instant submitted{};

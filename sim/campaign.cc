@@ -4,10 +4,9 @@
 
 #include "sim/bounds.h"
 #include "sim/broadcast_workload.h"
-#include "sim/causal_order_workload.h"
 #include "sim/convergence.h"
 #include "sim/kv_workload.h"
-#include "sim/total_order_workload.h"
+#include "sim/order_workload.h"
 
 namespace starling::sim {
 
@@ -97,12 +96,14 @@ class Run {
     result_.seed = seed;
     result_.cluster = describe(world_.options());
     if (has_broadcast(seed, options)) add_broadcast();
-    const bool with_order = options.everything || Random(seed).fork("with order").chance(0.3);
-    if (with_order && !options.short_run && !faultless_) {
-      causal_.emplace(world_, Random(seed).fork("ordered"));
-      total_order_.emplace(world_, Random(seed).fork("total"));
+    const bool with_order = options.everything || Random(seed).fork("with order").chance(0.2);
+    if ((with_order || options.order) && !options.short_run && !faultless_) {
+      order_.emplace(world_, Random(seed).fork("ordered"));
+      result_.cluster += ", ordered events (" + order_->describe() + ")";
+    }
+    if (order_ && !options.order) {
       kv_.emplace(world_, Random(seed).fork("map"));
-      result_.cluster += ", ordered events, KV store";
+      result_.cluster += ", KV store";
     }
   }
 
@@ -185,8 +186,7 @@ class Run {
                                  options_.without, options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
     Chaos chaos(world_, queries_, std::move(plan));
-    if (causal_) causal_->schedule_for(length);
-    if (total_order_) total_order_->schedule_for(length);
+    if (order_) order_->schedule_for(length);
     if (kv_) kv_->schedule_for(length);
     if (broadcast_) broadcast_->schedule_for(length);
     if (late_joiner_) {
@@ -216,8 +216,7 @@ class Run {
     wait_for_stale_state();
     if (kv_) kv_->expect_equal();
     check_chaos_events(chaos);
-    if (causal_) causal_->expect_all();
-    if (total_order_) total_order_->expect_all();
+    if (order_) order_->expect_all();
   }
 
   // A push/pull that was in flight at convergence may carry older state. If gossip missed the join
@@ -384,8 +383,7 @@ class Run {
   RunResult result_;
   World world_;
   QueryWorkload queries_;
-  std::optional<CausalOrderWorkload> causal_;
-  std::optional<TotalOrderWorkload> total_order_;
+  std::optional<OrderWorkload> order_;
   std::optional<KvWorkload> kv_;
   std::optional<BroadcastWorkload> broadcast_;
   bool faultless_ = false;

@@ -24,6 +24,7 @@ struct RunOptions {
   bool large = false;                   // selects 17 to 64 nodes in every seed, not only in a few
   // Runs the broadcast workload in every seed, not only in some. One seed in five has no faults.
   bool broadcast = false;
+  bool order = false;  // runs the ordering workload in every seed, without the KV workload
   // Injects faults for 2 to 10 s, and omits ordered events, KV writes and the fault-free phase.
   bool short_run = false;
 };

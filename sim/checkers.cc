@@ -103,7 +103,7 @@ struct Checkers::Check {
     }
   }
   void operator()(const events::User& event) {
-    if (event.name.starts_with(workload_event_prefix)) return;
+    if (event.auxiliary || event.name.starts_with(workload_event_prefix)) return;
     checkers.serf_.on_user_event(now, observer, event);
   }
   void operator()(const events::Done& event) {
@@ -162,7 +162,8 @@ void Checkers::on_trace(Instant now, NodeId observer, const events::Trace& event
 }
 
 void Checkers::count(const Event& event) {
-  if (event.as<events::User>()) report_.add(Count::user_events);
+  if (const auto* user = event.as<events::User>())
+    report_.add(Count::user_events, !user->auxiliary);
   if (event.as<events::Query>()) report_.add(Count::queries_delivered);
   if (event.as<events::QueryAck>()) report_.add(Count::query_acks);
   if (event.as<events::QueryResponse>()) report_.add(Count::query_responses);

@@ -55,6 +55,7 @@ std::string_view usage() {
          "  --large          Use 17 to 64 nodes in each seed, not only in one seed of 20.\n"
          "  --broadcast      Run the broadcast workload in each seed, with 1 to 8 shards unless\n"
          "                   --shards is given. One seed in five has no faults.\n"
+         "  --order          Run the ordering workload in each seed.\n"
          "  --short          Inject faults for 2 to 10 s. Omit ordered events, KV writes and\n"
          "                   the fault-free phase.\n"
          "  --everything     Enable every feature and kind of fault in each seed.\n"
@@ -108,6 +109,10 @@ std::expected<CommandLine, std::string> read_command_line(
     }
     if (argument == "--everything") {
       line.run.everything = true;
+      continue;
+    }
+    if (argument == "--order") {
+      line.run.order = true;
       continue;
     }
     if (argument == "--broadcast" || argument == "--short") {

@@ -1,9 +1,11 @@
 #include "sim/kv_workload.h"
 
 #include <algorithm>
+#include <set>
 
-#include "order/kv_replica.h"
+#include "kv/kv_replica.h"
 #include "sim/application_sender.h"
+#include "wire/stamp.h"
 
 namespace starling::sim {
 
@@ -13,51 +15,74 @@ constexpr std::uint64_t kv_key_count = 4;  // few keys, so that writes conflict
 // An empty replica syncs only twice a minute, and its random peer may be empty too. The timeout
 // therefore allows for several attempts.
 constexpr Duration kv_convergence_timeout = std::chrono::minutes(3);
+constexpr Duration kv_ttl_max = std::chrono::seconds(20);
 constexpr Duration kv_check_interval = std::chrono::milliseconds(500);
+
+bool concerns_kv(const Event& event) {
+  if (const auto* const message = event.as<events::DirectMessage>()) {
+    return !message->content.empty() &&
+           static_cast<DirectMessageKind>(message->content[0]) >= DirectMessageKind::kv_checksums;
+  }
+  if (const auto* const user = event.as<events::User>()) {
+    return !user->stamp.empty() && stamp_kind(user->stamp) == StampKind::kv;
+  }
+  return event.as<events::Done>() || event.as<events::Member>();
+}
 }  // namespace
 
 struct KvWorkload::Written {
   std::string key, value, writer;
   bool deletes = false;
-  Hlc hlc{};  // 0 while the write is in progress
+  Duration ttl{};
+  kv::Timestamp timestamp{};  // 0 while the write is in progress
 
-  bool is(const order::MapEntry& entry) const {
-    return entry.key == key && entry.value == value && entry.writer == writer &&
-           entry.deleted == deletes && (hlc == Hlc{} || entry.hlc == hlc);
+  bool is(const kv::MapEntry& entry) const {
+    const bool expired = ttl != Duration{} && entry.deleted;
+    return entry.key == key && entry.writer == writer &&
+           (expired || (entry.value == value && entry.deleted == deletes)) &&
+           (timestamp == kv::Timestamp{} || entry.timestamp == timestamp);
   }
 };
 
-class KvWorkload::Replica {
+class KvWorkload::Replica final : private kv::KvReplica::Delegate {
  public:
   Replica(KvWorkload& workload, NodeId at)
       : node(at),
         sender(workload.world_, at, [this] { sender.wake_at(sync.poll(time())); }),
-        map({}),
-        sync(
-            map, sender, {.seed = workload.random_.next()},
-            [this](const order::MapEntry& entry) { on_change(entry); }, workload.world_.now()),
+        sync({.name = name_of(at), .seed = workload.random_.next()}, sender, *this, {},
+             time_of(workload.world_)),
         workload_(workload) {
     count_members();
   }
 
-  order::KvReplica::Time time() const {
-    return {workload_.world_.now(), clock_of(workload_.world_.now())};
+  static kv::KvReplica::Time time_of(const World& world) {
+    return {world.now(), kv::Timestamp{clock_of(world.now())}};
   }
+  kv::KvReplica::Time time() const { return time_of(workload_.world_); }
   void count_members() {
     const SerfChecker& serf = workload_.world_.checkers().serf();
     sync.set_members(serf.rows(node, MemberStatus::alive) + serf.rows(node, MemberStatus::leaving),
                      workload_.world_.now());
     sender.wake_at(sync.next_deadline());
   }
-  void take(const events::DirectMessage& message) {
+  void take(const Event& event) {
     const std::uint64_t before = sync.counters().entries_in;
-    sync.take(reply_to_of(message), message.content, time());
+    if (const auto* const message = event.as<events::DirectMessage>()) {
+      sync.take(reply_to_of(*message), message->content, time());
+    } else if (const auto* const user = event.as<events::User>()) {
+      sync.take_broadcast(user->payload, time());
+    } else if (const auto* const done = event.as<events::Done>()) {
+      if (broadcasts_.erase(done->request_id) == 0) return;
+      sync.on_broadcast_done(done->result == CommandResult::ok);
+    } else {
+      count_members();
+    }
     workload_.world_.report().add(Count::kv_entries_received, sync.counters().entries_in - before);
     sender.wake_at(sync.next_deadline());
   }
   // Returns true if the replica has this write or a later one to the same key.
   bool has(std::size_t number) const {
-    const auto entry = map.find(workload_.written_[number].key);
+    const auto entry = sync.map().find(workload_.written_[number].key);
     return entry && std::ranges::any_of(std::span(workload_.written_).subspan(number),
                                         [&](const Written& write) { return write.is(*entry); });
   }
@@ -68,12 +93,22 @@ class KvWorkload::Replica {
 
   const NodeId node;
   ApplicationSender sender;
-  order::LwwMap map;
-  order::KvReplica sync;
+  kv::KvReplica sync;
   std::vector<std::size_t> known;  // writes that the replica has ever held
 
  private:
-  void on_change(const order::MapEntry& entry) {
+  void broadcast(const commands::UserEvent& event) override {
+    World& world = workload_.world_;
+    if (world.command(node, event)) {
+      broadcasts_.insert(world.last_request_id());
+      return;
+    }
+    // The command ring is full. Anti-entropy must then spread the writes.
+    world.at_instant(world.now(), [this, alive = std::weak_ptr(alive_)] {
+      if (alive.lock()) sync.on_broadcast_done(false);
+    });
+  }
+  void on_change(const kv::MapEntry& entry) override {
     const auto found = std::ranges::find_if(workload_.written_,
                                             [&](const Written& write) { return write.is(entry); });
     if (found == workload_.written_.end())
@@ -82,20 +117,15 @@ class KvWorkload::Replica {
   }
 
   KvWorkload& workload_;
+  std::set<std::uint64_t> broadcasts_;  // request ids
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
 };
 
 KvWorkload::KvWorkload(World& world, Random random)
     : world_(world), random_(random), replicas_(world.options().nodes) {
   world_.add_listener([this](Instant, NodeId node, const Event& event) {
-    const auto* const message = event.as<events::DirectMessage>();
-    if (message == nullptr && !event.as<events::Member>()) return;
-    Replica* const replica = replica_of(node);
-    if (replica == nullptr) return;
-    if (message == nullptr) return replica->count_members();
-    if (!message->content.empty() &&
-        static_cast<DirectMessageKind>(message->content[0]) >= DirectMessageKind::kv_checksums) {
-      replica->take(*message);
-    }
+    if (!concerns_kv(event)) return;
+    if (Replica* const replica = replica_of(node)) replica->take(event);
   });
 }
 
@@ -131,16 +161,18 @@ void KvWorkload::write(NodeId node) {
   const bool deletes = random_.chance(0.2);
   // Some values are so long that two do not fit into one direct message.
   const std::string filler(random_.chance(0.3) ? 900 : 0, 'v');
-  written_.push_back({.key = "key-" + std::to_string(random_.below(kv_key_count)),
-                      .value = deletes ? "" : std::to_string(written_.size()) + filler,
-                      .writer = name_of(node),
-                      .deletes = deletes});
+  written_.push_back(
+      {.key = "key-" + std::to_string(random_.below(kv_key_count)),
+       .value = deletes ? "" : std::to_string(written_.size()) + filler,
+       .writer = name_of(node),
+       .deletes = deletes,
+       .ttl = random_.chance(0.2) ? random_.between(kv_check_interval, kv_ttl_max) : Duration{}});
   Written& write = written_.back();
   const auto entry = replica->sync.write(
-      {.key = write.key, .value = write.value, .writer = write.writer, .deletes = deletes},
+      {.key = write.key, .value = write.value, .deletes = deletes, .ttl = write.ttl},
       replica->time());
   if (!entry) return written_.pop_back();
-  write.hlc = entry->hlc;
+  write.timestamp = entry->timestamp;
   world_.trace().note(world_.now(), "kv write " + write.writer + " " + write.key);
   world_.report().add(Count::kv_store_writes);
   replica->sender.wake_at(replica->sync.next_deadline());
@@ -149,8 +181,9 @@ void KvWorkload::write(NodeId node) {
 void KvWorkload::expect_equal() {
   const auto equal = [&] {
     const std::vector<Replica*> all = replicas();
-    return std::ranges::all_of(
-        all, [&](const Replica* replica) { return replica->map.total() == all[0]->map.total(); });
+    return std::ranges::all_of(all, [&](const Replica* replica) {
+      return replica->sync.map().total() == all[0]->sync.map().total();
+    });
   };
   const Instant end = world_.now() + kv_convergence_timeout;
   while (!equal() && world_.now() < end) world_.run_until(world_.now() + kv_check_interval);
@@ -167,7 +200,7 @@ void KvWorkload::check(const std::vector<Replica*>& all) {
   for (Replica* const replica : all) {
     world_.report().add(Count::kv_replicas_compared);
     const auto differs = std::ranges::find_if(written_, [&](const Written& write) {
-      return replica->map.find(write.key) != all[0]->map.find(write.key);
+      return replica->sync.map().find(write.key) != all[0]->sync.map().find(write.key);
     });
     if (differs != written_.end()) {
       replica->fault(Rule::replicas_differ,

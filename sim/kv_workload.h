@@ -1,7 +1,7 @@
 // A workload of KV writes that runs alongside the faults, and its checks.
 //
-// Each starling process has an in-memory replica that it synchronizes by direct messages, as in
-// agent/cluster/kv_manager.cc. It sets or deletes one of a few keys at random times. The workload
+// Each starling process has an in-memory replica (kv::KvReplica, as in the agent). It sets
+// or deletes one of a few keys at random times, sometimes with a TTL. The workload
 // checks that:
 //  - a replica holds only entries that were written;
 //  - all replicas are equal after the faults end;

@@ -1,122 +1,95 @@
-// An in-memory journal that several sequencers share, for tests and campaigns.
+// A model of a sequencer's journal: the file journal of one machine, or a shared journal with a
+// lease. It outlives the processes that use it, each of which has its own Handle.
 //
-// Each sequencer has its own handle, and only one handle may write. An append stays pending until
-// the test completes it, so the test controls its latency and result. A batch that finish() has
-// reported as `durable` is never lost.
+// An append takes a random time and may take effect after its process has exited. A replaced writer
+// learns of that only from its next append or renewal. Single-threaded. The world must not run
+// after the journal is destroyed.
 #pragma once
 
-#include <deque>
 #include <optional>
-#include <string>
-#include <utility>
-#include <vector>
 
 #include "order/journal.h"
-#include "wire/base/check.h"
+#include "sim/application_sender.h"
 
 namespace starling::sim {
 
 class MemoryJournal {
  public:
-  class Handle final : public order::Journal {
-   public:
-    Handle(MemoryJournal& shared, std::string name) : shared_(&shared), name_(std::move(name)) {}
-    ~Handle() override { shared_->leave(*this); }
-    Handle(const Handle&) = delete;
-    Handle& operator=(const Handle&) = delete;
-
-    void open(User& user) override {
-      user_ = &user;
-      opening_ = true;
-      try_to_open();
-    }
-    void append(Batch batch) override {
-      CHECK(!pending_ && !opening_);
-      pending_ = std::move(batch);
-    }
-
-    void close() override {
-      CHECK(!pending_ && !opening_);
-      shared_->leave(*this);
-    }
-
-    // Completes a pending open() if no other handle is the writer. Call when the writer may be
-    // gone.
-    void try_to_open() {
-      if (!opening_) return;
-      if (shared_->writer_ != nullptr && shared_->writer_ != this) {
-        return user_->on_waiting(shared_->writer_->name_, "");
-      }
-      shared_->writer_ = this;
-      opening_ = false;
-      std::vector<Content> kept;
-      for (const Batch& batch : shared_->batches_) kept.push_back(batch.content);
-      user_->on_open(std::move(kept));
-    }
-
-    bool appending() const { return pending_.has_value(); }
-    // Completes the pending append with `result`. If `written` is true, the batch is stored even
-    // though `result` reports a failure.
-    void finish(Result result, bool written = false) {
-      CHECK(pending_.has_value());
-      if (shared_->writer_ != this) {
-        result = Result::not_writer;  // fencing overrides the requested result
-        written = false;
-      }
-      if (result == Result::durable || written) shared_->take(std::move(*pending_));
-      pending_.reset();
-      if (result == Result::not_writer || result == Result::failed) {
-        shared_->leave(*this);
-      }
-      user_->on_appended(result, "");
-    }
-    // Reports the pending append as durable without storing it.
-    void fake_durable() {
-      CHECK(pending_.has_value());
-      pending_.reset();
-      user_->on_appended(Result::durable, "");
-    }
-
-   private:
-    friend MemoryJournal;
-    MemoryJournal* shared_;
-    std::string name_;
-    User* user_ = nullptr;
-    bool opening_ = false;
-    std::optional<Batch> pending_;
+  struct Options {
+    bool shared = false;
+    Duration lease = std::chrono::seconds(3);
+  };
+  // May be changed at any time.
+  struct Faults {
+    Duration append_time_max = std::chrono::milliseconds(2);
+    double failure = 0;  // share of appends that fail; half of those are written nevertheless
+    bool full = false;
+    std::vector<NodeId> cut_off = {};  // nodes that cannot reach the journal
   };
 
-  // Revokes the writer's role without notifying it, as an expired lease does.
-  void depose() { writer_ = nullptr; }
-  bool has_writer() const { return writer_ != nullptr; }
-  // Sets how many batches are retained. Batches that are still needed are kept beyond that.
-  void set_kept(std::size_t batches) { kept_ = batches; }
-  // Simulates restoring an old backup: keeps only the oldest `batches` batches. There must be no
+  // The journal as the process that currently runs on `node` sees it. If that process exits without
+  // close(), its lease remains until it expires.
+  class Handle final : public order::Journal {
+   public:
+    Handle(MemoryJournal& journal, NodeId node);
+
+    bool shared() const override { return journal_.options_.shared; }
+    std::size_t record_bytes_max() const override { return (1u << 20) + (256u << 10); }
+    std::vector<std::string> previous_writers() const override { return journal_.writers_; }
+    void open(User& user) override;
+    void take_over(const Holder& holder) override;
+    void set_reach(std::uint32_t members) override { reach_ = members; }
+    void append(Record record, std::uint64_t needed) override;
+    void close() override;
+    void rekey(const Keyring&) override {}
+
+   private:
+    void on_timer();
+    void try_to_open();
+    void renew();
+
+    MemoryJournal& journal_;
+    const NodeId node_;
+    ApplicationSender process_;
+    User* user_ = nullptr;    // nullptr while closed
+    std::uint64_t term_ = 0;  // 0 unless open
+    std::uint32_t reach_ = 0;
+    std::optional<std::uint64_t> take_over_;  // the version to replace
+    std::optional<std::uint64_t> reported_;   // the version of the last on_waiting()
+    Instant lease_until_{};
+    std::shared_ptr<std::optional<Result>> append_;  // the pending append and, later, its result
+  };
+
+  MemoryJournal(World& world, Random random, Options options)
+      : world_(world), random_(random), options_(options) {}
+
+  Faults faults;
+  // Restores a backup that has the first `records` records; 0 loses the journal. Deposes the
   // writer.
-  void restore(std::size_t batches) {
-    CHECK(writer_ == nullptr && batches <= batches_.size());
-    batches_.erase(batches_.begin() + static_cast<std::ptrdiff_t>(batches), batches_.end());
-  }
-  const std::deque<order::Journal::Batch>& batches() const { return batches_; }
-  std::size_t dropped() const { return dropped_; }  // number of batches trimmed from the front
+  void restore(std::size_t records);
+
+  // The number of records ever written, less those that restore() has removed.
+  std::size_t size() const { return records_.size(); }
+  // The records that the next writer would read.
+  std::vector<order::Journal::Record> retained() const;
 
  private:
-  void take(order::Journal::Batch batch) {
-    CHECK(batches_.empty() || batch.first > batches_.back().last);
-    batches_.push_back(std::move(batch));
-    while (batches_.size() > kept_ && batches_.front().last < batches_.back().needed) {
-      batches_.pop_front();
-      ++dropped_;
-    }
-  }
-  void leave(Handle& handle) {
-    if (writer_ == &handle) writer_ = nullptr;
-  }
+  struct Stored {
+    order::Journal::Record record;
+    std::uint64_t needed = 0;
+  };
+  bool reachable(NodeId node) const;
+  void set_writer(std::string name, std::uint32_t reach);
+  order::Journal::Result write(NodeId node, std::uint64_t term, Stored stored);
 
-  Handle* writer_ = nullptr;
-  std::deque<order::Journal::Batch> batches_;
-  std::size_t kept_ = SIZE_MAX;
-  std::size_t dropped_ = 0;
+  World& world_;
+  Random random_;
+  Options options_;
+  std::vector<Stored> records_;  // including deleted ones, which a backup may still have
+  std::vector<std::string> writers_;
+  order::Journal::Holder holder_;
+  std::uint64_t term_ = 0;  // the fencing token; changes with the writer
+  Instant lease_until_{};
 };
 
 }  // namespace starling::sim

@@ -1,8 +1,3 @@
-# Checks total-order deliveries, both in tests and in histories recorded from real agents.
-order_rules_lib = static_library('starling_order_rules', 'order_checker.cc', 'order_lines.cc',
-  include_directories: root, dependencies: [dependency('nlohmann_json')])
-order_rules = declare_dependency(link_with: order_rules_lib, include_directories: root)
-
 # The simulated cluster and the lab's models. The agent links this part too.
 world_sources = files(
   'bounds.cc',
@@ -50,11 +45,14 @@ campaign_sources = files(
   'command_line.cc',
   'faults.cc',
   'kv_workload.cc',
-  'causal_order_workload.cc',
   'application_sender.cc',
   'query_workload.cc',
   'stalls.cc',
-  'total_order_workload.cc',
+  'memory_journal.cc',
+  'order_checker.cc',
+  'order_consumer.cc',
+  'order_workload.cc',
+  'ordering_host.cc',
   'matrix/cluster.cc',
   'matrix/goals.cc',
   'matrix/options.cc',
@@ -64,12 +62,9 @@ campaign_sources = files(
   'matrix/traffic.cc',
 )
 campaigns_lib = static_library('starling_campaigns', campaign_sources, include_directories: root,
-  dependencies: [sim_world, order, order_rules], override_options: simulated_options)
+  dependencies: [sim_world, kv, order], override_options: simulated_options)
 sim = declare_dependency(link_with: campaigns_lib, include_directories: root,
-  dependencies: [sim_world, order, order_rules])
+  dependencies: [sim_world, kv, order])
 
 # The program behind scripts/sim. It is not part of starling itself.
 starling_sim = executable('starling_sim', 'main.cc', dependencies: [sim])
-
-# The total-order checker as a program, for histories recorded from real agents.
-order_check = executable('order_check', 'order_check.cc', dependencies: [order_rules])

@@ -4,6 +4,7 @@
 // counts the processes that it has started.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -19,6 +20,13 @@ constexpr std::size_t index_of(NodeId node) {
 
 inline constexpr std::uint16_t node_port = 7946;
 inline constexpr std::size_t nodes_max = 4096;
+
+// One run of a node.
+struct ProcessId {
+  NodeId node{};
+  std::uint32_t generation = 0;
+  friend auto operator<=>(const ProcessId&, const ProcessId&) = default;
+};
 
 // "n007"
 inline std::string name_of(NodeId node) {

@@ -70,14 +70,18 @@ enum class Count : std::uint8_t {
   large_events_sent,  // the same, with a borrowed payload
   slow_consumers,     // pauses of an application's log events
   event_gaps,
-  ordered_events,  // FIFO and causal deliveries
+  ordered_events,  // FIFO, causal and time order deliveries
+  ordered_gaps,
   total_submitted,
   total_acknowledged,
-  total_failed,       // submissions that were refused or have an unknown outcome
-  total_delivered,    // total-order deliveries
-  total_fetched,      // fetch responses with events that gossip had missed
-  total_resumed,      // members that resumed at their saved position after a restart
-  journals_reopened,  // opens of a non-empty journal
+  total_failed,        // submissions that were refused or have an unknown outcome
+  total_delivered,     // total-order deliveries
+  total_deduplicated,  // retries that the sequencer recognized by their client id
+  total_fetched,       // reads from a sequencer's journal
+  total_resumed,       // consumers that resumed at their stored cursor
+  total_commits,
+  sequencer_elections,
+  journal_faults,
   kv_store_writes,
   kv_entries_received,   // entries received from peers
   kv_replicas_compared,  // replicas checked after the faults

@@ -108,14 +108,7 @@ void SerfChecker::on_user_event(Instant now, NodeId observer, const events::User
   if (!sent_.contains({name, payload})) {
     violations_.add(Rule::unexpected_event, now, observer, name);
   }
-  // Two kinds of repeated delivery are allowed. An event that first arrived without its stamp may
-  // be delivered again with the stamp, flagged as `repeated`. An event may also be delivered again
-  // with a different stamp, because the stamp's authentication token changes with the encryption
-  // key.
-  std::set<std::string>& stamps = delivered_[index_of(observer)][{name, payload, event.time}];
-  if (event.repeated) stamps.erase("");
-  const bool is_new = stamps.emplace(as_text(event.stamp)).second;
-  if (!event.repeated && (!is_new || (stamps.size() > 1 && stamps.contains("")))) {
+  if (!delivered_[index_of(observer)].emplace(name, payload, event.time).second) {
     violations_.add(Rule::event_twice, now, observer,
                     name + " at " + std::to_string(to_number(event.time)));
   }
@@ -145,9 +138,7 @@ std::uint32_t SerfChecker::rows(NodeId observer, MemberStatus status) const {
 
 std::size_t SerfChecker::deliveries(NodeId node, std::string_view name) const {
   std::size_t times = 0;
-  for (const auto& [key, stamps] : delivered_[index_of(node)]) {
-    if (std::get<0>(key) == name) times += stamps.size();
-  }
+  for (const auto& key : delivered_[index_of(node)]) times += std::get<0>(key) == name;
   return times;
 }
 

@@ -66,9 +66,7 @@ class SerfChecker {
   std::vector<std::vector<Endpoint>> endpoints_ever_;
   std::vector<bool> coalesced_;
   std::set<std::pair<std::string, std::string>> sent_;
-  // By node, the stamps with which each event was delivered; "" means no stamp.
-  std::vector<std::map<std::tuple<std::string, std::string, LamportTime>, std::set<std::string>>>
-      delivered_;
+  std::vector<std::set<std::tuple<std::string, std::string, LamportTime>>> delivered_;  // by node
   std::vector<std::map<std::uint64_t, std::uint64_t>> gaps_;  // by observer, then Gap::sender
 };
 

@@ -39,7 +39,8 @@ enum class Rule : std::uint8_t {
   unexpected_gap,       // a gap in a run without faults
   false_failure,        // a member reported as failed in a run without faults
   out_of_order,         // an event delivered before a predecessor
-  total_order_broken,   // a violation found by order_checker.h
+  order_broken,         // a violation found by order_checker.h
+  not_one_leader,       // a topic list has no leader or several after the faults
   never_sequenced,      // the sequencer did not acknowledge an event after the faults
   replicas_differ,      // KV replicas differ after the faults
   // a replica has neither a write that a running process has seen nor a later one to the same key

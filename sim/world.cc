@@ -86,7 +86,7 @@ EngineOptions World::engine_options(NodeId node) const {
 std::string World::meta_of(NodeId node) const {
   const NodeRecord& of = records_[index_of(node)];
   return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version),
-                   zone_of(options_, node));
+                   zone_of(options_, node), of.tags);
 }
 
 void World::start(NodeId node) {
@@ -245,11 +245,17 @@ bool World::set_meta(NodeId node) {
   return true;
 }
 
+bool World::set_tags(NodeId node, const ExtraTags& tags) {
+  records_[index_of(node)].tags = tags;
+  return set_meta(node);
+}
+
 bool World::send_user_event(NodeId node, std::string_view name, std::string_view payload,
-                            StopRule gossip, Bytes stamp) {
-  if (!command(node,
-               commands::UserEvent{
-                   .name = name, .payload = as_bytes(payload), .gossip = gossip, .stamp = stamp})) {
+                            StopRule gossip, bool bypass_log) {
+  if (!command(node, commands::UserEvent{.name = name,
+                                         .payload = as_bytes(payload),
+                                         .gossip = gossip,
+                                         .bypass_log = bypass_log})) {
     return false;
   }
   trace_.note(now_,

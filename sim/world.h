@@ -71,9 +71,10 @@ class World : private MachineOutput {
   // User operations. They return false if the node is not running or its command ring is full.
   bool leave(NodeId node);
   bool force_leave(NodeId node, NodeId other);
-  bool set_meta(NodeId node);  // sets metadata that the node has never had
+  bool set_meta(NodeId node);                         // sets metadata that the node has never had
+  bool set_tags(NodeId node, const ExtraTags& tags);  // replaces those of the last call
   bool send_user_event(NodeId node, std::string_view name, std::string_view payload,
-                       StopRule gossip = {}, Bytes stamp = {});
+                       StopRule gossip = {}, bool bypass_log = false);
   bool command(NodeId node, const commands::Any& what);  // see last_request_id()
   std::uint64_t last_request_id() const { return request_ids_; }
 
@@ -124,6 +125,7 @@ class World : private MachineOutput {
     NodeId join_contact{};  // target of the last join attempt
     std::size_t join_attempts = 0;
     std::size_t partition_checks = 0;
+    ExtraTags tags = {};
   };
   struct ScheduledAction {
     Instant at;

@@ -53,12 +53,16 @@ CapacityOptions small_capacity(const WorldOptions& options) {
   return capacity;
 }
 
-std::string node_meta(const WorldOptions& options, std::string_view version,
-                      std::string_view zone) {
+std::string node_meta(const WorldOptions& options, std::string_view version, std::string_view zone,
+                      const ExtraTags& extra) {
   // Fills the 512 bytes that metadata may have.
-  const std::size_t zone_bytes = zone.empty() ? 0 : 2 + zone_tag.size() + zone.size();
-  const std::string filler(493 - version.size() - zone_bytes, 'm');
+  std::size_t other_bytes = zone.empty() ? 0 : 2 + zone_tag.size() + zone.size();
   std::vector<Tag> tags{{"role", "sim"}, {"v", version}};
+  for (const auto& [key, value] : extra) {
+    tags.push_back({key, value});
+    other_bytes += 2 + key.size() + value.size();
+  }
+  const std::string filler(493 - version.size() - other_bytes, 'm');
   if (options.largest_meta) tags.push_back({"m", filler});
   if (!zone.empty()) tags.push_back({zone_tag, zone});
   return encode_with_detect_tag(options, std::move(tags));

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "core/api/options.h"
@@ -61,10 +62,12 @@ std::string zone_of(const WorldOptions& options, NodeId node);
 
 // Returns engine limits that fit the cluster and keep each engine small.
 CapacityOptions small_capacity(const WorldOptions& options);
+// Tags that a simulated application sets. Keys and values have at most 31 bytes.
+using ExtraTags = std::map<std::string, std::string>;
 // Returns the metadata of a node: the tags {"role": "sim", "v": version}, and those that `options`
 // add. Different versions yield different metadata.
 std::string node_meta(const WorldOptions& options, std::string_view version,
-                      std::string_view zone = {});
+                      std::string_view zone = {}, const ExtraTags& extra = {});
 // Returns the metadata of every hosted member.
 std::string hosted_meta(const WorldOptions& options);
 

@@ -14,18 +14,12 @@ namespace starling {
 
 // Append only: the values are part of the wire protocol.
 enum class DirectMessageKind : std::uint8_t {
-  // Total order.
-  submit = 1,         // asks the sequencer to sequence events
-  accepted = 2,       // the sequencer has sequenced them
-  refused = 3,        // the sequencer has rejected them, with a reason
-  fetch_request = 4,  // requests the events after a given id
-  events = 5,         // sequenced events
-  heads_request = 6,  // requests the peer's topic heads
-  heads = 7,
-  optimistic = 8,       // a tentative event, not yet sequenced
-  withdrawn = 9,        // a tentative event that will not be sequenced
+  // Total order. Earlier versions used 1 to 9.
   failed_request = 10,  // a sequencer candidate asks which sequencers have failed
   failed = 11,
+  client_frame = 12,  // a packet of a connection to a sequencer
+  server_frame = 13,  // a packet of that connection from the sequencer
+  head_notice = 14,   // a member knows a position beyond the sequencer's
   // The KV store.
   kv_checksums = 16,  // checksums of the store
   key_versions = 17,  // the key versions in a part of the store

@@ -33,7 +33,7 @@
 //   10 ClockSync           request flag u8, members u64, events u64, queries u64
 //        Requests the peer's Lamport clocks, or returns them with the request's cookie.
 //
-// An id is the 64-bit hash of an event's time, name, payload and stamp. A ref is the event's time
+// An id is the 64-bit hash of an event's time, name and payload. A ref is the event's time
 // relative to `from`, u16, followed by its id. A requested event is sent as a normal user event.
 //
 // A short id is the lower 32 bits of an id. A node announces it instead of the full id if it refers
@@ -249,7 +249,7 @@ inline constexpr std::size_t event_parts_bytes_max = 1'000;
 
 enum class EventPart : std::uint8_t {  // append only
   gossip = 1,                          // the stop rule (kind, limit, fanout) and the hop count
-  stamp = 2,                           // ordering metadata; see wire/stamp.h
+  reserved = 2,                        // earlier versions sent ordering metadata
   log = 3,                             // the position in a sender log; see wire/log_messages.h
   stripped = 4,                        // one zero byte: a push/pull has removed any other parts
 };

@@ -48,8 +48,7 @@ LogData read_log_data(Reader& in) {
   data.slowest = read_u48(in);
   data.bytes = in.take(in.left());
   in.set_field("first start");
-  if (std::size_t{data.first_start} + data.starts > data.bytes.size() ||
-      (data.starts == 0 && data.first_start != data.bytes.size())) {
+  if (std::size_t{data.first_start} + data.starts > data.bytes.size()) {
     in.fail(WireFault::out_of_range);
   }
   return data;

@@ -48,7 +48,7 @@ struct LogId {
 // The place before a packet. Both numbers count from 0 and are below 2^48.
 struct LogPosition {
   std::uint64_t packet = 0;
-  std::uint64_t event = 0;  // events that start in earlier packets
+  std::uint64_t event = 0;  // events that start in earlier packets, except auxiliary ones
   friend bool operator==(const LogPosition&, const LogPosition&) = default;
 };
 
@@ -57,10 +57,10 @@ struct LogData {
   LogId log;
   std::uint64_t epoch = 0;  // orders the logs of one sender
   LogPosition position;
-  std::uint16_t starts = 0;       // events that start in this packet
-  std::uint16_t first_start = 0;  // offset of the first of them; the size of `bytes` if none
+  std::uint16_t starts = 0;       // events that start in this packet, except auxiliary ones
+  std::uint16_t first_start = 0;  // offset of the first event of any kind, or the size of `bytes`
   std::uint32_t age_ms = 0;       // time since the sender appended the packet
-  bool serf_copies = false;       // one of those events has LogEvent::serf_copy
+  bool serf_copies = false;       // an event that starts here has LogEvent::serf_copy
   bool wants_ack = false;
   bool repair = false;        // sent in response to a LogRequest, not along the tree
   std::uint8_t depth = 0;     // see core/swim/tree_position.h

@@ -24,6 +24,7 @@ wire_sources += files(
   'serf_messages.cc',
   'serf_queries.cc',
   'serf_state.cc',
+  'order_batch.cc',
   'stamp.cc',
   'digest_summary.cc',
   'sync.cc',

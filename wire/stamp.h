@@ -1,22 +1,15 @@
-// Stamps: the ordering metadata of an ordered event.
+// Stamps: the metadata with which the layers above the engine mark events in a sender log.
 //
-// A stamp is one part of the event's "~" key (wire/extension.h). Serf members ignore and forward
-// it. Each event belongs to a topic and, within the topic, to a chain. A chain holds the events
-// stamped by one source: one run of a sender, or the sequencer. Each event names its predecessor in
-// the chain, so a receiver knows exactly which events it lacks. Integers are big-endian; varint is
-// defined in wire/varint.h.
+// The engine carries a stamp without reading it (commands::UserEvent::stamp). The first byte is the
+// kind. Integers are big-endian, and a text is a varint length (wire/varint.h) and its bytes.
 //
-//   head    u8       low four bits: the order; top two bits: the version, 0
-//   topic   u8 length, text
-//   sender  u8 length, text
-//   hlc     u64      the event's HLC timestamp
-//   back    varint   hlc minus the predecessor's timestamp; 0 for the first event of the chain
-//   total order:     u64 the sender's timestamp, u8 key, u8 length, token
-//   other orders:    varint hlc minus the timestamp of the chain's first event
-//   causal, then:    u8 n, then n times: chain u48, varint hlc minus the dependency's timestamp;
-//                    the chain ids are strictly increasing
+//   fifo, causal, time, tentative, withdrawn:
+//       topic text, sender text, run u64, number varint, timestamp u64, flags u8, dependencies
+//   a dependency: run u64, number varint, age in milliseconds varint
+//   batch, repeated_batch:
+//       leader text, topic list text, key id u8, token text
 //
-// Values and pure functions. Decoding returns views into the event and does not allocate.
+// Values and pure functions. Decoding returns views into the input and does not allocate.
 #pragma once
 
 #include <optional>
@@ -26,11 +19,10 @@
 
 namespace starling {
 
-// Append only: the values are part of the wire protocol.
 enum class Order : std::uint8_t {
   none = 0,
   fifo = 1,    // in each sender's order
-  causal = 2,  // FIFO, and after every event that the sender had seen
+  causal = 2,  // FIFO, and after every FIFO or causal event that the sender had delivered
   time = 3,    // by the senders' timestamps
   total = 4,   // in the sequencer's order
 };
@@ -38,56 +30,69 @@ inline constexpr std::uint8_t orders = 5;
 std::string_view to_text(Order order);
 std::optional<Order> parse_order(std::string_view text);
 
-// A hybrid logical clock timestamp (Kulkarni et al. 2014): microseconds since 1970, made unique. It
-// increases along a chain and is the event id that users see.
-enum class Hlc : std::uint64_t {};
-constexpr std::uint64_t to_number(Hlc hlc) {
-  return static_cast<std::uint64_t>(hlc);
+// Append only: the values are part of the wire protocol. Events of all kinds but the first three
+// are auxiliary (commands::UserEvent::auxiliary).
+enum class StampKind : std::uint8_t {
+  fifo = 1,
+  causal = 2,
+  time = 3,
+  tentative = 4,       // a total order event that is not sequenced yet
+  withdrawn = 5,       // a tentative event that will not be sequenced
+  batch = 6,           // the payload is a batch of sequenced events (wire/order_batch.h)
+  repeated_batch = 7,  // a batch that an earlier leader may already have broadcast
+  serf_copy = 8,       // a sequenced event, repeated for Serf members
+  kv = 16,             // the payload has writes to the KV store
+};
+// Returns the kind of a stamp that is not empty. The value may be one that this version lacks.
+inline StampKind stamp_kind(Bytes stamp) {
+  return StampKind{std::to_integer<std::uint8_t>(stamp[0])};
 }
-
-// A 48-bit chain identifier, computed in order/hlc.h.
-enum class ChainId : std::uint64_t {};
-constexpr std::uint64_t to_number(ChainId chain) {
-  return static_cast<std::uint64_t>(chain);
-}
-inline constexpr std::uint64_t chain_id_mask = (std::uint64_t{1} << 48) - 1;
 
 inline constexpr std::size_t topic_bytes_max = 64;
+inline constexpr std::size_t sender_bytes_max = 512;
+inline constexpr std::size_t topic_list_bytes_max = 512;
 inline constexpr std::size_t token_bytes_max = 64;
-// Maximum causal dependencies of one event. An application that needs more should use total order.
-inline constexpr std::size_t dependencies_max = 60;
-inline constexpr std::size_t stamp_bytes_max = 950;
 
-// An event of another chain that must be delivered first, along with its predecessors.
+// An event of another sender that must be delivered first.
 struct Dependency {
-  ChainId chain{};
-  Hlc hlc{};
+  std::uint64_t run = 0;
+  std::uint64_t number = 0;
+  std::uint64_t age_ms = 0;  // time since the dependent event's sender delivered it
   friend bool operator==(const Dependency&, const Dependency&) = default;
 };
+inline constexpr std::size_t dependency_bytes_max = 28;
+void put_dependency(const Dependency& dependency, Writer& out);
+Dependency read_dependency(Reader& in);
 
+// The stamp of an event that its publisher broadcasts itself.
 struct Stamp {
-  Order order = Order::fifo;
+  StampKind kind = StampKind::fifo;  // up to `withdrawn`
   std::string_view topic;
   std::string_view sender;
-  Hlc hlc{};
-  Hlc before{};  // the predecessor in the chain; 0 for the first event
-  // The first event of the chain; a restarted sender begins a new chain. Unused in total order.
-  Hlc first{};
-  // Causal order only: the dependencies, sorted by chain, at most one per chain.
-  std::array<Dependency, dependencies_max> named{};
-  std::uint8_t named_count = 0;
-  // Total order only: the timestamp that the sender assigned on submission, and the token that
-  // proves that the sequencer assigned `hlc` (order/token.h).
-  Hlc submitted{};
-  std::uint8_t key = 0;  // identifies the key that produced the token
-  Bytes token;
-
-  std::span<const Dependency> dependencies() const { return std::span(named).first(named_count); }
+  std::uint64_t run = 0;        // random; identifies one run of the sender's process
+  std::uint64_t number = 0;     // counts the run's FIFO and causal events from 1; otherwise 0
+  std::uint64_t timestamp = 0;  // the sender's hybrid logical clock, in microseconds since 1970
+  bool fallback = false;        // a FIFO event that was first submitted to a sequencer
+  Bytes dependencies;           // causal only: put_dependency() of each
 };
-
-// `part` must be exactly the content of the stamp part.
-Decoded<Stamp> decode_stamp(Bytes part);
-// No timestamp that the stamp refers to may be greater than the event's own.
+// The size of an encoded Stamp or BatchStamp without dependencies.
+inline constexpr std::size_t stamp_bytes_max = sender_bytes_max + topic_list_bytes_max + 128;
+Decoded<Stamp> decode_stamp(Bytes stamp);
 void encode_stamp(const Stamp& stamp, Writer& out);
+
+// The stamp of a batch.
+struct BatchStamp {
+  bool repeated = false;
+  std::string_view leader;  // the sequencer's member name
+  std::string_view topics;  // its topic list, as in its `sequencer` tag
+  std::uint8_t key = 0;     // identifies the key that made the token
+  Bytes token;              // see order/token.h
+};
+Decoded<BatchStamp> decode_batch_stamp(Bytes stamp);
+void encode_batch_stamp(const BatchStamp& stamp, Writer& out);
+
+// Write and read a length-prefixed field. Reading fails with too_large above `bytes_max`.
+void put_sized(Bytes bytes, Writer& out);
+Bytes read_sized(Reader& in, std::size_t bytes_max);
 
 }  // namespace starling

@@ -215,6 +215,15 @@ std::expected<std::string, std::string> base64_decode(std::string_view text) {
   return out;
 }
 
+bool is_utf8(std::string_view text) {
+  while (!text.empty()) {
+    const Character character = first_character(text);
+    if (!character.valid) return false;
+    text.remove_prefix(character.bytes.size());
+  }
+  return true;
+}
+
 std::string to_upper(std::string_view text) {
   std::string out(text);
   for (char& c : out) {

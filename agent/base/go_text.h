@@ -41,6 +41,7 @@ struct Character {
   bool valid = false;
 };
 Character first_character(std::string_view text);
+bool is_utf8(std::string_view text);
 
 std::string to_upper(std::string_view text);  // ASCII
 std::string to_lower(std::string_view text);  // ASCII

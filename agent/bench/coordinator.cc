@@ -65,7 +65,7 @@ std::string_view refusal_text(std::optional<BenchStatus> status) {
 
 BenchCoordinator::BenchCoordinator(const Parts& parts) : parts_(parts) {
   parts_.dispatcher.read({DirectMessageKind::bench_reply},
-                         [this](const order::ReplyTo& from, Bytes message) {
+                         [this](const ReplyTo& from, Bytes message) {
                            if (auto reply = decode_bench_reply(message))
                              on_reply(from, std::move(*reply));
                          });
@@ -170,7 +170,7 @@ void BenchCoordinator::send_calls() {
   }
 }
 
-void BenchCoordinator::on_reply(const std::optional<order::ReplyTo>& from, BenchReply reply) {
+void BenchCoordinator::on_reply(const std::optional<ReplyTo>& from, BenchReply reply) {
   const auto member = std::ranges::find(sample_, reply.id, &Sampled::call_id);
   if (!after_round_ || member == sample_.end() || member->status) return;
   member->status = reply.status;

@@ -41,7 +41,7 @@ class BenchCoordinator {
  private:
   struct Sampled {
     std::string name;
-    std::optional<order::ReplyTo> address;  // from the last reply; its cookie verifies later calls
+    std::optional<ReplyTo> address;  // from the last reply; its cookie verifies later calls
     ClockOffset clock;
     std::uint64_t call_id = 0;
     Instant called{};
@@ -55,7 +55,7 @@ class BenchCoordinator {
   void begin_round(BenchCall call, std::function<void()> then);
   void send_calls();
   void end_round();
-  void on_reply(const std::optional<order::ReplyTo>& from, BenchReply reply);
+  void on_reply(const std::optional<ReplyTo>& from, BenchReply reply);
   // Returns the first refusal or timeout of the last round, or an empty string.
   std::string round_error() const;
   void respond(const std::string& error);

@@ -44,7 +44,7 @@ void BenchGenerator::send_due() {
     schedule_.header(sent_).write(std::as_writable_bytes(std::span(payload_)));
     if (!engine_.user_events().submit(event, self)) break;
   }
-  engine_.flush_user_events();
+  engine_.flush();
   if (sent_ == schedule_.events()) return stop();
   // If the queue is full, on_space() continues before the deadline.
   wake_at(sent_ < due ? schedule_.deadline()

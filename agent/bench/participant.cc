@@ -11,12 +11,11 @@ constexpr Duration counts_retention = std::chrono::minutes(1);
 }  // namespace
 
 BenchParticipant::BenchParticipant(Parts parts) : parts_(std::move(parts)) {
-  parts_.dispatcher.read(
-      {DirectMessageKind::bench_call},
-      [this](const order::ReplyTo& from, Bytes message) { on_call(from, message); });
+  parts_.dispatcher.read({DirectMessageKind::bench_call},
+                         [this](const ReplyTo& from, Bytes message) { on_call(from, message); });
 }
 
-void BenchParticipant::on_call(const order::ReplyTo& from, Bytes message) {
+void BenchParticipant::on_call(const ReplyTo& from, Bytes message) {
   const std::optional<BenchCall> call = decode_bench_call(message);
   if (!call || calls_ >= calls_max) return;
   const bool padded_clock =

@@ -57,7 +57,7 @@ class BenchParticipant {
     bool leased = true;
     std::shared_ptr<BenchGenerator> generator;  // null unless this member sends load
   };
-  void on_call(const order::ReplyTo& from, Bytes message);
+  void on_call(const ReplyTo& from, Bytes message);
   BenchStatus apply(const BenchCall& call);
   void release();
   BenchReport report(const starling::Stats& stats, BenchOperation operation) const;

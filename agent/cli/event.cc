@@ -13,13 +13,17 @@ struct EventFlags {
   bool coalesce = true;
   std::string gossip, file;
   bool starling_only = false;
-  std::string order, topic;
+  std::string order, topic, id;
   Duration timeout = std::chrono::seconds(5);
   bool fallback = false, optimistic = false;
   FlagSet flags() {
     FlagSet set;
     set.text({"order", "order", "Delivery order: fifo, causal, time or total (see above)."}, order);
     set.text({"topic", "name", "Topic of an ordered event. Topics are independent."}, topic);
+    set.text({"id", "key",
+              "Idempotency key (total order only). A repeat with the same\n"
+              "key and topic is not delivered again."},
+             id);
     set.duration({"timeout", "5s", "Time to wait for a sequencer (total order only)."}, timeout);
     set.boolean({"fallback", "", "Send in FIFO order if no sequencer responds in time."}, fallback);
     set.boolean({"optimistic", "",
@@ -34,10 +38,10 @@ struct EventFlags {
                  "Allow coalescing: of several events with the same name in\n"
                  "a short period, handlers may receive only the last."},
                 coalesce);
-    set.text(
-        {"file", "path",
-         "Read the payload from a file, or from standard input if\nthe path is -. At most 16 MiB."},
-        file);
+    set.text({"file", "path",
+              "Read the payload from a file, or from standard input if\nthe path is -. At most 16 "
+              "MiB; 8 MiB with -order."},
+             file);
     set.boolean({"starling-only", "",
                  "Send the event even if it is too large for the cluster's\n"
                  "Serf members, which then do not receive it."},
@@ -71,25 +75,32 @@ Help event_help() {
 
 int publish(RpcClient& client, const EventRequest& event, const EventFlags& options,
             Console& console) {
-  const auto published = client.publish({.name = event.name,
-                                         .payload = event.payload,
-                                         .topic = options.topic,
-                                         .order = options.order,
-                                         .gossip = options.gossip,
-                                         .timeout_ns = options.timeout.count(),
-                                         .fallback = options.fallback,
-                                         .optimistic = options.optimistic});
-  if (!published) return console.fail("Error sending event: " + published.error());
+  const auto result = client.publish({.name = event.name,
+                                      .payload = view_of(event).payload,
+                                      .topic = options.topic,
+                                      .order = options.order,
+                                      .gossip = options.gossip,
+                                      .timeout_ns = options.timeout.count(),
+                                      .fallback = options.fallback,
+                                      .optimistic = options.optimistic,
+                                      .client_id = options.id,
+                                      .starling_only = options.starling_only});
+  if (!result) return console.fail("Error sending event: " + result.error());
+  if (!result->warning.empty())
+    console.err << "Warning: " << printable_text(result->warning) << "\n";
+  const Published& published = result->published;
   if (options.format.json()) {
     print_json(console.out, {{"event", event.name},
-                             {"order", published->order},
+                             {"order", published.order},
                              {"topic", options.topic},
-                             {"id", published->id}});
+                             {"id", published.id},
+                             {"duplicate", published.duplicate}});
     return 0;
   }
-  console.out << "Event '" << event.name << "' dispatched! Order: " << published->order;
+  console.out << "Event '" << event.name << "' dispatched! Order: " << printable(published.order);
   if (!options.topic.empty()) console.out << ", topic '" << options.topic << "'";
-  console.out << ", id " << published->id << "\n";
+  console.out << ", id " << printable(published.id)
+              << (published.duplicate ? " (duplicate)\n" : "\n");
   return 0;
 }
 
@@ -127,17 +138,14 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   if (!options.gossip.empty()) {
     if (const auto rule = parse_gossip(options.gossip); !rule) return console.fail(rule.error());
   }
-  const bool only_total =
-      flags.given("timeout") || flags.given("fallback") || flags.given("optimistic");
+  const bool only_total = flags.given("id") || flags.given("timeout") || flags.given("fallback") ||
+                          flags.given("optimistic");
   if (options.order != "total" && only_total) {
-    return console.fail("-timeout, -fallback and -optimistic require -order=total");
+    return console.fail("-id, -timeout, -fallback and -optimistic require -order=total");
   }
   if (options.timeout <= Duration::zero()) return console.fail("-timeout must be positive");
   if (options.order.empty() && !options.topic.empty()) {
     return console.fail("-topic requires -order");
-  }
-  if (options.starling_only && !options.order.empty()) {
-    return console.fail("-starling-only cannot be combined with -order");
   }
   if (!options.file.empty()) {
     if (request.payload) return console.fail("-file cannot be combined with a payload argument");

@@ -11,18 +11,33 @@
 namespace starling::agent::cli {
 namespace {
 
+struct KvFlags : RequestFlags {
+  Duration ttl{};
+  bool stale = false;
+
+  FlagSet flags() {
+    FlagSet all = RequestFlags::flags();
+    all.duration(
+        {"ttl", "30s", "For set: delete the key after this time, unless it is\nset again."}, ttl);
+    all.boolean(
+        {"stale", "", "For get, list and sum: read even if the agent's replica\nis not ready."},
+        stale);
+    return all;
+  }
+};
+
 Help kv_help() {
-  RequestFlags options;
+  KvFlags options;
   return help_text("kv [options] operation [key] [value]",
                    "  Reads and writes the KV store that all starling agents of a cluster share.\n"
                    "  The store is meant for small settings: every agent holds a full copy, and\n"
-                   "  writes spread by gossip. Among concurrent writes, the latest one wins.\n\n"
+                   "  writes are broadcast. Among concurrent writes, the latest one wins.\n\n"
                    "    get KEY           print the value\n"
                    "    set KEY VALUE     set the key on all members\n"
                    "    delete KEY        delete the key on all members\n"
                    "    list [PREFIX]     list matching keys with their values and writers\n"
                    "    sum [PREFIX]      add up the integer values of matching keys\n"
-                   "    watch [PREFIX]    print each change until interrupted\n",
+                   "    watch [PREFIX]    print the matching keys, then 'live', then each change\n",
                    options.flags());
 }
 
@@ -40,7 +55,18 @@ constexpr std::array<Operation, 6> operations{{
 }};
 
 nlohmann::ordered_json entry_json(const KvEntry& entry) {
-  return {{"key", entry.key}, {"value", entry.value}, {"writer", entry.writer}, {"id", entry.id}};
+  nlohmann::ordered_json shown;
+  for (const auto& [name, bytes] : {std::pair("key", &entry.key), {"value", &entry.value}}) {
+    if (is_utf8(*bytes)) {
+      shown[name] = *bytes;
+    } else {
+      shown[std::string(name) + "_base64"] = base64_encode(*bytes);
+    }
+  }
+  shown["writer"] = entry.writer;
+  shown["id"] = entry.id;
+  if (entry.ttl_ns > 0) shown["ttl_ms"] = entry.ttl_ms();
+  return shown;
 }
 
 void print_kv_response(const KvRequest& request, const KvResponse& answer, const Console& console) {
@@ -80,9 +106,10 @@ void print_kv_response_json(const KvRequest& request, const KvResponse& answer,
 // Prints a change as JSON, or as the kv operation that would repeat it: "set KEY VALUE" or "delete
 // KEY".
 void print_change(const KvChange& change, bool as_json, const Console& console) {
-  if (as_json) {
-    nlohmann::ordered_json shown = entry_json(
-        {.key = change.key, .value = change.value, .writer = change.writer, .id = change.id});
+  if (change.live) {
+    console.out << (as_json ? "{\"live\":true}\n" : "live\n");
+  } else if (as_json) {
+    nlohmann::ordered_json shown = entry_json(change.entry());
     shown["deleted"] = change.deleted;
     print_json(console.out, shown);
   } else if (change.deleted) {
@@ -108,7 +135,7 @@ int watch(RpcClient& client, const std::string& prefix, bool as_json, Console& c
 }
 
 int run_kv(std::span<const std::string> arguments, Console& console) {
-  RequestFlags options;
+  KvFlags options;
   FlagSet flags = options.flags();
   const auto words = parse_flags(flags, arguments, kv_help(), console);
   if (!words) return words.error();
@@ -133,9 +160,14 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
                   kv_help(), console);
   }
   if (const auto error = options.format.validate()) return console.fail(*error);
+  if (options.ttl != Duration{} && operation->name != "set") {
+    return refuse("-ttl applies only to set.", kv_help(), console);
+  }
   const KvRequest request{.operation = words->front(),
                           .key = given > 0 ? rest->at(0) : "",
-                          .value = given > 1 ? rest->at(1) : ""};
+                          .value = given > 1 ? rest->at(1) : "",
+                          .ttl_ns = options.ttl.count(),
+                          .stale = options.stale};
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (request.operation == "watch") {

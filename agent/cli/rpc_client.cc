@@ -366,12 +366,21 @@ std::expected<EventTrace, std::string> RpcClient::trace_event(const TraceEventRe
   return call_decoded<EventTrace>("trace-event", request);
 }
 
-std::expected<Published, std::string> RpcClient::publish(const PublishRequest& request) {
-  return call_decoded<Published>("publish", request);
+std::expected<PublishResult, std::string> RpcClient::publish(const PublishRequest& request) {
+  const auto response = call("publish", request, Body::present);
+  if (!response) return std::unexpected(response.error());
+  if (!response->error.empty()) return std::unexpected(response->error);
+  const auto published = decode_as<Published>(as_bytes(response->body));
+  if (!published) return std::unexpected("invalid response from the agent");
+  return PublishResult{.published = *published, .warning = response->warning};
 }
 
-std::expected<Stats, std::string> RpcClient::topics(const TopicsRequest& request) {
-  return call_decoded<Stats>("topics", request);
+std::expected<void, std::string> RpcClient::commit(const CommitRequest& request) {
+  return call_plain("commit", request);
+}
+
+std::expected<TopicsResponse, std::string> RpcClient::topics(const TopicsRequest& request) {
+  return call_decoded<TopicsResponse>("topics", request);
 }
 
 std::expected<std::uint64_t, std::string> RpcClient::follow(const FollowRequest& request) {
@@ -406,6 +415,11 @@ std::expected<std::uint64_t, std::string> RpcClient::query(const QueryRequest& r
 
 std::expected<void, std::string> RpcClient::stop(std::uint64_t subscription) {
   return call_plain("stop", StopRequest{.stop = subscription});
+}
+
+bool RpcClient::has_input(Duration limit) const {
+  const auto ms = static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(limit).count());
+  return !records_.empty() || !received().empty() || wait_for(socket_, POLLIN, std::max(ms, 0));
 }
 
 std::expected<std::optional<RpcClient::Record>, std::string> RpcClient::next_record(int interrupt) {

@@ -18,7 +18,7 @@
 
 #include "agent/cluster/key_change.h"
 #include "agent/members/bench_requests.h"
-#include "agent/rpc/messages.h"
+#include "agent/rpc/order_messages.h"
 
 namespace starling::agent::cli {
 
@@ -47,8 +47,10 @@ class RpcClient {
   std::expected<void, std::string> hosted(const OnMember& on_member);
   // Returns the agent's warning, which is empty if all members can receive the event.
   std::expected<std::string, std::string> event(const EventRequest& request);
-  std::expected<Published, std::string> publish(const PublishRequest& request);
-  std::expected<Stats, std::string> topics(const TopicsRequest& request);
+  // The result's error is empty.
+  std::expected<PublishResult, std::string> publish(const PublishRequest& request);
+  std::expected<void, std::string> commit(const CommitRequest& request);
+  std::expected<TopicsResponse, std::string> topics(const TopicsRequest& request);
   std::expected<void, std::string> force_leave(const ForceLeaveRequest& request);
   std::expected<std::int64_t, std::string> join(const JoinRequest& request);
   std::expected<void, std::string> leave();
@@ -74,7 +76,7 @@ class RpcClient {
   std::expected<KeysResponse, std::string> list_keys();
   // Returns the subscription's sequence number. Read its records with next_record().
   std::expected<std::uint64_t, std::string> stream(const StreamRequest& request);
-  // The subscription delivers OrderedEventRecords and GapRecords.
+  // The subscription delivers the records of order_messages.h.
   std::expected<std::uint64_t, std::string> follow(const FollowRequest& request);
   std::expected<std::uint64_t, std::string> monitor(const MonitorRequest& request);
   // The subscription delivers QueryRecords; the last has the type "done".
@@ -88,6 +90,8 @@ class RpcClient {
   // Waits for a record of any subscription. Returns nullopt if `interrupt` (a file descriptor, or
   // -1) becomes readable first.
   std::expected<std::optional<Record>, std::string> next_record(int interrupt);
+  // Returns true if the start of a record is available, or arrives within `limit`.
+  bool has_input(Duration limit) const;
 
  private:
   enum class Body : std::uint8_t { none, present };

@@ -7,13 +7,15 @@ namespace {
 struct TopicsFlags {
   RpcFlags rpc;
   FormatFlag format;
-  std::optional<std::string> skip;
+  std::optional<std::string> skip, delete_consumer;
   FlagSet flags() {
     FlagSet set;
     set.text({"skip", "topic",
               "Skip the missing events that block this total order topic.\n"
               "Subscribers receive a gap."},
              skip);
+    set.text({"delete-consumer", "name", "Delete the committed cursor of this named consumer."},
+             delete_consumer);
     format.define(set);
     rpc.define(set);
     return set;
@@ -23,14 +25,60 @@ struct TopicsFlags {
 Help topics_help() {
   TopicsFlags options;
   return help_text("topics [options]",
-                   "  Lists the topics of ordered events that this agent knows, with the last id,\n"
-                   "  the number of delivered events and gaps, and any held-back events.\n",
+                   "  Lists the sequencer groups and the topics of ordered events that this agent\n"
+                   "  knows. A serving sequencer also lists the named consumers and their lag.\n",
                    options.flags());
 }
 
-std::string of(const Tags& topic, const std::string& key) {
-  const auto found = topic.find(key);
-  return found == topic.end() ? "" : found->second;
+void show_topics_json(const TopicsResponse& status, std::ostream& out) {
+  using Json = nlohmann::ordered_json;
+  Json groups = Json::array(), topics = Json::array(), consumers = Json::array();
+  for (const TopicsResponse::Group& group : status.groups) {
+    groups.push_back({{"topics", group.topics}, {"leader", group.leader}, {"head", group.head}});
+  }
+  for (const order::OrderStatus::Topic& topic : status.topics) {
+    topics.push_back({{"topic", topic.name},
+                      {"last", topic.last},
+                      {"events", topic.events},
+                      {"sequencer", topic.sequencer}});
+  }
+  for (const TopicsResponse::Consumer& each : status.consumers) {
+    consumers.push_back({{"name", each.name}, {"position", each.position}, {"lag", each.lag}});
+  }
+  print_json(out, {{"groups", groups},
+                   {"topics", topics},
+                   {"consumers", consumers},
+                   {"held_back", status.held_back},
+                   {"waiting", status.waiting},
+                   {"gaps", status.gaps},
+                   {"local_consumers", status.local_consumers},
+                   {"local_lag", status.local_lag}});
+}
+
+void show_topics(const TopicsResponse& status, Console& console) {
+  Columns rows;
+  for (const TopicsResponse::Group& group : status.groups) {
+    rows.add({{"group"},
+              {group.topics},
+              {"head " + group.head},
+              {group.leader.empty() ? "no leader" : "leader " + group.leader}});
+  }
+  for (const order::OrderStatus::Topic& topic : status.topics) {
+    rows.add({{"topic"},
+              {topic.name.empty() ? "(no name)" : topic.name},
+              {"last " + topic.last},
+              {std::to_string(topic.events) + " events" +
+               (topic.sequencer.empty() ? "" : ", sequencer " + topic.sequencer)}});
+  }
+  for (const TopicsResponse::Consumer& each : status.consumers) {
+    rows.add(
+        {{"consumer"}, {each.name}, {"at " + each.position}, {"lag " + std::to_string(each.lag)}});
+  }
+  if (status.groups.empty() && status.topics.empty()) console.out << "No ordered events yet.";
+  rows.print(console.out, console.colored);
+  console.out << "\nThis agent: " << status.local_consumers << " consumers, largest lag "
+              << status.local_lag << ", " << status.waiting << " waiting for a journal, "
+              << status.held_back << " events held back, " << status.gaps << " gaps\n";
 }
 
 int run_topics(std::span<const std::string> arguments, Console& console) {
@@ -42,44 +90,16 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
   if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
+  if (options.delete_consumer) {
+    const auto deleted = client->commit({.consumer = *options.delete_consumer, .remove = true});
+    if (!deleted) return console.fail("Error deleting the consumer: " + deleted.error());
+  }
   const auto topics = client->topics({.skip = options.skip});
   if (!topics) return console.fail("Error listing topics: " + topics.error());
   if (options.format.json()) {
-    nlohmann::ordered_json shown = nlohmann::ordered_json::array();
-    for (const auto& [name, topic] : *topics) {
-      const auto number = [&](const std::string& key) {
-        return std::strtoull(of(topic, key).c_str(), nullptr, 10);
-      };
-      shown.push_back({{"topic", name},
-                       {"last", number("last")},
-                       {"events", number("events")},
-                       {"gaps", number("gaps")},
-                       {"held_back", number("held_back")},
-                       {"sequencer", of(topic, "sequencer")},
-                       {"waiting_for", of(topic, "waiting_for")}});
-    }
-    print_json(console.out, shown);
-    return 0;
-  }
-  if (topics->empty()) console.out << "No ordered events yet.\n";
-  Columns rows;
-  for (const auto& [name, topic] : *topics) {
-    const std::string held = of(topic, "held_back");
-    const std::string waits = of(topic, "waiting_for");
-    std::string state =
-        held == "0" ? "" : held + " held back" + (waits.empty() ? "" : ", waiting for " + waits);
-    if (const std::string sequencer = of(topic, "sequencer"); !sequencer.empty()) {
-      state += (state.empty() ? "ordered by " : "; ordered by ") + sequencer;
-    }
-    rows.add({{name.empty() ? "(no name)" : name},
-              {"last " + of(topic, "last")},
-              {of(topic, "events") + " events"},
-              {of(topic, "gaps") + " gaps"},
-              {state}});
-  }
-  if (!topics->empty()) {
-    rows.print(console.out, console.colored);
-    console.out << "\n";
+    show_topics_json(*topics, console.out);
+  } else {
+    show_topics(*topics, console);
   }
   return 0;
 }

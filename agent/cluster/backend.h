@@ -24,6 +24,7 @@
 #include "agent/members/bench_requests.h"
 #include "agent/members/mirror.h"
 #include "agent/members/requests.h"
+#include "order/ordering.h"
 #include "wire/ping_payload.h"
 
 namespace starling::agent {
@@ -35,7 +36,6 @@ class Backend {
   using StatsDone = std::function<void(const Stats&)>;
   using CoordinateDone = std::function<void(const std::optional<Coordinate>& known)>;
   using ExplainDone = std::function<void(const Stats&, const std::string& error)>;
-  using PublishDone = std::function<void(const Published&, const std::string& error)>;
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
   using KvDone = std::function<void(const KvResponse&, const std::string& error)>;
   using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;
@@ -60,14 +60,16 @@ class Backend {
   virtual std::shared_ptr<void> permit_large_request(
       const std::shared_ptr<EventSender>& sender) = 0;
 
+  // Ordered events.
+  virtual order::Ordering& ordering() = 0;
+  // Calls `callback` once, when Ordering::has_space() is true again and the callbacks that were
+  // registered earlier have run. Call only after has_space() has returned false.
+  virtual void on_ordering_space(std::function<void()> callback) = 0;
+
   // Cluster operations.
   virtual void join(const JoinRequest& request, JoinDone done) = 0;
   virtual void leave(Done done) = 0;  // the agent exits after `done` returns
   virtual void force_leave(const ForceLeaveRequest& request, Done done) = 0;
-  virtual void publish(const PublishRequest& request, PublishDone done) = 0;
-  // Returns recently delivered ordered events, oldest first.
-  virtual std::vector<HandlerEvent> recent_events(const FollowRequest& request) = 0;
-  virtual void topics(const TopicsRequest& request, ExplainDone done) = 0;
   virtual void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) = 0;
   virtual void list_keys(KeysDone done) = 0;
 
@@ -94,7 +96,7 @@ class Backend {
   // Executes one operation of a benchmark run (docs/reference/bench.md).
   virtual void bench(const BenchRequest& request, BenchDone done) = 0;
 
-  // The KV store.
+  // The KV store. `done` is called during the call.
   virtual void kv(const KvRequest& request, KvDone done) = 0;
 };
 

@@ -26,7 +26,7 @@ void DirectDispatcher::send_to_random_peer(Bytes message) {
   engine_.send_best_effort(commands::DirectMessage{.to = {}, .at = {}, .content = message});
 }
 
-void DirectDispatcher::reply(const order::ReplyTo& requester, Bytes message) {
+void DirectDispatcher::reply(const ReplyTo& requester, Bytes message) {
   engine_.send_best_effort(commands::DirectMessage{
       .to = {}, .at = requester.at, .echoed_cookie = requester.cookie, .content = message});
 }

@@ -10,14 +10,14 @@
 #include <map>
 
 #include "agent/cluster/engine_runner.h"
-#include "order/direct_sender.h"
+#include "core/api/direct_sender.h"
 
 namespace starling::agent {
 
-class DirectDispatcher final : public order::DirectSender {
+class DirectDispatcher final : public DirectSender {
  public:
   // `message` begins with its kind and is valid only during the call.
-  using Reader = std::function<void(const order::ReplyTo& from, Bytes message)>;
+  using Reader = std::function<void(const ReplyTo& from, Bytes message)>;
 
   // The engine must outlive the dispatcher.
   explicit DirectDispatcher(EngineRunner& engine) : engine_(engine) {}
@@ -30,7 +30,7 @@ class DirectDispatcher final : public order::DirectSender {
 
   void send(std::string_view member, Bytes message) override;
   void send_to_random_peer(Bytes message) override;
-  void reply(const order::ReplyTo& requester, Bytes message) override;
+  void reply(const ReplyTo& requester, Bytes message) override;
 
  private:
   EngineRunner& engine_;

@@ -44,6 +44,7 @@ std::expected<std::unique_ptr<EngineRunner>, std::string> EngineRunner::start(
 }
 
 EngineRunner::~EngineRunner() {
+  loop_.cancel(flush_timer_);
   stop();
 }
 
@@ -71,9 +72,8 @@ std::uint64_t EngineRunner::send(commands::Any command, OnDone on_done, OnReport
 }
 
 void EngineRunner::send_best_effort(const commands::Any& command) {
-  if (waiting_.empty() && engine_->commands().send({.request_id = 0, .what = command})) {
-    transport_.front()->wake();
-  }
+  if (!engine_->commands().send({.request_id = 0, .what = command})) ++best_effort_dropped_;
+  if (flush_timer_ == 0) flush_timer_ = loop_.after(Duration::zero(), [this] { flush(); });
 }
 
 void EngineRunner::request_stats(OnStats on_stats) {
@@ -85,14 +85,16 @@ void EngineRunner::request_stats(OnStats on_stats) {
 void EngineRunner::enqueue(const Command& command) {
   if (std::holds_alternative<commands::UserEvent>(command.what)) {
     user_events_->submit_record(record_of(command));
-    return flush_user_events();
+    return flush();
   }
   waiting_.push_back(record_of(command));
   send_waiting();
 }
 
-void EngineRunner::flush_user_events() {
-  if (user_events_->take_written()) transport_.front()->wake();
+void EngineRunner::flush() {
+  if (!user_events_->take_written() && flush_timer_ == 0) return;
+  loop_.cancel(std::exchange(flush_timer_, 0));
+  transport_.front()->wake();
 }
 
 void EngineRunner::pause_logs(bool paused) {
@@ -147,7 +149,7 @@ void EngineRunner::drain() {
   if (drained == events_max) bell_.ring();  // more events may be pending
   send_waiting();
   user_events_->resume();
-  flush_user_events();
+  flush();
 }
 
 }  // namespace starling::agent

@@ -42,13 +42,16 @@ class EngineRunner {
   // while the command ring is full. Returns the request id, which related events carry. `on_report`
   // receives any delivery reports before `on_done` is called.
   std::uint64_t send(commands::Any command, OnDone on_done, OnReport on_report = {});
-  // Sends a command without a completion callback. The command is dropped if the ring is full or
-  // other commands are queued.
+  // Sends a command without a completion callback, ahead of any queued commands. The command is
+  // dropped and counted if the ring is full. The shard is woken by flush(), or at the latest when
+  // the event loop has handled its current input.
   void send_best_effort(const commands::Any& command);
+  std::uint64_t best_effort_dropped() const { return best_effort_dropped_; }
   void request_stats(OnStats on_stats);
-  // The queue for clients' user events. flush_user_events() wakes the shard after a batch.
+  // The queue for clients' user events. A batch of them must end with flush().
   EventQueue& user_events() { return *user_events_; }
-  void flush_user_events();
+  // Wakes the shard if user events or best-effort commands have been written since the last call.
+  void flush();
   // See EventReader::pause_logs. Delivery continues in the next loop iteration after a pause.
   void pause_logs(bool paused);
   // Returns why a shard could not be pinned to its core, or an empty string.
@@ -80,6 +83,8 @@ class EngineRunner {
   void answer(const events::Done& done);
   void complete_stats(std::uint64_t request_id, const starling::Stats* stats);
 
+  EventLoop::TimerId flush_timer_ = 0;  // set while best-effort commands await a flush
+  std::uint64_t best_effort_dropped_ = 0;
   std::uint64_t last_request_id_ = 0;
   std::map<std::uint64_t, OnDone> waiting_for_done_;
   std::map<std::uint64_t, OnReport> waiting_for_reports_;

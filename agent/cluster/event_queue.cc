@@ -70,13 +70,17 @@ bool EventQueue::complete(const events::Done& done) {
     held_.pop_front();
   }
   Run& run = runs_.front();
-  if (done.result == CommandResult::ok) {
-    run.sender->on_done({}, done.number == 0 ? std::string_view() : warning_for(done));
-  } else {
-    run.sender->on_done(command_error(done, "timed out broadcasting event"), {});
-  }
+  if (!run.sender->takes_result(done)) report(done, *run.sender);
   if (--run.events == 0) runs_.pop_front();
   return true;
+}
+
+void EventQueue::report(const events::Done& done, EventSender& sender) {
+  if (done.result == CommandResult::ok) {
+    sender.on_done({}, done.number == 0 ? std::string_view() : warning_for(done));
+  } else {
+    sender.on_done(command_error(done, "timed out broadcasting event"), {});
+  }
 }
 
 std::string_view EventQueue::warning_for(const events::Done& done) {

@@ -64,6 +64,7 @@ class EventQueue {
   };
   bool write(commands::UserEvent& event);
   void write_records();
+  void report(const events::Done& done, EventSender& sender);
   std::string_view warning_for(const events::Done& done);
 
   CommandWriter& commands_;

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "core/api/events.h"
+
 namespace starling::agent {
 
 // The results of one client's events. The queue keeps the object alive while it has events pending.
@@ -16,6 +18,8 @@ class EventSender {
   // Reports the result of the oldest queued event. An empty `error` means success. `warning` is not
   // empty if some members will not receive the event. Must not submit events.
   virtual void on_done(std::string_view error, std::string_view warning) = 0;
+  // Offers the same result in the engine's form first. Returning true suppresses on_done().
+  virtual bool takes_result(const events::Done&) { return false; }
   // Called after a refusal for lack of space, when it is this sender's turn. May submit events.
   virtual void on_space() = 0;
 

@@ -126,6 +126,7 @@ void Joiner::finish() {
       if (attempt.reached > 0)
         log_.routine("join").info("agent: joined: {} nodes", attempt.reached);
       if (!error.empty()) log_.routine("join-failed").warn("agent: error joining: {}", error);
+      if (attempt.reached > 0 && on_success_) on_success_();
       attempt.done(attempt.reached, error);
     });
   };

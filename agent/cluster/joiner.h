@@ -29,6 +29,8 @@ class Joiner {
 
   // `done` is called asynchronously, unless `targets` is empty. It may call join() again.
   void join(std::vector<std::string> targets, bool replay, Done done);
+  // Sets a callback for each successful join.
+  void on_success(std::function<void()> callback) { on_success_ = std::move(callback); }
 
  private:
   struct Attempt {
@@ -51,6 +53,7 @@ class Joiner {
   Resolver& resolver_;
   Log& log_;
   std::uint16_t default_port_;
+  std::function<void()> on_success_;
   SerialQueue<Attempt> attempts_{[this](Attempt&) { advance(); }};
 };
 

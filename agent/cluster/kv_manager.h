@@ -1,13 +1,7 @@
 // The agent's replica of the KV store.
 //
-// The store holds small cluster-wide settings. Reads are local, and writes spread by gossip
-// (order/kv_replica.h). This class adds the clock, timers, persistence and client requests.
-//
-// A separate thread rewrites the whole `kv_file` a few seconds after a change. It also does so once
-// an hour, so that the file's age shows how long the replica was offline. A file older than a day
-// is stale: peers have dropped their tombstones by then, so it could resurrect deleted keys. A
-// stale file is merged only if all responding peers have empty stores, or if no peer responds.
-// Owned by the agent; control thread only.
+// The protocol is in kv/kv_replica.h. This class adds the clock, timers, client requests and file
+// I/O: a separate thread rewrites the whole `kv_file`. Owned by the agent; control thread only.
 #pragma once
 
 #include <expected>
@@ -15,22 +9,20 @@
 #include <optional>
 #include <string>
 
+#include "agent/base/callback_list.h"
 #include "agent/base/file_saver.h"
 #include "agent/config/options.h"
 #include "agent/log/log.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/requests.h"
-#include "order/kv_file_format.h"
-#include "order/kv_replica.h"
+#include "core/api/events.h"
+#include "kv/kv_replica.h"
 
 namespace starling::agent {
 
-class KvManager {
+class KvManager final : private kv::KvReplica::Delegate {
  public:
-  // `save_interval` is the delay before a change is saved. `isolated_start_delay` is how long the
-  // manager waits for responses from peers before it merges a stale file.
   static constexpr Duration save_interval = std::chrono::seconds(2);
-  static constexpr Duration isolated_start_delay = std::chrono::seconds(10);
 
   using OnChange = std::function<void(const KvChange& change)>;
   // All references must outlive the manager. `config` is read at construction.
@@ -38,19 +30,36 @@ class KvManager {
     const Config& config;
     EventLoop& loop;
     Log& log;
-    order::DirectSender& post;
-    OnChange on_change;  // called when a key is set or deleted
+    DirectSender& post;
+    // Passes an event to the engine, and later calls `done` with the outcome.
+    std::function<void(const commands::UserEvent& event, std::function<void(bool ok)> done)>
+        broadcast;
+    OnChange on_change;    // called for each change, and with KvChange::live on becoming ready
+    bool rejoins = false;  // the snapshot names other members
     std::uint64_t seed = 0;
   };
-  KvManager(Parts parts, std::optional<order::MapFile> file);
-  ~KvManager() { stop(); }
+  KvManager(Parts parts, std::optional<kv::MapFile> file);
+  ~KvManager() override { stop(); }
   KvManager(const KvManager&) = delete;
   KvManager& operator=(const KvManager&) = delete;
 
   void set_members(std::size_t living);  // the number of live members, including the local one
-  void take(const order::ReplyTo& from, Bytes message);
-  // Executes a client request. The error is meant for the client.
-  std::expected<KvResponse, std::string> handle(const KvRequest& request);
+  void on_joined();                      // a join has succeeded
+  void take(const ReplyTo& from, Bytes message);
+  void take(const events::User& event);  // an event with the stamp StampKind::kv
+  // Executes a client request.
+  std::expected<KvResponse, kv::Error> handle(const KvRequest& request);
+  // Expires keys. Fails if the replica is not ready, unless `stale` is set.
+  std::expected<void, kv::Error> prepare_read(bool stale);
+  // Returns at most `count` entries with this prefix whose keys follow `after`, even if the replica
+  // is not ready.
+  std::vector<KvEntry> list(std::string_view prefix, std::string_view after,
+                            std::size_t count) const;
+  // Receives the same calls as Parts::on_change.
+  CallbackList<const KvChange&>& changes() { return changes_; }
+
+  const kv::KvReplica& replica() const { return replica_; }
+  std::uint64_t file_errors() const { return file_errors_; }
   // Adds statistics for `starling info`.
   void add_stats(Tags& numbers) const;
 
@@ -58,27 +67,26 @@ class KvManager {
   void stop();
 
  private:
-  std::expected<KvResponse, std::string> write(const KvRequest& request);
-  void tick();
-  void wait();  // arms the timer for the next deadline
-  void decide_on_old_file();
-  void use_old_file();
+  void broadcast(const commands::UserEvent& event) override;
+  void on_change(const kv::MapEntry& entry) override;
+  void on_ready() override;
+  void on_file_discarded() override;
+  void notify(const KvChange& change);
+  void after_input();  // logs refused entries and arms the timer for the next deadline
   void save();
+  void check_save();
 
   const Parts parts_;
-  const std::string own_name_;
-  order::LwwMap map_;
-  order::KvReplica sync_;
+  const std::string path_;
+  CallbackList<const KvChange&> changes_;
+  kv::KvReplica replica_;
+  std::uint64_t refused_logged_ = 0;
   EventLoop::TimerId tick_timer_ = 0;
   Instant tick_at_{};
 
-  const bool has_file_;
   FileSaver saver_;
   EventLoop::TimerId save_timer_ = 0;
-  Instant saved_at_;
-  bool changed_ = false;                    // since the last save
-  std::optional<order::MapFile> old_file_;  // a stale file, not yet merged
-  const Instant started_;
+  std::uint64_t file_errors_ = 0;
 };
 
 }  // namespace starling::agent

@@ -88,11 +88,10 @@ std::optional<PathReportMessage> decode_path_report(Bytes message) {
 
 PathQuery::PathQuery(EngineRunner& engine, DirectDispatcher& dispatcher, Duration timeout)
     : engine_(engine), dispatcher_(dispatcher), timeout_(timeout) {
-  dispatcher_.read(
-      {DirectMessageKind::path_request},
-      [this](const order::ReplyTo& from, Bytes message) { on_request(from, message); });
+  dispatcher_.read({DirectMessageKind::path_request},
+                   [this](const ReplyTo& from, Bytes message) { on_request(from, message); });
   dispatcher_.read({DirectMessageKind::path_report},
-                   [this](const order::ReplyTo&, Bytes message) { on_report(message); });
+                   [this](const ReplyTo&, Bytes message) { on_report(message); });
 }
 
 PathQuery::~PathQuery() {
@@ -129,7 +128,7 @@ void PathQuery::finish(std::list<Open>::iterator query) {
   finished.done(std::move(finished.paths));
 }
 
-void PathQuery::on_request(const order::ReplyTo& from, Bytes message) {
+void PathQuery::on_request(const ReplyTo& from, Bytes message) {
   const std::optional<PathRequestMessage> request = decode_path_request(message);
   if (!request || lookups_ == lookups_max) return;
   ++lookups_;

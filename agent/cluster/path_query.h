@@ -74,7 +74,7 @@ class PathQuery {
   };
   void send_requests(std::list<Open>::iterator query);
   void finish(std::list<Open>::iterator query);
-  void on_request(const order::ReplyTo& from, Bytes message);
+  void on_request(const ReplyTo& from, Bytes message);
   void on_report(Bytes message);
 
   EngineRunner& engine_;

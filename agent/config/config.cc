@@ -9,6 +9,7 @@
 #include "agent/base/go_text.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
+#include "agent/config/journal_options.h"
 #include "agent/config/listen_socket.h"
 #include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
@@ -20,6 +21,7 @@
 #include "core/node/node_view.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
+#include "kv/lww_map.h"
 
 namespace starling::agent {
 
@@ -80,9 +82,16 @@ void define_agent_flags(FlagSet& flags, AgentFlags& target) {
   }
 }
 
+std::string own_detect_time(const Config& config) {
+  // A standby takes over when the failure detector reports the leader as failed.
+  return config.detect.empty() && config.journal.starts_with("etcd:") ? "1s" : config.detect;
+}
+
 Tags own_tags(const Config& config) {
   Tags tags = config.tags_file.empty() ? config.tags : Tags();
-  if (!config.detect.empty()) tags.try_emplace(std::string(detect_tag), config.detect);
+  if (const std::string detect = own_detect_time(config); !detect.empty()) {
+    tags.try_emplace(std::string(detect_tag), detect);
+  }
   if (!config.zone.empty()) tags.try_emplace(std::string(zone_tag), config.zone);
   tags.merge(service_tags(config.services));
   // A service with a health check starts as down, even if a configured tag has the same key.
@@ -124,11 +133,13 @@ void normalize_and_warn(Config& config, std::vector<std::string>& warnings) {
     warnings.push_back("Warning: 'BroadcastTimeout' is too low. Setting to 1s");
     config.broadcast_timeout = shortest;
   }
+  const Duration tombstones =
+      std::clamp<Duration>(config.kv_tombstone_timeout, std::chrono::minutes(1), kv::lifetime_max);
+  if (std::exchange(config.kv_tombstone_timeout, tombstones) != tombstones) {
+    warnings.push_back("Warning: 'kv_tombstone_timeout' is out of range. Using the nearest limit");
+  }
   if (config.rejoin_after_leave && config.snapshot_path.empty()) {
     warnings.push_back("Warning: 'RejoinAfterLeave' enabled without snapshot file");
-  }
-  if (!config.journal.empty() && config.sequencer.empty()) {
-    warnings.push_back("Warning: -journal has no effect without -sequencer");
   }
   if (config.sequencer.contains('*')) {
     warnings.push_back(
@@ -180,12 +191,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto error = validate_dns_options(config)) return error;
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
-  if (!config.sequencer.empty() && config.journal.empty()) {
-    return "-sequencer requires -journal: a directory, or etcd:http://HOST:PORT";
-  }
-  if (config.journal.contains("://") && !config.journal.starts_with("etcd:http")) {
-    return "-journal must be a directory, or etcd:http://HOST:PORT; not " + config.journal;
-  }
+  if (auto error = check_journal_options(config, warnings)) return error;
   std::vector<std::string> keys = config.order_public_keys;
   if (!config.sequencer_key.empty()) keys.push_back(config.sequencer_key);
   for (const std::string& key : keys) {

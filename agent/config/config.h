@@ -76,6 +76,8 @@ std::expected<LoadedConfig, std::string> load_config_files(const std::vector<Con
 // Returns the configured tags of the local member: `tags` (unless a tags file is used), `detect`
 // (unless `tags` sets it) and the service tags.
 Tags own_tags(const Config& config);
+// Returns the `detect` option, or its default of one second for a sequencer with an etcd journal.
+std::string own_detect_time(const Config& config);
 
 // Returns Serf's error for a name that fails validate_node_names, or nullopt.
 std::optional<std::string> validate_node_name(std::string_view name);

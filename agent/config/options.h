@@ -94,13 +94,22 @@ struct Config {
   int event_rate_limit = 0;               // bytes per second; 0: no limit
   int event_retention = 64 << 20;         // bytes
   bool disable_bench = false;
-  Duration order_gap_time = std::chrono::seconds(30);  // see order::HoldbackLimits
+  Duration order_gap_time = std::chrono::seconds(30);  // see order::OrderOptions
+  int order_retention = 16 << 20;                      // bytes
   std::string kv_file;                                 // see KvManager
   int kv_keys_max = 4096;
   int kv_bytes_max = 1 << 20;
+  Duration kv_tombstone_timeout = std::chrono::hours(24);
   std::vector<std::string> order_verified;  // topics
-  std::string sequencer;                    // see TotalOrder
-  std::string journal;
+  std::string sequencer;                    // see order::OrderOptions
+  std::string journal;                      // see journal_options.h
+  int journal_retention = 64 << 20;         // bytes
+  std::string journal_cluster_id;           // empty: derived from `label`
+  std::string etcd_prefix = "/starling";
+  std::string etcd_ca_file, etcd_cert_file, etcd_key_file;
+  std::string etcd_user, etcd_password_file;
+  std::string etcd_password;                   // secret
+  Duration etcd_compaction{};                  // zero: off
   std::string sequencer_key;                   // secret
   std::vector<std::string> order_public_keys;  // verify sequencer signatures
   std::string log_level = "INFO";
@@ -174,7 +183,7 @@ inline constexpr auto all_options = std::to_array<Option>({
       "failure, 20ms to 1m. Sets the tag 'detect'. Pauses shorter\n"
       "than half this time are tolerated. Append ',dry-run' to\n"
       "only log and count detections. 'off' overrides a value\n"
-      "from a file. Default: off."},
+      "from a file. Default: off; 1s with an etcd journal."},
      {.takes_effect = TakesEffect::at_reload}},
     {"detect_others",
      &Config::detect_others,
@@ -567,6 +576,13 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"order-gap-time", "30s",
       "Time that ordered events wait for a missing predecessor\n"
       "before a gap is reported. Default: 30s."}},
+    {"order_retention",
+     &Config::order_retention,
+     {"order-retention", "bytes",
+      "Memory for recent ordered events, per sequencer group,\n"
+      "64 KiB to 1 GiB. Consumers read older total order events\n"
+      "from the journal. Default: 16 MiB."},
+     {.min = 64 << 10, .max = 1 << 30}},
     {"kv_file",
      &Config::kv_file,
      {"kv-file", "path",
@@ -587,6 +603,12 @@ inline constexpr auto all_options = std::to_array<Option>({
       "many bytes of keys, values and writer names, 4 KiB to\n"
       "4 MiB. Default: 1 MiB."},
      {.min = 4 << 10, .max = 4 << 20}},
+    {"kv_tombstone_timeout",
+     &Config::kv_tombstone_timeout,
+     {"", "",
+      "How long the KV store remembers a deleted or expired key,\n"
+      "1m to 87600h. A longer partition can bring the key back.\n"
+      "Default: 24h."}},
     {"order_verified",
      &Config::order_verified,
      {"order-verified", "topic",
@@ -601,8 +623,53 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::journal,
      {"journal", "dir|etcd:urls",
       "Location of the sequencer's journal: a directory, or\n"
-      "etcd:http://HOST:PORT,... for failover between several\n"
+      "etcd:https://HOST:PORT,... for failover between several\n"
       "sequencers."}},
+    {"journal_retention",
+     &Config::journal_retention,
+     {"journal-retention", "bytes",
+      "Bytes of events that the journal retains for consumers,\n"
+      "64 KiB to 1 GiB. A sequencer also keeps them in memory.\n"
+      "Default: 64 MiB."},
+     {.min = 64 << 10, .max = 1 << 30}},
+    {"journal_cluster_id",
+     &Config::journal_cluster_id,
+     {"journal-cluster-id", "name",
+      "Name of this cluster in the keys of an etcd journal.\n"
+      "Default: the value of -label, or 'default'."}},
+    {"etcd_prefix",
+     &Config::etcd_prefix,
+     {"etcd-prefix", "/starling", "Prefix of the keys of an etcd journal. Default: /starling."}},
+    {"etcd_ca_file",
+     &Config::etcd_ca_file,
+     {"etcd-ca-file", "path",
+      "PEM file of the authorities that sign the certificates of\n"
+      "the etcd servers. Default: the system's authorities."}},
+    {"etcd_cert_file",
+     &Config::etcd_cert_file,
+     {"etcd-cert-file", "path",
+      "PEM file of the client certificate for etcd. Without\n"
+      "-etcd-user, its common name is the etcd user."}},
+    {"etcd_key_file",
+     &Config::etcd_key_file,
+     {"etcd-key-file", "path", "PEM file of the private key of -etcd-cert-file."}},
+    {"etcd_user",
+     &Config::etcd_user,
+     {"etcd-user", "name",
+      "User name for etcd. Requires -etcd-password-file or\n"
+      "etcd_password."}},
+    {"etcd_password_file",
+     &Config::etcd_password_file,
+     {"etcd-password-file", "path", "File whose first line is the password of -etcd-user."}},
+    {"etcd_password",
+     &Config::etcd_password,
+     {"", "", "Password of the etcd user."},
+     {.secret = true}},
+    {"etcd_compaction",
+     &Config::etcd_compaction,
+     {"etcd-compaction", "5m",
+      "Compact etcd's history that is older than this time, for\n"
+      "all applications that use that etcd. Default: off."}},
     {"sequencer_key",
      &Config::sequencer_key,
      {"sequencer-key", "key",

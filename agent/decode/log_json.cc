@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "wire/log_event.h"
+#include "wire/stamp.h"
 
 namespace starling::agent::decode {
 namespace {
@@ -94,6 +95,19 @@ struct LogShown {
   }
 };
 
+Json stamp_json(Bytes stamp) {
+  Json shown{{"kind", std::to_underlying(stamp_kind(stamp))}, {"hex", to_hex(stamp)}};
+  if (const Decoded<Stamp> own = decode_stamp(stamp)) {
+    shown.update({{"topic", text_value(own->topic)},
+                  {"sender", text_value(own->sender)},
+                  {"number", own->number},
+                  {"timestamp", own->timestamp}});
+  } else if (const Decoded<BatchStamp> batch = decode_batch_stamp(stamp)) {
+    shown.update({{"leader", text_value(batch->leader)}, {"topics", text_value(batch->topics)}});
+  }
+  return shown;
+}
+
 // Appends the records of `stream` to `events`. Returns the first error.
 std::optional<WireError> add_log_events(Json& events, Bytes stream) {
   while (!stream.empty()) {
@@ -113,6 +127,8 @@ std::optional<WireError> add_log_events(Json& events, Bytes stream) {
                       {"coalesce", event->coalesce},
                       {"benchmark", event->benchmark},
                       {"serf_copy", event->serf_copy}});
+    if (!event->stamp.empty()) events.back()["stamp"] = stamp_json(event->stamp);
+    if (event->auxiliary) events.back()["auxiliary"] = true;
     stream = stream.subspan(*length);
   }
   return std::nullopt;

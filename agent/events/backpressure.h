@@ -24,7 +24,7 @@ class Backpressure {
  public:
   static constexpr std::size_t full_bytes = 512U << 10;
   // The buffer overflows at this size. The space above full_bytes takes the events that a pause
-  // does not stop: gossiped, ordered and coalesced ones.
+  // does not stop: gossiped, held-back and coalesced ones.
   static constexpr std::size_t overflow_bytes = 8U << 20;
   // Records above full_bytes do not count towards overflow_bytes. A further one is accepted while
   // they total less than this, which lets two streams of one connection receive the largest event.
@@ -40,17 +40,22 @@ class Backpressure {
     Consumer(const Consumer&) = delete;
     Consumer& operator=(const Consumer&) = delete;
 
+    // Sets the size at which the buffer overflows: above full_bytes, and at most overflow_bytes.
+    void set_limit(std::size_t bytes) { limit_ = bytes; }
+
     // In all functions, `buffered` is the number of bytes that the client has not yet been sent.
-    bool overflows(std::size_t buffered) const { return buffered >= overflow_bytes + large_bytes_; }
+    bool overflows(std::size_t buffered) const { return buffered >= limit_ + large_bytes_; }
     // Returns true if a user event of about `bytes` may be added. After a refusal, all events are
     // refused until half of the buffer is free, so that gaps are few.
     bool admits(std::size_t buffered, std::size_t bytes) {
       dropping_ |= overflows(buffered) || (bytes > full_bytes && large_bytes_ >= large_bytes_max);
       return !dropping_;
     }
-    // Records that a user event of `bytes` was added. `buffered` includes it.
-    void added(std::size_t buffered, std::size_t bytes) {
+    // Records that a user event of `bytes` was added. `buffered` includes it. An event that is not
+    // `live` is replayed: pausing the logs would not help its client.
+    void added(std::size_t buffered, std::size_t bytes, bool live = true) {
       if (bytes > full_bytes) large_bytes_ += bytes;
+      if (!live) return;
       if (!listed_ || (buffered >= full_bytes && !pauses_ && !slow_)) update(buffered);
     }
     // Counts a user event that admits() refused.
@@ -69,6 +74,7 @@ class Backpressure {
 
     Backpressure& owner_;
     const std::string name_;
+    std::size_t limit_ = overflow_bytes;
     std::size_t large_bytes_ = 0;
     std::uint64_t unreported_ = 0;
     bool listed_ = false;  // it has received a user event

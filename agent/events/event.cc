@@ -5,6 +5,7 @@
 #include "agent/base/deprecated_names.h"
 #include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
+#include "io/clock.h"
 
 namespace starling::agent {
 
@@ -60,7 +61,56 @@ void append_member(std::string& input, const MemberInfo& member) {
   input += '\n';
 }
 
+HandlerEvent::Kind handler_kind_of(order::Delivery::Kind kind) {
+  switch (kind) {
+    case order::Delivery::Kind::event:
+      return HandlerEvent::Kind::user;
+    case order::Delivery::Kind::gap:
+      return HandlerEvent::Kind::gap;
+    case order::Delivery::Kind::tentative:
+      return HandlerEvent::Kind::tentative;
+    case order::Delivery::Kind::voided:
+      return HandlerEvent::Kind::voided;
+    case order::Delivery::Kind::progress:
+      return HandlerEvent::Kind::progress;
+  }
+  std::unreachable();
+}
+
 }  // namespace
+
+order::Now order_now() {
+  const auto wall = std::chrono::system_clock::now().time_since_epoch();
+  return {.at = io::MonotonicClock::now(),
+          .wall_us = static_cast<std::uint64_t>(wall / std::chrono::microseconds(1))};
+}
+
+void assign(const order::Delivery& delivery, const order::Consumer* consumer, HandlerEvent& out) {
+  out.kind = handler_kind_of(delivery.kind);
+  out.name = delivery.name;
+  out.time = delivery.time;
+  out.payload = as_text(delivery.payload);
+  out.missed = 0;
+  EventPosition& position = out.position ? *out.position : out.position.emplace();
+  position.topic = delivery.topic;
+  position.order = to_text(delivery.order);
+  position.sender = delivery.sender;
+  for (std::string* text : {&position.id, &position.after, &position.cursor}) text->clear();
+  const bool gap = out.kind == HandlerEvent::Kind::gap;
+  if (gap ? delivery.sequenced() : out.kind != HandlerEvent::Kind::progress) {
+    order::append_id(delivery, position.id);
+    if (gap) order::append_id(delivery.group, delivery.after, position.after);
+  }
+  if (consumer != nullptr && (position.id.empty() || !consumer->cursor_is_id())) {
+    position.cursor = order::to_text(consumer->cursor());
+  }
+  position.timestamp = delivery.timestamp;
+  position.tentative_id = delivery.tentative_id;
+  position.missed = delivery.missed;
+  position.late = delivery.late;
+  position.already_delivered = delivery.already_delivered;
+  position.verified = delivery.sequenced() && !gap;
+}
 
 std::string_view HandlerEvent::kind_text() const {
   switch (kind) {
@@ -76,6 +126,8 @@ std::string_view HandlerEvent::kind_text() const {
       return "tentative";
     case Kind::voided:
       return "void";
+    case Kind::progress:
+      return "progress";
   }
   std::unreachable();
 }
@@ -102,14 +154,17 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("STARLING_TOPIC=" + event.position->topic);
     variables.push_back("STARLING_ORDER=" + event.position->order);
     variables.push_back("STARLING_SENDER=" + event.position->sender);
-    variables.push_back("STARLING_ID=" + std::to_string(event.position->id));
+    variables.push_back("STARLING_ID=" + event.position->id);
     if (event.position->tentative_id != 0) {
       const std::string id = std::to_string(event.position->tentative_id);
       variables.push_back(std::string(deprecated_handler_variable.old_name) + "=" + id);
       variables.push_back("STARLING_TENTATIVE_ID=" + id);
     }
     if (event.kind == HandlerEvent::Kind::gap) {
-      variables.push_back("STARLING_AFTER=" + std::to_string(event.position->after));
+      variables.push_back("STARLING_AFTER=" + event.position->after);
+      variables.push_back("STARLING_MISSED=" + std::to_string(event.position->missed));
+    } else {
+      variables.push_back("STARLING_TIMESTAMP=" + std::to_string(event.position->timestamp));
     }
   }
   return variables;

@@ -12,6 +12,7 @@
 #include "agent/members/info.h"
 #include "core/base/time.h"
 #include "core/serf/member_event.h"
+#include "order/api.h"
 
 namespace starling::agent {
 
@@ -26,9 +27,13 @@ struct EventPosition {
   std::string topic;
   std::string order;   // "fifo" and so on
   std::string sender;  // member name
-  std::uint64_t id = 0;
-  std::uint64_t after = 0;         // gap only: the last id before the gap, or 0
+  // The event's id, or the end of a total order gap. Empty for other gaps and for progress.
+  std::string id;
+  std::string after;   // total order gap only: the last id before the gap
+  std::string cursor;  // where the consumer resumes after this event; empty if equal to `id`
+  std::uint64_t timestamp = 0;     // microseconds since 1970
   std::uint64_t tentative_id = 0;  // the event's tentative id, or 0 if it never was tentative
+  std::uint64_t missed = 0;        // gap only: an upper bound on the missing events; 0 if unknown
   bool late = false;               // time order only: a later event was delivered first
   // The event was already delivered as a plain user event, so only `ordered` filters match it now.
   bool already_delivered = false;
@@ -39,8 +44,9 @@ struct HandlerEvent {
   // A gap represents events that cannot be recovered. For ordered events it has a position, and
   // only `ordered` filters match it. For other user events, `missed` is set. With
   // optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
-  // become void (order/optimistic.h); only `optimistic` filters match those two kinds.
-  enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided };
+  // become void; only `optimistic` filters match those two kinds. Progress is not an event: it
+  // reports only a consumer's new cursor.
+  enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided, progress };
   Kind kind = Kind::member;
 
   // member
@@ -65,10 +71,17 @@ struct HandlerEvent {
   std::uint64_t query = 0;
   Instant deadline{};
 
-  // Returns Serf's name ("member-join", "user", "query", ...), or "gap", "tentative" or "void".
+  // Returns Serf's name ("member-join", "user", "query", ...), or the name of another kind.
   std::string_view kind_text() const;
   bool is_optimistic() const { return kind == Kind::tentative || kind == Kind::voided; }
 };
+
+// Reads both clocks for order::Ordering.
+order::Now order_now();
+
+// Overwrites `out` with `delivery`, reusing its buffers. `consumer` is the consumer that has just
+// returned the delivery, or nullptr; it provides the cursor.
+void assign(const order::Delivery& delivery, const order::Consumer* consumer, HandlerEvent& out);
 
 // Returns the NAME=VALUE entries to add to the agent's environment.
 std::vector<std::string> handler_environment(const HandlerEvent& event, const HandlerSelf& self);

@@ -26,6 +26,8 @@ struct EventFilter {
 
   bool valid() const;  // whether a handler may use this filter
   bool selects_user_events() const { return kind == "*" || kind == "user"; }
+  // Whether an order::Consumer serves this filter.
+  bool needs_consumer() const { return kind == "ordered" || kind == "optimistic"; }
   bool matches_key(std::string_view key) const { return kind == "kv" && key.starts_with(name); }
   bool matches(const HandlerEvent& event) const;
   friend bool operator==(const EventFilter&, const EventFilter&) = default;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "agent/events/shell.h"
@@ -28,6 +29,7 @@ EventHandlers::~EventHandlers() {
 
 void EventHandlers::set_scripts(std::vector<EventScript> scripts) {
   scripts_ = std::move(scripts);
+  std::erase_if(scripts_, [](const EventScript& script) { return script.filter.needs_consumer(); });
   has_gap_script_ = std::ranges::any_of(
       scripts_, [](const EventScript& script) { return script.filter.kind == "gap"; });
   if (!has_gap_script_) missed_ = 0;
@@ -80,15 +82,41 @@ bool EventHandlers::enqueue(const HandlerEvent& event, const HandlerSelf& self) 
     ++user_events_;
     user_bytes_ += event.payload.size();
   }
-  work->environment = environment_;
-  for (std::string& entry : handler_environment(event, self)) {
-    work->environment.push_back(std::move(entry));
-  }
+  work->environment = environment_for(event, self);
   work->event = std::make_shared<const HandlerEvent>(event);
   ++pending_;
   ++unstarted_;
   loop_.post([this, work] { take(work); });
   return true;
+}
+
+std::vector<std::string> EventHandlers::environment_for(const HandlerEvent& event,
+                                                        const HandlerSelf& self) const {
+  std::vector<std::string> environment = environment_;
+  for (std::string& entry : handler_environment(event, self)) {
+    environment.push_back(std::move(entry));
+  }
+  return environment;
+}
+
+void EventHandlers::run_concurrently(std::shared_ptr<const HandlerEvent> event,
+                                     const HandlerSelf& self, std::string command,
+                                     std::function<void(const ScriptResult&)> on_end) {
+  if (stopped_) return;
+  ScriptRunner::Callbacks callbacks;
+  if (options_.on_slow) callbacks.on_slow = [this, command] { options_.on_slow(command); };
+  callbacks.on_end = [this, event, command, on_end](const ScriptResult& result) {
+    if (options_.on_report) options_.on_report({event, command, result});
+    on_end(result);
+  };
+  if (!start_worker()) {
+    return callbacks.on_end(
+        {.end = ScriptResult::End::not_started, .status = EAGAIN, .output = {}});
+  }
+  loop_.post([this, event, command, callbacks, environment = environment_for(*event, self)] {
+    runner_->run({.command = command, .environment = environment, .input = handler_input(*event)},
+                 callbacks);
+  });
 }
 
 void EventHandlers::stop() {

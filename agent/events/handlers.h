@@ -60,11 +60,16 @@ class EventHandlers {
   EventHandlers(const EventHandlers&) = delete;
   EventHandlers& operator=(const EventHandlers&) = delete;
 
+  // Ignores the scripts that OrderedHandlers runs.
   void set_scripts(std::vector<EventScript> scripts);
 
   // Returns false and drops the event if the queue is full or the worker thread cannot be started.
   // Events that match no script are not queued.
   bool submit(const HandlerEvent& event, const HandlerSelf& self);
+  // Runs one script at once, outside the queue and its limits. `on_end` is called once, on any
+  // thread, unless stop() comes first.
+  void run_concurrently(std::shared_ptr<const HandlerEvent> event, const HandlerSelf& self,
+                        std::string command, std::function<void(const ScriptResult&)> on_end);
   // Returns true if a script matches the event.
   bool wants(const HandlerEvent& event) const;
   // Queues the gap for dropped user events, if there is one and the queue has space. Call it after
@@ -93,6 +98,8 @@ class EventHandlers {
   };
   bool has_space(const HandlerEvent& event) const;
   bool enqueue(const HandlerEvent& event, const HandlerSelf& self);
+  std::vector<std::string> environment_for(const HandlerEvent& event,
+                                           const HandlerSelf& self) const;
   bool start_worker();
   void run();
   // Worker thread only.

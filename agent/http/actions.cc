@@ -19,6 +19,9 @@ namespace {
 
 using Value = nlohmann::json;
 
+// A payload of 16 MiB with some escapes.
+constexpr std::size_t event_body_bytes_max = 32U << 20;
+
 // Reads the fields of a JSON request body by name and keeps the first error.
 class Fields {
  public:
@@ -188,8 +191,8 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
   QueryCallbacks callbacks;
   callbacks.on_ack = [=](std::string_view from) { lines->add(line("ack", from) + "}"); };
   callbacks.on_response = [=](std::string_view from, std::string_view payload) {
-    std::string text = line("response", from) + ", \"payload\": ";
-    append_json(text, payload);
+    std::string text = line("response", from) + ", ";
+    append_json_bytes(text, "payload", payload);
     lines->add(text + "}");
   };
   callbacks.on_done = [=] { lines->end(); };
@@ -212,6 +215,7 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
          .path = path,
          .description = description,
          .right = HttpPermission::actor,
+         .body_bytes_max = path == "/v1/event" ? event_body_bytes_max : http_body_bytes_usual,
          .handler = [action = std::move(action)](const HttpRequest& request, const HttpDone& done) {
            Fields fields(request.body);
            action(fields, done);

@@ -10,9 +10,6 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::string_view event_stream_type = "text/event-stream";
-// The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
-constexpr std::string_view stream_preamble = "retry: 2000\n\n";
 constexpr std::size_t stream_piece_bytes = 64U << 10;
 
 }  // namespace
@@ -95,8 +92,12 @@ class EventStreams::Stream : public HttpBody {
   Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open, Backpressure& backpressure)
       : out(backpressure), open_(std::move(open)) {
     open_->emplace(this, &out);
+    share_buffer_space();
   }
-  ~Stream() override { open_->erase(this); }
+  ~Stream() override {
+    open_->erase(this);
+    share_buffer_space();
+  }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
@@ -115,6 +116,13 @@ class EventStreams::Stream : public HttpBody {
   std::vector<std::unique_ptr<StreamTopic>> topics;  // hold references to `out`
 
  private:
+  void share_buffer_space() {
+    for (const auto& [stream, output] : *open_) {
+      output->consumer_.set_limit(
+          std::min(Backpressure::overflow_bytes, user_event_bytes_max / open_->size()));
+    }
+  }
+
   const std::shared_ptr<std::map<const void*, StreamOutput*>> open_;
   std::size_t initial_topic_ = 0;  // index of the topic that is sending its initial state
 };
@@ -124,11 +132,7 @@ std::size_t EventStreams::streams() const {
 }
 
 void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
-  if (open_->size() >= streams_max) {
-    HttpResponse busy = http_error(503, "too many open streams");
-    busy.headers.emplace_back("Retry-After", "10");
-    return done(std::move(busy));
-  }
+  if (open_->size() >= streams_max) return done(http_busy("too many open streams"));
   auto stream = std::make_unique<Stream>(open_, backpressure_);
   std::set<std::string> named;
   for (const std::string& name : split(request.argument("topics"), ',')) {
@@ -148,8 +152,7 @@ void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
   if (comment_timer_ == 0) {
     comment_timer_ = loop_.after(comment_interval, [this] { comment_all(); });
   }
-  done(
-      {.body = std::string(stream_preamble), .type = event_stream_type, .rest = std::move(stream)});
+  done({.body = std::string(preamble), .type = content_type, .rest = std::move(stream)});
 }
 
 void EventStreams::comment_all() {

@@ -77,7 +77,12 @@ class StreamTopic {
 class EventStreams {
  public:
   static constexpr std::size_t streams_max = 16;
+  // The open streams share this much buffer space for user events, in equal parts.
+  static constexpr std::size_t user_event_bytes_max = streams_max * 2 * Backpressure::full_bytes;
   static constexpr Duration comment_interval = std::chrono::seconds(15);
+  static constexpr std::string_view content_type = "text/event-stream";
+  // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
+  static constexpr std::string_view preamble = "retry: 2000\n\n";
 
   EventStreams(EventLoop& loop, Backpressure& backpressure)
       : loop_(loop), backpressure_(backpressure) {}

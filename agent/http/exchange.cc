@@ -27,4 +27,10 @@ HttpResponse http_error(unsigned status, std::string_view text) {
   return {.status = status, .body = "{\"error\": " + json_quote(text) + "}\n"};
 }
 
+HttpResponse http_busy(std::string_view text) {
+  HttpResponse response = http_error(503, text);
+  response.headers.emplace_back("Retry-After", "5");
+  return response;
+}
+
 }  // namespace starling::agent

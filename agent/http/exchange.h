@@ -15,11 +15,12 @@ namespace starling::agent {
 
 // A client's request. All strings are untrusted.
 struct HttpRequest {
-  std::string method;  // "GET" or "POST"; HEAD is reported as GET
+  std::string method;  // HEAD is reported as GET
   std::string path;    // decoded, without the query string
   std::string name;    // the part that matches the uppercase placeholder in the route's path
   std::vector<std::pair<std::string, std::string>> arguments;  // decoded query parameters, in order
   std::string accept;                                          // the Accept header
+  std::string last_event_id;                                   // the Last-Event-ID header
   std::string body;
 
   // Returns the last query parameter with this key, or "".
@@ -62,6 +63,8 @@ struct HttpResponse {
 
 // {"error": "..."}
 HttpResponse http_error(unsigned status, std::string_view text);
+// An error with status 503 and a Retry-After header.
+HttpResponse http_busy(std::string_view text);
 
 // Call exactly once, immediately or later. Safe to call after the client has disconnected.
 using HttpDone = std::function<void(HttpResponse)>;

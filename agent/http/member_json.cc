@@ -30,6 +30,14 @@ void append_json(std::string& out, std::string_view text) {
   out += '"';
 }
 
+void append_json_bytes(std::string& out, std::string_view key, std::string_view bytes) {
+  if (is_utf8(bytes)) {
+    out.append("\"").append(key).append("\": ");
+    return append_json(out, bytes);
+  }
+  out.append("\"").append(key).append("_base64\": \"").append(base64_encode(bytes)).append("\"");
+}
+
 void append_json_tags(std::string& out, std::string_view encoded) {
   Reader in(as_bytes(encoded), "tags");
   out += '{';

@@ -169,11 +169,7 @@ void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
     return done(
         {.body = "{\"members\": [", .rest = std::make_unique<PageBody>(std::move(*cursor), limit)});
   }
-  if (*lists_ >= lists_max) {
-    HttpResponse busy = http_error(503, "too many member lists in progress");
-    busy.headers.emplace_back("Retry-After", "5");
-    return done(std::move(busy));
-  }
+  if (*lists_ >= lists_max) return done(http_busy("too many member lists in progress"));
   done({.body = {},
         .type = ndjson_type,
         .rest = std::make_unique<ListBody>(std::move(*cursor), lists_)});

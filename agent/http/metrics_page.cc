@@ -35,12 +35,6 @@ bool is_plain_counter(std::string_view name) {
   return !name.starts_with("probes_within_") && !name.ends_with("_nanoseconds");
 }
 
-void append_scalar(std::string& page, std::string_view name, std::string_view type,
-                   std::string_view help, double value) {
-  append_series(page, name, type, help);
-  fmt::format_to(std::back_inserter(page), "{} {}\n", name, value);
-}
-
 void append_counters(std::string& page, const Counters& counters) {
   const auto counter = [&](const CounterText& text, std::uint64_t value) {
     if (!is_plain_counter(text.name)) return;
@@ -187,6 +181,12 @@ void append_series(std::string& page, std::string_view name, std::string_view ty
   fmt::format_to(std::back_inserter(page), "# HELP {0} {2}\n# TYPE {0} {1}\n", name, type, help);
 }
 
+void append_scalar(std::string& page, std::string_view name, std::string_view type,
+                   std::string_view help, double value) {
+  append_series(page, name, type, help);
+  fmt::format_to(std::back_inserter(page), "{} {}\n", name, value);
+}
+
 std::string label_value(std::string_view text) {
   std::string value;
   for (const char character : text) {
@@ -198,6 +198,11 @@ std::string label_value(std::string_view text) {
     }
   }
   return value;
+}
+
+std::string untrusted_label_value(std::string_view text) {
+  const std::string quoted = go_quote(text);
+  return label_value(std::string_view(quoted).substr(1, quoted.size() - 2));
 }
 
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
@@ -221,25 +226,20 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
 
 std::string path_metrics(const DegradedPaths& paths, Instant now) {
   const std::vector<DegradedPath> current = paths.list(now);
-  // Prometheus rejects the whole page if a label is not valid UTF-8.
-  const auto member_label = [](const DegradedPath& path) {
-    const std::string quoted = go_quote(path.member);
-    return label_value(std::string_view(quoted).substr(1, quoted.size() - 2));
-  };
   std::string page;
   append_series(page, "starling_path_degraded", "gauge",
                 "A degraded path from this agent, by member and state. The value is always 1.");
   for (const DegradedPath& path : current) {
     fmt::format_to(std::back_inserter(page),
-                   "starling_path_degraded{{member=\"{}\",state=\"{}\"}} 1\n", member_label(path),
-                   to_text(path.state));
+                   "starling_path_degraded{{member=\"{}\",state=\"{}\"}} 1\n",
+                   untrusted_label_value(path.member), to_text(path.state));
   }
   Family times =
       family(page, "starling_path_detection_seconds", "member", "gauge",
              "Detection time in effect on a degraded path. Absent if only SWIM detects a failure.");
   for (const DegradedPath& path : current) {
     if (path.detect_in_effect == Duration::zero()) continue;
-    times.with(member_label(path), in_seconds(path.detect_in_effect));
+    times.with(untrusted_label_value(path.member), in_seconds(path.detect_in_effect));
   }
   append_scalar(page, "starling_path_reports_dropped_total", "counter",
                 "Reports of degraded paths not recorded because the table of paths was full.",
@@ -253,7 +253,8 @@ std::string missed_event_metrics(const MissedEvents& missed) {
                 "User events reported as a gap to an RPC or HTTP stream whose client was too slow.",
                 static_cast<double>(missed.by_streams));
   append_scalar(page, "starling_handler_events_dropped_total", "counter",
-                "Events for which no handler ran because the handler queue was full.",
+                "Events for which no handler ran because the handler queue was full, or because "
+                "an ordered event's name was too long for the environment.",
                 static_cast<double>(missed.by_handlers));
   return page;
 }

@@ -49,7 +49,12 @@ std::string serf_metrics_page(const Metrics& metrics);
 // Appends the "# HELP" and "# TYPE" lines of a series. The caller appends the samples.
 void append_series(std::string& page, std::string_view name, std::string_view type,
                    std::string_view help);
+// Appends a series with one sample.
+void append_scalar(std::string& page, std::string_view name, std::string_view type,
+                   std::string_view help, double value);
 // Escapes `text` for use as a label value.
 std::string label_value(std::string_view text);
+// Also escapes bytes that are not valid UTF-8, for which Prometheus would reject the whole page.
+std::string untrusted_label_value(std::string_view text);
 
 }  // namespace starling::agent

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "agent/base/go_text.h"
+#include "wire/base/check.h"
 
 namespace starling::agent {
 namespace {
@@ -23,13 +24,18 @@ std::optional<std::string_view> match_path(std::string_view pattern, std::string
 
 }  // namespace
 
+void HttpRoutes::add(HttpRoute route) {
+  CHECK(!route.raw_body || route.right == HttpPermission::actor);
+  routes_.push_back(std::move(route));
+}
+
 HttpRoutes::Found HttpRoutes::find(std::string_view method, std::string_view path) const {
   Found found;
   for (const HttpRoute& route : routes_) {
     const auto name = match_path(route.path, path);
     if (!name) continue;
     if (route.method == method) return {.route = &route, .name = std::string(*name), .allowed = {}};
-    found.allowed = route.method;
+    found.allowed.append(found.allowed.empty() ? "" : ", ").append(route.method);
   }
   return found;
 }

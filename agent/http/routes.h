@@ -13,25 +13,32 @@
 
 namespace starling::agent {
 
+inline constexpr std::size_t http_body_bytes_usual = 64 * 1024;
+
 struct HttpRoute {
-  std::string_view method;  // "GET" or "POST"
+  std::string_view method;  // "GET", "POST", "PUT" or "DELETE"
   // A final uppercase segment, as in "/v1/members/NAME", captures the rest of the request's path
   // into HttpRequest::name.
   std::string_view path;
   std::string_view description;  // shown by GET /v1/ and in the documentation
   HttpPermission right = HttpPermission::reader;
+  // Accepts a body of any content type. Otherwise a POST must be JSON. Only for an `actor` route,
+  // because another site can make a browser send a form, but not an Authorization header.
+  bool raw_body = false;
+  // A body above http_body_bytes_usual needs the token.
+  std::size_t body_bytes_max = http_body_bytes_usual;
   HttpHandler handler;
 };
 
 class HttpRoutes {
  public:
-  void add(HttpRoute route) { routes_.push_back(std::move(route)); }
+  void add(HttpRoute route);
   const std::vector<HttpRoute>& all() const { return routes_; }
 
   struct Found {
     const HttpRoute* route = nullptr;
-    std::string name;          // HttpRequest::name
-    std::string_view allowed;  // if only the method did not match: the method that the path accepts
+    std::string name;     // HttpRequest::name
+    std::string allowed;  // if only the method did not match: the methods that the path accepts
   };
   Found find(std::string_view method, std::string_view path) const;
 

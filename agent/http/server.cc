@@ -1,6 +1,7 @@
 #include "agent/http/server.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <cstring>
 #include <deque>
 #include <map>
@@ -70,12 +71,13 @@ class HttpServer::Inside {
     Inside& server;
     MHD_Connection* const connection;
     HttpRequest request;
+    HttpRoutes::Found found;
     IpAddress from;
     bool begun = false;      // the request is complete and has been dispatched
     bool suspended = false;  // the library does not poll the connection
     bool queued = false;     // waiting in queue_ for a time slice
     bool has_slice = false;
-    bool large_body = false;  // the body may exceed body_bytes_max
+    std::size_t large_bytes = 0;  // its share of large_bodies_bytes_max
     std::optional<HttpResponse> response;
     EventLoop::TimerId token_timer = 0;
     // Used while the response is being sent.
@@ -98,7 +100,8 @@ class HttpServer::Inside {
 
   MHD_Result begin(MHD_Connection* connection, const char* path, const char* method,
                    void** context);
-  bool allows_body(Exchange& exchange, std::size_t bytes);
+  // Reserves memory for a request body of `bytes`, or returns the response that refuses it.
+  std::optional<HttpResponse> reserve_body(Exchange& exchange, std::size_t bytes);
   void dispatch(Exchange& exchange);
   void admit(Exchange& exchange, const HttpRoute& route);
   void respond(Exchange& exchange, HttpResponse response);
@@ -136,7 +139,8 @@ class HttpServer::Inside {
   std::map<int, Connection> connections_;  // by socket
   std::unordered_map<const Exchange*, std::shared_ptr<Exchange>> exchanges_;
   EventLoop::TimerId run_timer_ = 0, check_timer_ = 0;
-  Duration spent_{};  // time spent in handlers and bodies in this loop iteration
+  std::size_t large_bytes_ = 0;  // the sum of Exchange::large_bytes
+  Duration spent_{};             // time spent in handlers and bodies in this loop iteration
   std::deque<std::weak_ptr<Exchange>> queue_;  // exchanges waiting for a time slice
   bool closing_ = false;
 };
@@ -274,6 +278,8 @@ MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* pat
   request.method = std::string_view(method) == "HEAD" ? "GET" : method;
   request.path = path;
   request.accept = header(*exchange, "Accept");
+  request.last_event_id = header(*exchange, "Last-Event-ID");
+  exchange->found = routes_.find(request.method, request.path);
   const auto add = [](void* arguments, MHD_ValueKind, const char* key, const char* value) {
     static_cast<std::vector<std::pair<std::string, std::string>>*>(arguments)->emplace_back(
         key, text_or_empty(value));
@@ -288,7 +294,9 @@ MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* pat
     std::memcpy(&address, info->client_addr, v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in));
     exchange->from = io::to_endpoint(address).address;
   }
-  return MHD_YES;
+  const std::string length(header(*exchange, "Content-Length"));
+  exchange->response = reserve_body(*exchange, std::strtoull(length.c_str(), nullptr, 10));
+  return exchange->response ? send(*exchange) : MHD_YES;
 }
 
 MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connection,
@@ -300,8 +308,8 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   if (*context == nullptr) return self.begin(connection, path, method, context);
   Exchange& exchange = *static_cast<Exchange*>(*context);
   if (*body_bytes > 0) {
-    // An oversized body closes the connection.
-    if (!self.allows_body(exchange, exchange.request.body.size() + *body_bytes)) return MHD_NO;
+    // The library cannot respond in the middle of a chunked body, so a refusal closes the socket.
+    if (self.reserve_body(exchange, exchange.request.body.size() + *body_bytes)) return MHD_NO;
     exchange.request.body.append(body, *body_bytes);
     *body_bytes = 0;
     return MHD_YES;
@@ -320,44 +328,51 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   return MHD_YES;
 }
 
-bool HttpServer::Inside::allows_body(Exchange& exchange, std::size_t bytes) {
-  if (bytes <= body_bytes_max || exchange.large_body) return bytes <= event_body_bytes_max;
-  if (exchange.request.path != "/v1/event") return false;
-  const HttpAccess::Decision decision = access_.authorize(
-      HttpPermission::actor,
-      {.host = header(exchange, "Host"), .authorization = header(exchange, "Authorization")});
-  // This comparison counts as an attempt, or it would bypass the throttle.
-  if (!decision.token ||
-      throttle_.record_attempt(exchange.from, EventLoop::now()) > Duration::zero() ||
-      !access_.is_token(*decision.token)) {
-    return false;
+std::optional<HttpResponse> HttpServer::Inside::reserve_body(Exchange& exchange,
+                                                             std::size_t bytes) {
+  if (bytes <= std::max(http_body_bytes_usual, exchange.large_bytes)) return std::nullopt;
+  const HttpRoute* const route = exchange.found.route;
+  const std::size_t bytes_max = route == nullptr ? http_body_bytes_usual : route->body_bytes_max;
+  if (bytes > bytes_max) {
+    return http_error(413, "request body too large: bytes_max=" + std::to_string(bytes_max));
   }
-  throttle_.right(exchange.from);
-  const auto is_large = [](const auto& entry) { return entry.second->large_body; };
-  exchange.large_body =
-      std::cmp_less(std::ranges::count_if(exchanges_, is_large), large_bodies_max);
-  if (exchange.large_body) return true;
-  log_.refused("http-large-body")
-      .warn("agent.http: Too many large events at once, closing connection: from={}",
-            io::to_text(exchange.from));
-  return false;
+  if (exchange.large_bytes == 0) {
+    HttpAccess::Decision decision = access_.authorize(
+        HttpPermission::actor,
+        {.host = header(exchange, "Host"), .authorization = header(exchange, "Authorization")});
+    if (decision.refusal) return std::move(decision.refusal);
+    // This comparison counts as an attempt, or it would bypass the throttle.
+    if (throttle_.record_attempt(exchange.from, EventLoop::now()) > Duration::zero()) {
+      return http_error(429, "too many invalid tokens from this address");
+    }
+    if (!access_.is_token(*decision.token)) return HttpAccess::wrong_token();
+    throttle_.right(exchange.from);
+  }
+  if (large_bytes_ - exchange.large_bytes + bytes > large_bodies_bytes_max) {
+    log_.refused("http-large-body")
+        .warn("agent.http: Too many large requests at once: from={}", io::to_text(exchange.from));
+    return http_busy("too many large requests at once");
+  }
+  large_bytes_ += bytes - exchange.large_bytes;
+  exchange.large_bytes = bytes;
+  exchange.request.body.reserve(bytes);
+  return std::nullopt;
 }
 
 void HttpServer::Inside::dispatch(Exchange& exchange) {
   HttpRequest& request = exchange.request;
-  HttpRoutes::Found found = routes_.find(request.method, request.path);
+  HttpRoutes::Found& found = exchange.found;
   if (found.route == nullptr) {
     if (found.allowed.empty()) {
       return respond(exchange, http_error(404, "unknown path: GET /v1/ lists the routes"));
     }
-    HttpResponse response =
-        http_error(405, "method not allowed: use " + std::string(found.allowed));
+    HttpResponse response = http_error(405, "method not allowed: use " + found.allowed);
     response.headers.emplace_back("Allow", found.allowed);
     return respond(exchange, std::move(response));
   }
   request.name = std::move(found.name);
   // CSRF protection: another site cannot send this content type without a CORS preflight.
-  if (request.method == "POST" &&
+  if (request.method == "POST" && !found.route->raw_body &&
       !to_lower(header(exchange, "Content-Type")).starts_with(json_type)) {
     return respond(exchange, http_error(415, "Content-Type must be application/json"));
   }
@@ -465,6 +480,7 @@ void HttpServer::Inside::on_completed(void* inside, MHD_Connection* connection, 
     const auto at = self.exchanges_.find(static_cast<const Exchange*>(*context));
     if (at != self.exchanges_.end()) {
       self.loop_.cancel(at->second->token_timer);
+      self.large_bytes_ -= at->second->large_bytes;
       self.exchanges_.erase(at);
     }
     *context = nullptr;

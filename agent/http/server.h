@@ -20,11 +20,8 @@ namespace starling::agent {
 
 class HttpServer {
  public:
-  static constexpr std::size_t body_bytes_max = 64 * 1024;
-  // POST /v1/event with a valid token may have a larger body: a payload of 16 MiB with some
-  // escapes.
-  static constexpr std::size_t event_body_bytes_max = 32U << 20;
-  static constexpr std::size_t large_bodies_max = 2;  // at the same time
+  // The total size of the request bodies above http_body_bytes_usual. Further ones get status 503.
+  static constexpr std::size_t large_bodies_bytes_max = 64U << 20;
   // Time budget for handlers and bodies per loop iteration. Further requests wait for a later one.
   static constexpr Duration iteration_budget = std::chrono::milliseconds(1);
 

@@ -161,8 +161,8 @@ class StatsTopic : public StreamTopic {
 std::string event_line(const HandlerEvent& event) {
   std::string line = "{\"name\": ";
   append_json(line, event.name);
-  line += fmt::format(", \"time\": {}, \"payload\": ", to_number(event.time));
-  append_json(line, event.payload);
+  line += fmt::format(", \"time\": {}, ", to_number(event.time));
+  append_json_bytes(line, "payload", event.payload);
   if (event.position) {
     line += ", \"topic\": ";
     append_json(line, event.position->topic);
@@ -170,7 +170,7 @@ std::string event_line(const HandlerEvent& event) {
     append_json(line, event.position->order);
     line += ", \"sender\": ";
     append_json(line, event.position->sender);
-    line += fmt::format(", \"id\": {}", event.position->id);
+    line += fmt::format(", \"id\": \"{}\"", event.position->id);
   }
   return line + '}';
 }

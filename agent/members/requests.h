@@ -38,32 +38,6 @@ inline EventView view_of(const EventRequest& request) {
           .benchmark = request.benchmark};
 }
 
-// An ordered event: docs/guides/ordered-events.md.
-struct PublishRequest {
-  std::string name;
-  std::optional<std::string> payload;
-  std::string topic;
-  std::string order;   // "fifo", "causal", "time" or "total"
-  std::string gossip;  // as EventRequest::gossip
-  std::int64_t timeout_ns = 0;
-  bool fallback = false;    // fall back to FIFO order if no sequencer responds
-  bool optimistic = false;  // total order: deliver as tentative until the event is sequenced
-};
-struct Published {
-  std::uint64_t id = 0;
-  std::string order;  // the order actually used
-  bool verified = false;
-};
-struct FollowRequest {
-  static constexpr std::uint64_t all = 1;
-  std::string topic;        // empty: all
-  std::uint64_t after = 0;  // first replay retained events after this id; 0: no replay
-  bool optimistic = false;  // include tentative and void events
-};
-struct TopicsRequest {
-  std::optional<std::string> skip;  // a topic that should skip the events it is waiting for
-};
-
 struct ForceLeaveRequest {
   std::string node;
   bool prune = false;
@@ -154,27 +128,42 @@ struct EventTrace {
 struct KvRequest {
   std::string operation;  // "get", "set" or "delete" a key; "list" or "sum" a key prefix
   std::string key;
-  std::string value = {};  // for set
+  std::string value = {};   // for set
+  std::int64_t ttl_ns = 0;  // for set; 0: the key does not expire
+  bool stale = false;       // for reads: read even if the replica is not ready
 };
 struct KvEntry {
   std::string key;
   std::string value;
-  std::string writer;    // member name
-  std::uint64_t id = 0;  // unique, increasing write time in microseconds since 1970
+  std::string writer;       // member name
+  std::uint64_t id = 0;     // unique, increasing write time in microseconds since 1970
+  std::int64_t ttl_ns = 0;  // time until the key expires; 0: never
+  std::int64_t ttl_ms() const {
+    return (ttl_ns - 1) / 1'000'000 + 1;
+  }  // rounded up; for ttl_ns > 0
 };
 struct KvResponse {
   std::vector<KvEntry> entries;
   // For sum: the total of the integer values, their count, and the count of other values.
   std::int64_t total = 0;
   std::uint64_t numbers = 0, others = 0;
+  bool ready = false;  // whether the replica was ready
 };
-// An entry was written or deleted.
+// A record of a watch: an entry exists, or was written, was deleted or has expired.
 struct KvChange {
   std::string key;
   std::string value;
   std::string writer;
   std::uint64_t id = 0;
+  std::int64_t ttl_ns = 0;
   bool deleted = false;
+  // Marks a record without an entry: the earlier records are the content of a ready replica.
+  bool live = false;
+
+  static KvChange of(const KvEntry& entry, bool deleted = false) {
+    return {entry.key, entry.value, entry.writer, entry.id, entry.ttl_ns, deleted};
+  }
+  KvEntry entry() const { return {key, value, writer, id, ttl_ns}; }
 };
 
 // The members' responses to a key change or list-keys. Valid even if the request reports an error.

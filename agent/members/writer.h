@@ -38,6 +38,12 @@ class RpcWriter {
     small([](Writer& w) { msgpack::write_nil(w); });
   }
   void text(std::string_view value) {
+    // Most texts are keys and names, which have a one-byte header.
+    if (value.size() < 32) {
+      out_.push_back(static_cast<char>(0xa0 + value.size()));
+      out_.append(value);
+      return;
+    }
     sized(value.size(), [&](Writer& w) { msgpack::write_str(w, value); });
   }
   void bytes(Bytes value) {
@@ -65,10 +71,12 @@ class RpcWriter {
   template <class Write>
   void sized(std::size_t payload, Write&& write) {
     const std::size_t before = out_.size();
-    out_.resize(before + payload + header_bytes_max);
-    Writer writer{std::as_writable_bytes(std::span(out_).subspan(before))};
-    write(writer);
-    out_.resize(before + writer.size());
+    const std::size_t bytes_max = payload + header_bytes_max;
+    out_.resize_and_overwrite(before + bytes_max, [&](char* data, std::size_t) {
+      Writer writer{std::as_writable_bytes(std::span(data + before, bytes_max))};
+      write(writer);
+      return before + writer.size();
+    });
   }
   std::string& out_;
 };

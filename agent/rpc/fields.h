@@ -168,8 +168,11 @@ struct AsBytes {
     if (!msgpack::read_nil(in)) read(in, value.emplace());
   }
   // An empty string is encoded as nil.
-  static void write(RpcWriter& out, const std::string& value) {
+  static void write(RpcWriter& out, std::string_view value) {
     value.empty() ? out.nil() : out.bytes(as_bytes(value));
+  }
+  static void write(RpcWriter& out, const std::string& value) {
+    write(out, std::string_view(value));
   }
   static void write(RpcWriter& out, const std::optional<std::string>& value) {
     value ? out.bytes(as_bytes(*value)) : out.nil();
@@ -185,10 +188,10 @@ struct NilWhenEmpty {
 
 // A string field that Serf does not define. It is omitted when empty.
 struct LeftOutWhenEmpty : ByType {
-  static bool left_out(const std::string& value) { return value.empty(); }
+  static bool left_out(std::string_view value) { return value.empty(); }
 };
 struct LeftOutWhenZero : ByType {
-  static bool left_out(std::uint64_t value) { return value == 0; }
+  static bool left_out(std::integral auto value) { return value == 0; }
 };
 
 template <class Get, class Codec>

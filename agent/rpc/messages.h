@@ -15,11 +15,11 @@
 //   hosted         no body                           responds like members
 //   explain        {"Node"}                          responds like stats (agent/members/explain.h)
 //   trace-event    {"Name", "Sample"}                responds with an EventTrace
-//   kv             {"Op", "Key", "Value"}            responds with a KvResponse
+//   kv             {"Op", "Key", "Value", "TTL", "Stale"}  responds with a KvResponse
 //   bench          {"Op", "Run", ...}                responds with a BenchResponse
-//   (bench_messages.h) publish, follow, topics                          ordered events
-//   (docs/guides/ordered-events.md)
-// A stream of type "kv:PREFIX" receives a KvChange for each write under the prefix.
+//   publish, follow, commit, topics                  ordered events (order_messages.h)
+// A stream of type "kv:PREFIX" receives a KvChange for each current key under the prefix, then one
+// with "Live" once the replica is ready, and one for each later change.
 #pragma once
 
 #include <cstdint>
@@ -83,21 +83,6 @@ template <>
 inline constexpr auto form_of<EventRequest> = form_of_event<EventRequest>;
 template <>
 inline constexpr auto form_of<EventView> = form_of_event<EventView>;
-
-template <>
-inline constexpr auto form_of<PublishRequest> = form(
-    "publish", field("Name", &PublishRequest::name),
-    field("Payload", &PublishRequest::payload, AsBytes{}), field("Topic", &PublishRequest::topic),
-    field("Order", &PublishRequest::order), field("Gossip", &PublishRequest::gossip),
-    field("Timeout", &PublishRequest::timeout_ns), field("Fallback", &PublishRequest::fallback),
-    field("Optimistic", &PublishRequest::optimistic));
-template <>
-inline constexpr auto form_of<FollowRequest> = form("follow", field("Topic", &FollowRequest::topic),
-                                                    field("After", &FollowRequest::after),
-                                                    field("Optimistic",
-                                                          &FollowRequest::optimistic));
-template <>
-inline constexpr auto form_of<TopicsRequest> = form("topics", field("Skip", &TopicsRequest::skip));
 
 template <>
 inline constexpr auto form_of<ForceLeaveRequest> = form("force-leave",
@@ -194,7 +179,9 @@ inline constexpr auto form_of<TraceEventRequest> = form("trace-event",
 template <>
 inline constexpr auto form_of<KvRequest> = form("kv", field("Op", &KvRequest::operation),
                                                 field("Key", &KvRequest::key),
-                                                field("Value", &KvRequest::value, AsBytes{}));
+                                                field("Value", &KvRequest::value, AsBytes{}),
+                                                field("TTL", &KvRequest::ttl_ns),
+                                                field("Stale", &KvRequest::stale));
 
 // --- members ---------------------------------------------------------------------------------
 
@@ -251,7 +238,7 @@ inline constexpr auto form_of<MemberView> = form_of_member<MemberView>;
 struct ResponseHeader {
   std::string error;  // empty: success
   std::uint64_t sequence = 0;
-  std::string warning = {};  // `event` only: some members will not receive the event
+  std::string warning = {};  // `event` and `publish`: some members will not receive the event
 };
 template <>
 inline constexpr auto form_of<ResponseHeader> = form(
@@ -267,11 +254,6 @@ struct JoinResponseBody {
 template <>
 inline constexpr auto form_of<JoinResponseBody> = form("join response",
                                                        field("Num", &JoinResponseBody::count));
-
-template <>
-inline constexpr auto form_of<Published> = form("published", field("Id", &Published::id),
-                                                field("Order", &Published::order),
-                                                field("Verified", &Published::verified));
 
 template <>
 inline constexpr auto form_of<KeyOutcome> = form("key outcome",
@@ -306,13 +288,15 @@ template <>
 inline constexpr auto form_of<KvEntry> = form("kv entry", field("Key", &KvEntry::key),
                                               field("Value", &KvEntry::value, AsBytes{}),
                                               field("Writer", &KvEntry::writer),
-                                              field("Id", &KvEntry::id));
+                                              field("Id", &KvEntry::id),
+                                              field("TTL", &KvEntry::ttl_ns));
 template <>
 inline constexpr auto form_of<KvResponse> = form("kv response",
                                                  field("Entries", &KvResponse::entries),
                                                  field("Total", &KvResponse::total),
                                                  field("Numbers", &KvResponse::numbers),
-                                                 field("Others", &KvResponse::others));
+                                                 field("Others", &KvResponse::others),
+                                                 field("Ready", &KvResponse::ready));
 
 // Starts the body of a member list. Exactly `count` MemberViews must follow.
 void append_members_header(std::string& out, std::size_t count);
@@ -378,47 +362,6 @@ inline constexpr auto form_of<MissedRecord> = form("missed events",
                                                    field("Sender", &MissedRecord::sender),
                                                    field("Count", &MissedRecord::count));
 
-// A record of an `ordered` stream or of the `follow` command.
-struct OrderedEventRecord {
-  std::string topic, order, sender;
-  std::uint64_t id = 0, tentative_id = 0, time = 0;
-  std::string name, payload;
-  bool verified = false, late = false;
-};
-template <>
-inline constexpr auto form_of<OrderedEventRecord> = form(
-    "ordered event", field("Event", AlwaysText{"ordered"}),
-    field("Topic", &OrderedEventRecord::topic), field("Order", &OrderedEventRecord::order),
-    field("Sender", &OrderedEventRecord::sender), field("Id", &OrderedEventRecord::id),
-    field("TentativeId", &OrderedEventRecord::tentative_id, LeftOutWhenZero{}),
-    field("LTime", &OrderedEventRecord::time), field("Name", &OrderedEventRecord::name),
-    field("Payload", &OrderedEventRecord::payload, AsBytes{}),
-    field("Verified", &OrderedEventRecord::verified), field("Late", &OrderedEventRecord::late));
-// A record of an `optimistic` stream, or of the `follow` command with Optimistic set.
-struct OptimisticEventRecord {
-  std::string event;  // "tentative", or "void"
-  std::string topic, sender;
-  std::uint64_t id = 0;  // repeated as TentativeId in the confirming OrderedEventRecord
-  std::string name, payload;
-};
-template <>
-inline constexpr auto form_of<OptimisticEventRecord> = form(
-    "optimistic event", field("Event", &OptimisticEventRecord::event),
-    field("Topic", &OptimisticEventRecord::topic), field("Sender", &OptimisticEventRecord::sender),
-    field("Id", &OptimisticEventRecord::id), field("Name", &OptimisticEventRecord::name),
-    field("Payload", &OptimisticEventRecord::payload, AsBytes{}));
-struct GapRecord {
-  std::string topic, order, sender;
-  std::uint64_t after = 0, before = 0;
-};
-template <>
-inline constexpr auto form_of<GapRecord> = form("gap", field("Event", AlwaysText{"gap"}),
-                                                field("Topic", &GapRecord::topic),
-                                                field("Order", &GapRecord::order),
-                                                field("Sender", &GapRecord::sender),
-                                                field("After", &GapRecord::after),
-                                                field("Before", &GapRecord::before));
-
 // A query delivered on a stream. The client passes `id` to the `respond` command.
 struct QueryEventRecord {
   std::uint64_t id = 0;
@@ -458,7 +401,8 @@ template <>
 inline constexpr auto form_of<KvChange> =
     form("kv change", field("Event", AlwaysText{"kv"}, OnlyWritten{}), field("Key", &KvChange::key),
          field("Value", &KvChange::value, AsBytes{}), field("Writer", &KvChange::writer),
-         field("Id", &KvChange::id), field("Deleted", &KvChange::deleted));
+         field("Id", &KvChange::id), field("Deleted", &KvChange::deleted),
+         field("TTL", &KvChange::ttl_ns), field("Live", &KvChange::live));
 
 struct LogRecord {
   std::string line;

@@ -81,7 +81,7 @@ struct RpcSession::Command {
 };
 
 const RpcSession::Command* RpcSession::command_named(std::string_view name) {
-  static constexpr std::array<Command, 31> commands{{
+  static constexpr std::array<Command, 32> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
@@ -93,8 +93,9 @@ const RpcSession::Command* RpcSession::command_named(std::string_view name) {
       Command::with_body<&RpcSession::respond_to_query>("respond"),
       Command::with_body<&RpcSession::stream>("stream"),
       Command::with_body<&RpcSession::follow>("follow"),
-      Command::with_answer<&Backend::publish>("publish"),
-      Command::with_answer<&Backend::topics>("topics"),
+      Command::with_body<&RpcSession::publish_ordered>("publish"),
+      Command::with_body<&RpcSession::commit>("commit"),
+      Command::with_body<&RpcSession::topics>("topics"),
       Command::with_body<&RpcSession::monitor>("monitor"),
       Command::with_body<&RpcSession::stop>("stop"),
       Command::bare<&RpcSession::leave>("leave"),
@@ -119,7 +120,7 @@ const RpcSession::Command* RpcSession::command_named(std::string_view name) {
 }
 
 RpcSession::~RpcSession() {
-  events_.session = nullptr;
+  events_.session = publications_->session = commits_->session = nullptr;
   forget_queries();
   if (monitor_ != 0) backend_.log().forget(monitor_);
 }
@@ -161,6 +162,7 @@ void RpcSession::sent(std::size_t bytes) {
   }
   if (listing_) continue_listing();
   if (consumer_.sent(buffered())) streams_.report_missed();
+  if (buffered() <= Backpressure::full_bytes / 2) streams_.pull();
   process();
 }
 
@@ -180,6 +182,7 @@ void RpcSession::process() {
   if (processing_) return;
   processing_ = true;
   waits_for_sending_ = blocked_ = false;
+  publish_time_.reset();
   const Instant until = EventLoop::now() + requests_time_max;
   while (!busy() && !requests_wait_ && !input().empty()) {
     // Events are not timed: the size of one read bounds their number.
@@ -342,22 +345,6 @@ void RpcSession::coordinate(const CoordinateRequest& request) {
                       }));
 }
 
-void RpcSession::stream(const StreamRequest& request) {
-  respond(streams_.open(header_.sequence, parse_event_filters(request.type)));
-}
-
-void RpcSession::follow(const FollowRequest& request) {
-  const std::uint64_t stream = header_.sequence;
-  std::vector<EventFilter> filters{{"ordered", request.topic}};
-  if (request.optimistic) filters.push_back({"optimistic", request.topic});
-  const std::string_view open_error = streams_.open(stream, std::move(filters));
-  respond(open_error);
-  if (!open_error.empty()) return;
-  for (const HandlerEvent& event : backend_.recent_events(request)) {
-    streams_.show_ordered(stream, event);
-  }
-}
-
 void RpcSession::monitor(const MonitorRequest& request) {
   const auto level = log_level_from(request.log_level);
   if (!level) return respond("Unknown log level: " + to_upper(request.log_level));
@@ -427,7 +414,7 @@ bool RpcSession::add_record(std::uint64_t sequence,
     ++dropped_;
     return false;
   }
-  std::string& out = listing_ ? held_back_ : output_;
+  std::string& out = record_output();
   append(out, ResponseHeader{.error = "", .sequence = sequence});
   append_body(out);
   on_output_();
@@ -436,17 +423,16 @@ bool RpcSession::add_record(std::uint64_t sequence,
 
 void RpcSession::publish(const HandlerEvent& event, bool coalesce) {
   streams_.publish(event, coalesce);
-  close_if_records_dropped();
 }
 void RpcSession::publish(const KvChange& change) {
   streams_.publish(change);
   close_if_records_dropped();
 }
 
-// Subscribers to ordered events or KV changes rely on a complete stream. If a record was dropped,
+// Subscribers to KV changes rely on a complete stream. If a record was dropped,
 // disconnect the client, so that it notices and can resume.
 void RpcSession::close_if_records_dropped() {
-  if (streams_.has_gaps()) close("too slow: ordered events or KV changes were dropped");
+  if (streams_.has_gaps()) close("too slow: KV changes were dropped");
 }
 
 }  // namespace starling::agent

@@ -5,8 +5,9 @@
 // pending, later ones stay in the input buffer. After an asynchronous request, the next one starts
 // only once part of the response has been sent, never inside the completion callback, so the
 // backend need not be reentrant. `event` requests are the exception: many may be pending at once,
-// and any other request waits until all of them are answered. Owned by RpcServer through a
-// shared_ptr; pending commands hold a weak_ptr. Control thread only.
+// and any other request waits until all of them are answered. `publish` and `commit` are pipelined
+// too, but delay no other request, so the client must match their responses by Seq. Owned by
+// RpcServer through a shared_ptr; pending commands hold a weak_ptr. Control thread only.
 //
 // Member lists are encoded while they are sent. The MembersMirror retains the selected rows (4
 // bytes each), and the session encodes more of them as output drains. Filtering the members also
@@ -14,11 +15,11 @@
 // monitor records are held back until the list is complete.
 //
 // Bounds: a request has at most RpcAccess::request_bytes_max bytes and msgpack_nesting_max levels.
-// The body of an `event` may have event_request_bytes_max bytes, with a permit from the backend.
-// No input is read while a complete request waits. While the output overflows (Backpressure),
-// records are dropped and no further requests are read. A
-// list adds at most listing_bytes_max plus one member to the pending output. The engine bounds open
-// queries, and RpcStreams bounds streams.
+// The body of an `event` or `publish` may have event_request_bytes_max bytes, with a permit from
+// the backend. No input is read while a complete request waits. While the output overflows
+// (Backpressure), records are dropped and no further requests are read. A list adds at most
+// listing_bytes_max plus one member to the pending output. The engine bounds open queries, and
+// RpcStreams bounds streams.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +38,7 @@
 #include "agent/log/log.h"
 #include "agent/members/mirror.h"
 #include "agent/rpc/auth_throttle.h"
-#include "agent/rpc/messages.h"
+#include "agent/rpc/order_messages.h"
 #include "agent/rpc/streams.h"
 #include "wire/log_event.h"
 #include "wire/value_scanner.h"
@@ -117,7 +118,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void cut_off(std::string_view why) { close(why); }
   bool input_ended() const { return input_ended_; }
   // Whether to close the connection once the output has been sent.
-  bool closing() const { return closing_ && !events_.pending(); }
+  bool closing() const {
+    return closing_ && !events_.pending() && publications_->pending + commits_->pending == 0;
+  }
   const std::string& peer() const { return peer_; }
 
  private:
@@ -140,18 +143,34 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
     std::deque<Run> runs_;
   };
 
+  // The pending `publish` or `commit` requests. The Ordering may keep it longer than the session.
+  struct Outcomes final : order::OutcomeListener {
+    Outcomes(RpcSession* owner, bool commits) : session(owner), of_commits(commits) {}
+    void on_outcome(std::uint64_t sequence, const order::Outcome& outcome) override;
+
+    RpcSession* session;  // nullptr once the session is destroyed
+    const bool of_commits;
+    std::size_t pending = 0;
+  };
+
+  std::string& record_output() { return listing_ ? held_back_ : output_; }
   std::string_view input() const { return std::string_view(input_).substr(consumed_); }
   std::size_t buffered() const { return output().size() + held_back_.size(); }
   static const Command* command_named(std::string_view name);
   void process();
   // Handles the next header or body. Returns false if it is incomplete, invalid or has to wait.
   bool take_value();
-  // Returns false if the input does not begin with a complete and valid `event` request.
+  // Returns false if the input does not begin with a complete and valid `event` or `publish`.
   bool take_whole_event();
   // Returns false, and closes or blocks the session, if the current value may not grow further.
   bool within_size_limit();
   // Returns false and blocks the session if the event has to wait.
   bool submit(const EventView& event, std::uint64_t sequence);
+  bool submit(const PublishRequest& request, std::uint64_t sequence);
+  // Returns false and blocks the session until its turn if the Ordering accepts no request now.
+  bool ordering_has_space();
+  void respond_to_publish(std::uint64_t sequence, const PublishResult& result);
+  void respond_to_commit(std::uint64_t sequence, std::string_view error);
   void on_header(std::string_view value);
   template <class Request>
   bool read_body(std::string_view body, Request& request);
@@ -161,6 +180,8 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
                   const std::function<void(std::string&)>& append_body) override;
   bool add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) override;
   bool add_gap(std::uint64_t stream, const MissedRecord& gap) override;
+  bool has_room() const override { return buffered() < Backpressure::full_bytes; }
+  void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) override;
   void close(std::string_view why);
   void close_invalid(const WireError& error);  // for a body that cannot be decoded
   // Marks a request as pending. The returned function completes it with its response.
@@ -186,6 +207,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void leave();
   void stream(const StreamRequest& request);
   void follow(const FollowRequest& request);
+  void publish_ordered(const PublishRequest& request);
+  void commit(const CommitRequest& request);
+  void topics(const TopicsRequest& request);
   void monitor(const MonitorRequest& request);
   void stop(const StopRequest& request);
   void query(const QueryRequest& request);
@@ -222,6 +246,10 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   Events& events_ = static_cast<Events&>(*sender_);
   bool events_unflushed_ = false;
   std::shared_ptr<void> large_permit_;
+  const std::shared_ptr<Outcomes> publications_ = std::make_shared<Outcomes>(this, false);
+  const std::shared_ptr<Outcomes> commits_ = std::make_shared<Outcomes>(this, true);
+  bool waits_for_ordering_ = false;
+  std::optional<order::Now> publish_time_;  // read once per call of process()
 
   RequestHeader header_;  // reused, so an omitted field keeps its last value, as in Serf
   bool handshaken_ = false;
@@ -240,7 +268,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::map<std::uint64_t, QueryTicket> queries_;  // open queries, by local number
   std::uint64_t last_query_ = 0;
 
-  RpcStreams streams_{*this};
+  RpcStreams streams_{*this, backend_.ordering()};
   std::uint64_t monitor_sequence_ = 0;
   Log::ListenerId monitor_ = 0;  // 0: none
 };

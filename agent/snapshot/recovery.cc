@@ -62,6 +62,7 @@ class Recovery {
   void on_line(std::string_view line, std::uint64_t offset);
   void on_alive(std::string_view text, std::uint64_t offset);
   void on_clock(std::string_view text, std::uint64_t& clock);
+  void on_cursor(std::string_view text);
   void on_leave();
   void warn(std::string text) {
     if (result_.warnings.size() < warnings_max) {
@@ -120,16 +121,7 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
   if (const auto text = after("query-clock: ")) return on_clock(*text, result_.query_clock);
   if (after("coordinate: ")) return;  // written by old Serf versions
   if (line == "leave") return on_leave();
-  if (const auto text = after(topic_prefix)) {
-    const std::size_t space = std::min(text->find(' '), text->size());
-    const auto id = number_from<std::uint64_t>(text->substr(0, space));
-    if (id && space < text->size()) {
-      record_topic_position(result_.topics, std::string(text->substr(space + 1)), *id);
-    } else {
-      warn("invalid topic: " + shown(*text));
-    }
-    return;
-  }
+  if (const auto text = after(cursor_prefix)) return on_cursor(*text);
   if (const auto text = after(incarnation_prefix)) {
     const auto incarnation = number_from<std::uint32_t>(*text);
     if (incarnation && *incarnation <= earlier_incarnation_max) {
@@ -166,6 +158,17 @@ void Recovery::on_clock(std::string_view text, std::uint64_t& clock) {
   } else {
     warn("invalid clock: " + shown(text));
   }
+}
+
+void Recovery::on_cursor(std::string_view text) {
+  const std::size_t space = text.find(' ');
+  if (space == std::string_view::npos) return warn("invalid cursor: " + shown(text));
+  const std::string key(text.substr(0, space));
+  result_.cursors.erase(key);
+  if (space + 1 == text.size()) return;
+  if (result_.cursors.size() == snapshot_cursors_max)
+    return warn("too many cursors: " + shown(text));
+  result_.cursors.emplace(key, text.substr(space + 1));
 }
 
 void Recovery::on_leave() {
@@ -225,17 +228,6 @@ std::expected<Recovered, std::string> recover(const ReadAt& read_at,
     recovery.take({piece.data(), *count});
     offset += *count;
   }
-}
-
-std::optional<std::string> record_topic_position(TopicPositions& positions,
-                                                 const std::string& topic, std::uint64_t id) {
-  std::optional<std::string> forgotten;
-  if (positions.size() >= snapshot_topics_max && !positions.contains(topic)) {
-    const auto quiet = std::ranges::min_element(positions, {}, &TopicPositions::value_type::second);
-    forgotten = std::move(positions.extract(quiet).key());
-  }
-  positions[topic] = id;
-  return forgotten;
 }
 
 std::expected<Recovered, std::string> recover_file(const std::string& path,

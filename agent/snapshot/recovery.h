@@ -20,18 +20,15 @@
 namespace starling::agent {
 
 // Prefixes of the lines that starling adds to the format; Serf skips them as comments. They record
-// an upper bound of the local incarnation, and the position in a totally ordered topic (the last
-// delivered id and the topic name).
+// an upper bound of the local incarnation, and the cursor of an ordered handler: its key, a space
+// and the cursor. An empty cursor removes the key.
 inline constexpr std::string_view incarnation_prefix = "# starling incarnation: ";
-inline constexpr std::string_view topic_prefix = "# starling topic: ";
-inline constexpr std::size_t snapshot_topics_max = 4'096;
+inline constexpr std::string_view cursor_prefix = "# starling cursor: ";
+// Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
+inline constexpr std::size_t snapshot_cursors_max = 4'096;
 
-// The last id of each topic, for at most snapshot_topics_max topics.
-using TopicPositions = std::map<std::string, std::uint64_t>;
-// Records a topic's position. If the map is full, evicts the topic with the smallest last id and
-// returns its name.
-std::optional<std::string> record_topic_position(TopicPositions& positions,
-                                                 const std::string& topic, std::uint64_t id);
+// The cursor of each ordered handler, by key. Neither contains white space.
+using HandlerCursors = std::map<std::string, std::string>;
 
 struct SnapshotNode {
   std::string name;
@@ -43,8 +40,8 @@ struct Recovered {
   std::size_t alive = 0;            // total alive before sampling
   std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
   std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
-  TopicPositions topics;
-  bool leave_ignored = false;  // the file records a leave, but rejoin_after_leave is set
+  HandlerCursors cursors;         // kept across a leave
+  bool leave_ignored = false;     // the file records a leave, but rejoin_after_leave is set
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;
 };

@@ -33,8 +33,8 @@ void add_alive(std::string& out, std::string_view name, std::string_view address
   fmt::format_to(std::back_inserter(out), "alive: {} {}\n", name, address);
 }
 
-void add_topic(std::string& lines, const std::string& topic, std::uint64_t id) {
-  fmt::format_to(std::back_inserter(lines), "{}{} {}\n", topic_prefix, id, topic);
+void add_cursor(std::string& lines, std::string_view key, std::string_view cursor) {
+  fmt::format_to(std::back_inserter(lines), "{}{} {}\n", cursor_prefix, key, cursor);
 }
 
 }  // namespace
@@ -81,7 +81,7 @@ Snapshot::Snapshot(EventLoop& loop, Log& log, MembersMirror& members, Options op
       clock_(recovered_.clock),
       event_clock_(recovered_.event_clock),
       query_clock_(recovered_.query_clock),
-      topics_(recovered_.topics),
+      cursors_(recovered_.cursors),
       self_(std::make_shared<Snapshot*>(this)),
       writer_(std::make_unique<SnapshotWriter>(std::move(file),
                                                [&loop, self = self_](const SnapshotReport& report) {
@@ -112,9 +112,6 @@ void Snapshot::stop() {
 void Snapshot::tick() {
   timer_ = loop_.after(options_.tick_interval, [this] { tick(); });
   ask_();
-  for (const std::string& topic : std::exchange(topics_moved_, {})) {
-    add_topic(pending_, topic, topics_[topic]);
-  }
   write_pending();
   compact_if_needed();
 }
@@ -146,15 +143,13 @@ void Snapshot::on_query(std::uint64_t time) {
   if (!left_) write_clock("query-clock: ", time, query_clock_);
 }
 
-void Snapshot::on_ordered(const std::string& topic, std::uint64_t id) {
-  if (left_ || !writable(topic)) return;
-  if (const auto forgotten = record_topic_position(topics_, topic, id)) {
-    topics_moved_.erase(*forgotten);
-    log_.refused("snapshot-topics")
-        .warn("serf: snapshot: topic limit of {} reached, dropping the saved position of '{}'",
-              snapshot_topics_max, *forgotten);
-  }
-  topics_moved_.insert(topic);
+void Snapshot::set_cursor(const std::string& key, const std::string& cursor) {
+  const std::string before = std::exchange(cursors_[key], cursor);
+  if (cursor.empty()) cursors_.erase(key);
+  if (cursor == before) return;
+  add_cursor(pending_, key, cursor);
+  // Losing a later cursor only repeats events, but losing the first one would skip them.
+  write_pending(before.empty());
 }
 
 void Snapshot::on_numbers(const Numbers& numbers) {
@@ -223,7 +218,7 @@ void Snapshot::on_report(const SnapshotReport& report) {
 
 void Snapshot::compact_if_needed() {
   if (left_ || walk_) return;
-  const std::uint64_t rows = members_alive_ + previous_.size() + topics_.size();
+  const std::uint64_t rows = members_alive_ + previous_.size() + cursors_.size();
   const bool too_long =
       writer_->bytes() > std::max(2 * line_bytes_usual * rows, options_.compaction_bytes_min);
   if (!too_long && !incomplete_) return;
@@ -250,7 +245,7 @@ void Snapshot::send_part() {
   }
   fmt::format_to(std::back_inserter(part), "clock: {}\nevent-clock: {}\nquery-clock: {}\n{}{}\n",
                  clock_, event_clock_, query_clock_, incarnation_prefix, incarnation_bound_);
-  for (const auto& [topic, id] : topics_) add_topic(part, topic, id);
+  for (const auto& [key, cursor] : cursors_) add_cursor(part, key, cursor);
   last_part_sent_ = true;
   writer_->compact_part(std::move(part));
   writer_->finish_compaction();

@@ -15,7 +15,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -64,16 +63,16 @@ class Snapshot {
   // Records a query's Lamport time without waiting for the next clock sample. Otherwise an agent
   // stopped before that sample would answer the query again after a restart.
   void on_query(std::uint64_t time);
-  // Call after delivering a totally ordered event. The topic's position is written on the next
-  // tick.
-  void on_ordered(const std::string& topic, std::uint64_t id);
+  // Records a handler's cursor, or removes it if `cursor` is empty. The line is written at once, so
+  // that a crash repeats few events.
+  void set_cursor(const std::string& key, const std::string& cursor);
   void on_numbers(const Numbers& numbers);
   SnapshotWriter::Timings timings() const { return writer_->timings(); }
   // Call once a member from the snapshot has been reached. From then on, compactions omit the
   // recovered members that the agent has not seen in this run.
   void on_rejoined() { previous_.clear(); }
-  // Records the agent's leave. Afterward no members, events, queries or topics are recorded; only
-  // the member clock and the incarnation bound are still written.
+  // Records the agent's leave. Afterward no members, events or queries are recorded; only the
+  // member clock, the incarnation bound and the cursors are still written.
   void leave();
   // Writes pending lines and stops. Idempotent.
   void stop();
@@ -106,8 +105,7 @@ class Snapshot {
   std::string pending_;                                          // lines since the last tick
   std::uint64_t clock_ = 0, event_clock_ = 0, query_clock_ = 0;  // last values written
   std::uint32_t incarnation_bound_ = 0;
-  TopicPositions topics_;
-  std::set<std::string> topics_moved_;  // topics changed since the last write
+  HandlerCursors cursors_;
   std::uint32_t members_alive_ = 0;
   bool left_ = false;
   bool incomplete_ = false;  // lines were lost, so a compaction is needed

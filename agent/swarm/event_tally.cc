@@ -3,7 +3,8 @@
 namespace starling::agent::swarm {
 
 void EventTally::on_event(const Event& event) {
-  if (const auto* const user = event.as<events::User>()) return on_user_event(event.at, user->name);
+  if (const auto* const user = event.as<events::User>(); user != nullptr && !user->auxiliary)
+    return on_user_event(event.at, user->name);
   const auto* const member = event.as<events::Member>();
   const auto* const trace = event.as<events::Trace>();
   const bool suspicion = trace != nullptr && trace->kind == TraceKind::suspect_started;

@@ -54,7 +54,7 @@ struct SetMeta {
 };
 // Broadcasts a user event and delivers it locally.
 //
-// An event with the default stop rule and no stamp goes into this node's sender log
+// An event with the default stop rule or with a stamp goes into this node's sender log
 // (core/events/sender_logs.h). The command completes when the whole event is in the log. Any other
 // event spreads by gossip, and completes when it is queued. Under overload the command waits, and
 // so do later UserEvent commands. They have a ring of their own, so other commands never wait for
@@ -63,20 +63,28 @@ struct SetMeta {
 // With `ok`, Done::number is the number of live Serf members that will not receive the event, and
 // Done::text gives the reason if that number is not 0.
 //
-// Errors: not_alive after FinishEvents, and too_large. The limit is EventOptions::event_bytes_max
-// for an event in the log. It is SerfOptions::user_event_bytes_max for a gossiped event, and while
-// the cluster has Serf members unless `starling_only` is set.
+// Errors: not_alive after FinishEvents, refused for a stamp on a node without sender logs, and
+// too_large. The limit is EventOptions::event_bytes_max for an event in the log, including its
+// stamp. It is SerfOptions::user_event_bytes_max for a gossiped event, and while the cluster has
+// Serf members unless `starling_only` is set. An auxiliary event's only limit is event_bytes_upper.
 struct UserEvent {
   std::string_view name;  // at most event_name_bytes_max bytes
   Bytes payload;
   bool coalesce = false;  // receivers may coalesce events with the same name
   StopRule gossip;        // stop rule for gossip among starling peers
-  Bytes stamp;  // ordering metadata (wire/stamp.h); a stamped event must fit in one datagram
+  // Metadata for the layers above the engine (wire/stamp.h), at most 64 KiB. A stamped event always
+  // goes into the log, and its Serf copy has no stamp.
+  Bytes stamp;
   // Replaces `payload` if not empty. The ring does not copy these bytes, so they may exceed its
   // size. They must stay valid and unchanged until the command completes.
   Bytes borrowed_payload;
   bool starling_only = false;  // accept an event that is too large for Serf members
   bool benchmark = false;      // marks the event as test load, which Serf members never receive
+  // Marks a stamped message of a protocol that repairs its own losses. It is not a user event, so
+  // no events::Gap counts it. It gets a Serf copy only if `for_serf` is set.
+  bool auxiliary = false;
+  bool for_serf = false;
+  bool bypass_log = false;  // gossips an event without a stamp even under the default stop rule
   Bytes content() const { return borrowed_payload.empty() ? payload : borrowed_payload; }
   static constexpr auto views =
       std::tuple(&UserEvent::name, &UserEvent::payload, &UserEvent::stamp);

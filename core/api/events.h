@@ -141,6 +141,7 @@ struct User {
   bool benchmark = false;  // test load; see commands::UserEvent::benchmark
   // hash_name() of the sender's EngineOptions::name. 0 if the event arrived by gossip.
   std::uint64_t sender = 0;
+  bool auxiliary = false;  // not a user event; see commands::UserEvent::auxiliary
   static constexpr auto views = std::tuple(&User::name, &User::payload, &User::stamp);
 };
 

@@ -28,7 +28,7 @@ const Event* LogReader::next() {
   while (true) {
     if (finished_ != nullptr) release(*std::exchange(finished_, nullptr));
     const Event* event = nullptr;
-    if (starts_ > 0) {
+    if (!rest_.empty() || starts_ > 0) {
       event = take_event();
     } else if (partials_used_ > partials_max || partial_bytes_ > partial_bytes_max) {
       event = evict_partial();
@@ -42,7 +42,8 @@ const Event* LogReader::next() {
         event = begin_packet(*packet);
       } else if (const auto* const skipped = std::get_if<log_records::Skipped>(&message)) {
         finished_ = find_partial(skipped->log);
-        event = gap(skipped->log.sender, skipped->events + (finished_ != nullptr), skipped->name);
+        const bool cut_off = finished_ != nullptr && finished_->counted;
+        event = gap(skipped->log.sender, skipped->events + cut_off, skipped->name);
       }
     }
     if (event != nullptr) return event;
@@ -76,46 +77,50 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
   const Decoded<std::size_t> length = log_event_length(partial->bytes);
   const bool incomplete =
       length ? partial->bytes.size() < *length : length.error().fault == WireFault::truncated;
-  if (incomplete && starts_ == 0) return nullptr;
+  if (incomplete && rest_.empty()) return nullptr;
   finished_ = partial;
-  return user(partial->bytes);
+  const Decoded<LogEvent> event = decode_log_event(partial->bytes);
+  return event ? user(*event) : gap(log_.sender, partial->counted);
 }
 
 [[gnu::flatten]] const Event* LogReader::take_event() {
   const Decoded<std::size_t> length = log_event_length(rest_);
   if (length && *length <= rest_.size()) {
-    const Bytes record = rest_.first(*length);
+    const Decoded<LogEvent> event = decode_log_event(rest_.first(*length));
     rest_ = rest_.subspan(*length);
-    --starts_;
-    return user(record);
+    const bool counted = starts_ > 0 && !(event && event->auxiliary);
+    starts_ -= counted;
+    return event ? user(*event) : gap(log_.sender, counted);
   }
   const std::size_t starts = std::exchange(starts_, 0);
-  if (starts > 1 || (!length && length.error().fault != WireFault::truncated)) {
+  const Bytes start = std::exchange(rest_, {});
+  if (starts > 1 || start.empty() || (!length && length.error().fault != WireFault::truncated)) {
     return gap(log_.sender, starts);  // the packet is malformed
   }
   auto partial = std::ranges::find(partials_, false, &Partial::used);
   if (partial == partials_.end()) partial = partials_.emplace(partial);
   partial->used = true;
+  partial->counted = starts == 1;
   partial->log = log_;
   ++partials_used_;
-  extend(*partial, rest_);
+  extend(*partial, start);
   return nullptr;
 }
 
-const Event* LogReader::user(Bytes record) {
-  const Decoded<LogEvent> event = decode_log_event(record);
-  if (!event) return gap(log_.sender, 1);
-  if (event->serf_copy && !admit(Path::log, event->time, event->name, event->payload)) {
-    return nullptr;
-  }
+const Event* LogReader::user(const LogEvent& event) {
+  const bool repeated = event.serf_copy && !admit(Path::log, event.time, event.name, event.payload);
+  if (repeated && event.stamp.empty()) return nullptr;
   // Assigning the fields one by one avoids a temporary, whose copy would stall on its stores.
   auto* result = std::get_if<events::User>(&event_.what);
   if (result == nullptr) result = &event_.what.emplace<events::User>();
-  result->time = event->time;
-  result->coalesce = event->coalesce;
-  result->name = event->name;
-  result->payload = event->payload;
-  result->benchmark = event->benchmark;
+  result->time = event.time;
+  result->coalesce = event.coalesce;
+  result->repeated = repeated;
+  result->name = event.name;
+  result->payload = event.payload;
+  result->stamp = event.stamp;
+  result->benchmark = event.benchmark;
+  result->auxiliary = event.auxiliary;
   result->sender = log_.sender;
   return &event_;
 }
@@ -130,7 +135,7 @@ const Event* LogReader::evict_partial() {
   finished_ = &*std::ranges::min_element(partials_, {}, [](const Partial& partial) {
     return partial.used ? partial.updated : UINT64_MAX;
   });
-  return gap(finished_->log.sender, 1);
+  return gap(finished_->log.sender, finished_->counted);
 }
 
 LogReader::Partial* LogReader::find_partial(const LogId& log) {
@@ -160,7 +165,7 @@ void LogReader::release(Partial& partial) {
 }
 
 bool LogReader::admit_gossiped(const events::User& event) {
-  if (rings_.empty() || !event.stamp.empty()) return true;
+  if (rings_.empty()) return true;
   return admit(Path::gossip, event.time, event.name, event.payload);
 }
 

@@ -4,7 +4,8 @@
 // The reader splits them into events and reassembles those that span packets.
 //
 // An event with a Serf copy can also arrive by gossip or push/pull, on another shard. The reader
-// sees both paths, so it is the one that drops the second arrival.
+// sees both paths, so it is the one that drops the second arrival. If the second arrival has a
+// stamp, which the copy lacks, the reader returns it with events::User::repeated.
 //
 // Unlike a shard, the reader allocates: a reused buffer for each log with an incomplete event.
 // Owned by EventReader.
@@ -60,6 +61,7 @@ class LogReader {
   struct Partial {
     LogId log;
     bool used = false;
+    bool counted = false;  // false for an auxiliary event, whose flags may not have arrived yet
     std::uint64_t updated = 0;  // value of records_read_
     std::vector<std::byte> bytes;
   };
@@ -68,7 +70,7 @@ class LogReader {
   bool take_record();
   const Event* begin_packet(const log_records::Packet& packet);
   const Event* take_event();
-  const Event* user(Bytes record);
+  const Event* user(const LogEvent& event);
   const Event* gap(std::uint64_t sender, std::uint64_t count, std::string_view name = {});
   const Event* evict_partial();
   Partial* find_partial(const LogId& log);
@@ -82,7 +84,7 @@ class LogReader {
   std::uint64_t records_read_ = 0;
   LogId log_;               // of the current record
   Bytes rest_;              // unread part of the current packet; begins with an event
-  std::size_t starts_ = 0;  // events that start in `rest_`
+  std::size_t starts_ = 0;  // events that start in `rest_`, except auxiliary ones
   Event event_;
 
   std::vector<Partial> partials_;

@@ -126,7 +126,7 @@ struct SerfOptions {
 
 // Parameters of the sender logs, which carry user events between starling peers.
 struct EventOptions {
-  // Maximum size of a sent event's name and payload; at most event_bytes_upper.
+  // Maximum size of a sent event's name, payload and stamp; at most event_bytes_upper.
   std::size_t event_bytes_max = event_bytes_upper;
   // Limit on the bytes that this node appends to its log; at most 10^9. Events wait for it. 0 means
   // no limit.

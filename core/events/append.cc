@@ -54,7 +54,7 @@ void close_packet(LogState& state, Instant now) {
   header.log = log.key;
   header.position = log.head;
   header.appended_at = now;
-  if (header.starts == 0) header.first_start = header.size;
+  if (!std::exchange(own.open_has_start, false)) header.first_start = header.size;
   if (now >= own.period_end) {
     own.period_end = now + busy_period;
     own.period_first = log.head.packet;
@@ -87,10 +87,12 @@ bool may_write(OwnLog& own, Instant now) {
 void begin_event(LogState& state, Instant now, const commands::UserEvent& command, Bytes payload) {
   ShardState& shard = state.shard;
   OwnLog& own = state.own;
-  own.event = {
-      .time = shard.events.time(), .coalesce = command.coalesce, .benchmark = command.benchmark};
+  own.event = {.time = shard.events.time(),
+               .coalesce = command.coalesce,
+               .benchmark = command.benchmark,
+               .auxiliary = command.auxiliary};
   own.not_for_serf = {};
-  if (command.benchmark) return;
+  if (command.benchmark || (command.auxiliary && !command.for_serf)) return;
   const bool queue_is_long =
       shard.event_queue.size() >= serf_copy_burst && shard.peers_without_logs() > 0;
   if (own.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||
@@ -116,7 +118,7 @@ bool write_event(LogState& state, Instant now, std::span<const Bytes> parts) {
   OwnLog& own = state.own;
   // A small event is never interrupted. A member that joined meanwhile would skip its first part,
   // although the event is acknowledged after the join.
-  const bool interruptible = own.event.name.size() + own.event.payload.size() > own.buffer.size();
+  const bool interruptible = own.event.bytes() > own.buffer.size();
   std::size_t skipped = own.event_written;
   for (Bytes part : parts) {
     const std::size_t done = std::min(skipped, part.size());
@@ -196,19 +198,21 @@ bool append_event(LogState& state, Instant now, std::uint64_t request_id,
   if (own.event_written == 0) {
     if (!may_write(own, now)) return false;
     begin_event(state, now, command, payload);
-    if (own.open.starts++ == 0) own.open.first_start = own.open.size;
+    if (!std::exchange(own.open_has_start, true)) own.open.first_start = own.open.size;
+    if (!command.auxiliary) ++own.open.starts;
     own.open.serf_copies |= own.event.serf_copy;
   }
   own.event.name = command.name;
   own.event.payload = payload;
+  own.event.stamp = command.stamp;
   LogEventPrefix prefix;
-  const std::array<Bytes, 3> parts{encode_log_event_prefix(own.event, prefix),
+  const std::array<Bytes, 4> parts{encode_log_event_prefix(own.event, prefix), command.stamp,
                                    as_bytes(command.name), payload};
   if (!write_event(state, now, parts)) return false;
 
   own.event_written = 0;
   ++shard.counters.commands;
-  ++shard.counters.log_events_sent;
+  shard.counters.log_events_sent += !command.auxiliary;
   const std::uint32_t missed = own.not_for_serf.empty() ? 0 : shard.peers_without_logs();
   shard.counters.log_events_not_for_serf += missed > 0;
   shard.report.done(now, request_id, CommandResult::ok, missed,

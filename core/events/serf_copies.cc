@@ -11,6 +11,27 @@ namespace {
 
 constexpr std::size_t copy_record_bytes_max = user_event_bytes_sane + LogEventPrefix().size();
 
+// Passes the event in `record` to shard 0, without its stamp, if it is marked for a copy.
+void pass_on_copy(LogState& state, Instant now, const SenderLog& log, const StoredPacket& stored,
+                  Bytes record) {
+  Decoded<LogEvent> event = decode_log_event(record);
+  if (!event || !event->serf_copy) return;
+  event->stamp = {};
+  std::array<std::byte, copy_record_bytes_max> buffer;
+  Writer plain(buffer);
+  LogEventPrefix prefix;
+  plain.put(encode_log_event_prefix(*event, prefix));
+  plain.put(as_bytes(event->name));
+  plain.put(event->payload);
+  if (!plain.ok()) return;
+  const log_shard_messages::SerfCopy copy{
+      .head = {log.id, log.epoch, stored.end(), age_ms_of(now, stored.appended_at)},
+      .hops = stored.hops,
+      .record = plain.written()};
+  if (state.shard.id == shard_zero) return store_serf_copy(state, now, copy);
+  post_log_message(state, shard_zero, copy);
+}
+
 // Joins an event that starts with `start` and continues in the packets from `next` on. Returns
 // nullopt while one of them is missing, and an empty record if the event is too large for a copy.
 std::optional<Bytes> join_record(const LogState& state, const SenderLog& log, Bytes start,
@@ -40,28 +61,18 @@ bool extract_from_packet(LogState& state, Instant now, const SenderLog& log,
   Bytes unfinished = events;
   while (const std::size_t length = whole_length(unfinished))
     unfinished = unfinished.subspan(length);
-  std::array<std::byte, copy_record_bytes_max> buffer;
+  std::array<std::byte, copy_record_bytes_max + event_stamp_bytes_max> buffer;
   const std::optional<Bytes> last =
       unfinished.empty() ? Bytes{}
                          : join_record(state, log, unfinished, stored.end().packet, buffer);
   if (!last) return false;
 
-  const auto pass_on = [&](Bytes record) {
-    const Decoded<LogEvent> event = decode_log_event(record);
-    if (!event || !event->serf_copy || record.size() > buffer.size()) return;
-    const log_shard_messages::SerfCopy copy{
-        .head = {log.id, log.epoch, stored.end(), age_ms_of(now, stored.appended_at)},
-        .hops = stored.hops,
-        .record = record};
-    if (state.shard.id == shard_zero) return store_serf_copy(state, now, copy);
-    post_log_message(state, shard_zero, copy);
-  };
   for (Bytes rest = events; rest.size() > unfinished.size();) {
     const std::size_t length = whole_length(rest);
-    pass_on(rest.first(length));
+    pass_on_copy(state, now, log, stored, rest.first(length));
     rest = rest.subspan(length);
   }
-  pass_on(*last);
+  pass_on_copy(state, now, log, stored, *last);
   return true;
 }
 

@@ -63,6 +63,7 @@ struct OwnLog {
   // The open packet. It is empty between polls.
   MutableBytes buffer;
   StoredPacket open;
+  bool open_has_start = false;  // an event of any kind starts in it
   // The event at the front of the ring, if only a part of it is in the log.
   LogEvent event;
   std::size_t event_written = 0;

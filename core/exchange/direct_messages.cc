@@ -43,7 +43,8 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
   encode(cookie_for(shard, to->address),
          DirectMessageFrame{.echoed_cookie = command.echoed_cookie, .content = command.content},
          out);
-  send_datagram(shard, *to, out.written(), false);
+  // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
+  send_uncompressed(shard, *to, out.written());
   ++shard.counters.direct_messages_sent;
   shard.report.done(now, request_id, CommandResult::ok);
 }

@@ -387,10 +387,8 @@ Bytes event_message(ShardState& shard, Instant now, const EventBuffer::Held& eve
 }
 
 bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event) {
-  return fits_datagram(shard,
-                       event.event.name.size() + event.event.payload.size() + event.parts.size());
-}
-bool fits_datagram(const ShardState& shard, std::size_t event_bytes) {
+  const std::size_t event_bytes =
+      event.event.name.size() + event.event.payload.size() + event.parts.size();
   return event_bytes + event_overhead_bytes <= packet_payload_bytes(shard);
 }
 

@@ -45,7 +45,5 @@ void request_events(ShardState& shard, Instant now);
 Bytes event_message(ShardState& shard, Instant now, const EventBuffer::Held& event);
 // Returns whether the event fits in a datagram. Larger events spread only by push/pull.
 bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event);
-// Returns whether an event fits in a datagram, given the total size of its name, payload and parts.
-bool fits_datagram(const ShardState& shard, std::size_t event_bytes);
 
 }  // namespace starling

@@ -25,10 +25,8 @@ bool deliver_user_event(ShardState& shard, Instant now, const EventBuffer::Held&
   report_lost_events(shard, now);
   const events::User report{.time = event.time,
                             .coalesce = event.coalesce,
-                            .repeated = event.repeated,
                             .name = event.event.name,
-                            .payload = event.event.payload,
-                            .stamp = find_event_part(event.parts, EventPart::stamp)};
+                            .payload = event.event.payload};
   if (shard.report.send(now, report)) return true;
   // Drops an event that can never fit in the ring, because it would block all later events.
   if (shard.report.can_ever_fit(report)) return false;

@@ -7,10 +7,9 @@ namespace starling {
 
 namespace {
 
-constexpr Duration ordered_expected_for = std::chrono::hours(1);
-// Probe intervals that an event from a push/pull waits for its stamp. One probe is enough to find a
-// peer that has the stamped event. Ten allow for packet loss.
-constexpr int probes_for_stamp = 10;
+// Probe intervals that an event from a push/pull waits for its parts. One probe is enough to find a
+// peer that has them. Ten allow for packet loss.
+constexpr int probes_for_parts = 10;
 
 // Call when an event skips Lamport times. `clock` is the event clock before that event arrived.
 void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
@@ -20,26 +19,22 @@ void record_event_gap(ShardState& shard, Instant now, LamportTime clock) {
   check_event_gaps(shard, now);
 }
 
-// Whether an event must wait for its parts: the stamp of an ordered event, or the position of a
-// Serf copy in its log. A push/pull may strip them. While either may be in use, an event from a
-// push/pull is therefore provisional, and is requested again from starling peers. That takes time,
-// because a probe must first find a peer that has it. No log delivers the events from before the
-// join.
+// Whether an event must wait for its parts. A push/pull may strip the position of a Serf copy in
+// its log. While logs may be in use, an event from a push/pull is therefore provisional, and is
+// requested again from starling peers. That takes time, because a probe must first find a peer that
+// has it. No log delivers the events from before the join.
 bool is_provisional(ShardState& shard, Instant now, const UserEvent& event) {
-  if (!find_event_part(event.parts, EventPart::stamp).empty()) {
-    shard.ordered.expected_until = now + ordered_expected_for;
-  }
   const Duration probe = shard.options.swim.probe_interval;
   const bool stripped = !find_event_part(event.parts, EventPart::stripped).empty();
   const bool maybe_in_log = shard.log_peers() > 0 && event.time >= shard.events_joined_at;
-  if (!stripped || (!maybe_in_log && now >= shard.ordered.expected_until)) return false;
+  if (!stripped || !maybe_in_log) return false;
   if (probe <= Duration::zero() || !gossips_by_ids(shard)) return false;
   // Each event extends the timer, so that the last one gets the full wait. The total is capped, so
   // that a steady stream of events cannot delay the earlier ones indefinitely.
-  const Duration time = probes_for_stamp * probe;
+  const Duration time = probes_for_parts * probe;
   const TimerId due = timer(FixedTimer::provisional_events);
-  if (!shard.wheel.armed(due)) shard.ordered.provisional_since = now;
-  shard.wheel.arm(due, std::min(now + time, shard.ordered.provisional_since + 3 * time));
+  if (!shard.wheel.armed(due)) shard.provisional_since = now;
+  shard.wheel.arm(due, std::min(now + time, shard.provisional_since + 3 * time));
   return true;
 }
 
@@ -68,7 +63,7 @@ bool accept_user_event(ShardState& shard, Instant now, const UserEvent& event, A
     deliver_before_eviction(shard, now, event.time,
                             event.name.size() + event.payload.size() + event.parts.size());
   }
-  const EventId id = EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts);
+  const EventId id = EventBuffer::id_of(event.time, {event.name, event.payload});
   const auto requested_source =
       shard.event_wants.size() > 0 ? shard.event_wants.forget(id) : std::optional<EventSource>();
   if (requested_source && source == EventSource::gossip) source = *requested_source;

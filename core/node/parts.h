@@ -132,13 +132,6 @@ struct EventGossipState {
   // a different checksum.
   std::uint32_t sums_sent = 0, sums_equal = 0, sums_different = 0;
 };
-// Ordered events. Used by members/user_events and shard/user_event_queue.
-struct OrderedEvents {
-  LamportTime shared{};  // the Lamport time that this node's ordered events share
-  Instant shared_until{};
-  Instant expected_until{};     // more ordered events are expected until then
-  Instant provisional_since{};  // since when events from a push/pull have waited for their stamps
-};
 // This shard's targets for another shard's round of event gossip. Used by rounds/event_gossip.
 struct EventRound {
   ShardId shard{};

@@ -65,7 +65,7 @@ enum class FixedTimer : std::uint32_t {
   event_gossip,        // starts the next round of event gossip
   event_wants,         // an IWANT request for user events has timed out
   member_wants,        // an IWANT request for member updates has timed out
-  provisional_events,  // stops waiting for the stamps of events from a push/pull
+  provisional_events,  // stops waiting for the parts of events from a push/pull
   event_trace,         // sends or resends trace requests
   coded_symbols,       // builds the digest's coded symbols, or resumes an exchange that needs them
   count,
@@ -237,7 +237,7 @@ struct ShardState {
   LamportTime events_joined_at{};  // the cluster's event clock at this node's first join
   EventRepair event_repair;
   EventOrder event_order;
-  OrderedEvents ordered;
+  Instant provisional_since{};  // since when events from a push/pull have waited for their parts
   // Event gossip among starling peers. Except for event_round, only shard 0 uses the event fields.
   EventGossipState event_gossip;
   EventRound event_round;

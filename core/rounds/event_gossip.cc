@@ -280,8 +280,7 @@ Bytes gossip_part(StopRule rule, GossipPartBuffer& buffer) {
 
 void spread_event(ShardState& shard, Instant now, const UserEvent& event, Bytes message,
                   bool is_local) {
-  const auto held =
-      shard.events.find(EventBuffer::id_of(event.time, {event.name, event.payload}, event.parts));
+  const auto held = shard.events.find(EventBuffer::id_of(event.time, {event.name, event.payload}));
   // A provisional event is not forwarded.
   if (!held && !find_event_part(event.parts, EventPart::stripped).empty()) return;
   if (!held || !shard.sync) return broadcast_event(shard, message, Recipients::all);

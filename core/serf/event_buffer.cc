@@ -29,7 +29,7 @@ std::size_t EventBuffer::footprint(EventBufferLimits limits) {
   Footprint footprint;
   footprint.make_zeroed<RingSlot>(limits.slots);
   footprint.make<Record>(limits.events_max);
-  for (int index = 0; index < 3; ++index) footprint.make<std::uint32_t>(index_entries(limits));
+  for (int index = 0; index < 2; ++index) footprint.make<std::uint32_t>(index_entries(limits));
   footprint.make<std::byte>(limits.storage_bytes);
   return footprint.total();
 }
@@ -39,7 +39,7 @@ EventBuffer::EventBuffer(Arena& arena, EventBufferLimits limits, HashKey key)
   CHECK(limits.slots > 0 && limits.events_max > 0 && limits.events_max < (1u << 30));
   slots_ = arena.make_zeroed<RingSlot>(limits.slots);
   records_ = arena.make_zeroed<Record>(limits.events_max);
-  for (auto* const index : {&stamps_, &contents_, &ids_}) {
+  for (auto* const index : {&contents_, &ids_}) {
     *index = arena.make<std::uint32_t>(index_entries(limits));
   }
   index_mask_ = static_cast<std::uint32_t>(ids_.size()) - 1;
@@ -54,15 +54,10 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   if (time < oldest_accepted()) return Verdict::too_old;
 
   const Event event{name, payload};
-  const Bytes stamp = find_event_part(origin.parts, EventPart::stamp);
-  const EventId id = id_of(time, event, origin.parts);
-  const std::uint64_t hash = to_number(id);
-  Record* known = find(time, id, event, stamp);
-  const bool late_stamp = known != nullptr && !stamp.empty() && known->stamped == 0;
-  const bool repeated = late_stamp && known->provisional == 0 && known->undelivered == 0;
-  const bool replaced =
-      late_stamp || (known != nullptr && ((known->provisional != 0 && !origin.provisional) ||
-                                          (known->undelivered != 0 && origin.silent)));
+  const std::uint64_t hash = to_number(id_of(time, event));
+  Record* known = find(time, event);
+  const bool replaced = known != nullptr && ((known->provisional != 0 && !origin.provisional) ||
+                                             (known->undelivered != 0 && origin.silent));
   if (known != nullptr && !replaced) {
     count_up(known->delivery.copies);
     count_up(known->delivery.progress.duplicates);
@@ -71,14 +66,13 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   const Bytes parts = origin.parts.size() > event_parts_bytes_max ? Bytes{} : origin.parts;
   if (!make_space(time, name.size() + payload.size() + parts.size())) return Verdict::no_space;
   if (replaced) {
-    known = find(time, id, event, stamp);  // compaction may have moved it
+    known = find(time, event);  // compaction may have moved it
     if (known != nullptr) remove(static_cast<std::uint32_t>(known - records_.data()));
   }
-  Record& record = append(time, hash, event, stamp, parts);
+  Record& record = append(time, hash, event, parts);
   record.coalesce = origin.coalesce;
   record.undelivered = !origin.silent;
   record.provisional = origin.provisional;
-  record.repeated = repeated;
   if (!origin.provisional) sum_ += hash;
   if (origin.silent) return Verdict::fresh;
   undelivered_from_ = undelivered_ == 0 ? time : std::min(undelivered_from_, time);
@@ -94,10 +88,8 @@ void EventBuffer::confirm_provisional() {
   }
 }
 
-EventId EventBuffer::id_of(LamportTime time, const Event& event, Bytes parts) {
-  const std::uint64_t content = hash_event(time, event.name, event.payload);
-  const Bytes stamp = find_event_part(parts, EventPart::stamp);
-  return EventId{stamp.empty() ? content : hash_bytes(stamp, content)};
+EventId EventBuffer::id_of(LamportTime time, const Event& event) {
+  return EventId{hash_event(time, event.name, event.payload)};
 }
 
 LamportTime EventBuffer::oldest_accepted() const {
@@ -113,7 +105,6 @@ EventBuffer::Held EventBuffer::held(Record& record) {
           .event = event,
           .parts = event.parts,
           .coalesce = record.coalesce != 0,
-          .repeated = record.repeated != 0,
           .delivery = &record.delivery};
 }
 
@@ -197,10 +188,6 @@ EventBuffer::Event EventBuffer::view(const Record& record) const {
           record.delivery.received_at};
 }
 
-std::uint32_t EventBuffer::hash_stamp(std::uint32_t content_hash, Bytes stamp) const {
-  return content_hash + static_cast<std::uint32_t>(key_.of(as_text(stamp)));
-}
-
 // Includes the time, because the same name and payload may be sent many times.
 std::uint32_t EventBuffer::hash_content(LamportTime time, const Event& event) const {
   return static_cast<std::uint32_t>(key_.of(NameHash{to_number(time)}) + key_.of(event.name) +
@@ -220,33 +207,15 @@ std::uint32_t* EventBuffer::content_entry(std::uint32_t content_hash, LamportTim
   return &contents_[at];
 }
 
-EventBuffer::Record* EventBuffer::find(LamportTime time, EventId id, const Event& event,
-                                       Bytes stamp) {
-  const std::uint32_t content_hash = hash_content(time, event);
-  const std::uint32_t stamp_hash = stamp.empty() ? 0 : hash_stamp(content_hash, stamp);
-  for (std::uint32_t at = stamp_hash & index_mask_; !stamp.empty() && stamps_[at] != 0;
-       at = (at + 1) & index_mask_) {
-    Record& record = records_[stamps_[at] - 1];
-    if (record.stamp_hash != stamp_hash || record.hash != to_number(id)) continue;
-    if (record.time == time && live(record)) return &record;
-  }
-  const std::uint32_t same = *content_entry(content_hash, time, event);
-  if (same == 0 || !live(records_[same - 1])) return nullptr;
-  // A copy without a stamp may have lost it, so it matches any event with the same content.
-  Record& record = records_[same - 1];
-  return stamp.empty() || record.stamped == 0 ? &record : nullptr;
+EventBuffer::Record* EventBuffer::find(LamportTime time, const Event& event) {
+  const std::uint32_t same = *content_entry(hash_content(time, event), time, event);
+  return same != 0 && live(records_[same - 1]) ? &records_[same - 1] : nullptr;
 }
 
-std::uint32_t EventBuffer::events_read(LamportTime time, const Event& event, Bytes stamp) const {
+std::uint32_t EventBuffer::events_read(LamportTime time, const Event& event) const {
+  const std::uint32_t hash = hash_content(time, event);
   std::uint32_t read = 0;
-  const auto walk = [&](std::span<const std::uint32_t> index, std::uint32_t hash) {
-    for (std::uint32_t at = hash & index_mask_; index[at] != 0; at = (at + 1) & index_mask_) {
-      ++read;
-    }
-  };
-  const std::uint32_t content_hash = hash_content(time, event);
-  walk(contents_, content_hash);
-  if (!stamp.empty()) walk(stamps_, hash_stamp(content_hash, stamp));
+  while (contents_[(hash + read) & index_mask_] != 0) ++read;
   return read;
 }
 
@@ -321,7 +290,7 @@ void EventBuffer::remove(std::uint32_t number) {
 
 void EventBuffer::compact() {
   ++compactions_;
-  for (const auto index : {stamps_, contents_, ids_}) std::ranges::fill(index, 0u);
+  for (const auto index : {contents_, ids_}) std::ranges::fill(index, 0u);
   for (RingSlot& slot : slots_) slot.linked = 0;
   std::uint32_t kept = 0, used = 0;
   for (std::uint32_t number = 0; number < records_used_; ++number) {
@@ -347,11 +316,6 @@ void EventBuffer::link(std::uint32_t number) {
   slot.last = number;
   ++slot.linked;
 
-  if (record.stamped != 0) {
-    std::uint32_t at = record.stamp_hash & index_mask_;
-    while (stamps_[at] != 0) at = (at + 1) & index_mask_;
-    stamps_[at] = number + 1;
-  }
   const EventId whole{record.hash};
   const EventId id = indexed_as(short_id(whole)) == nullptr ? short_id(whole) : whole;
   for (std::uint32_t* const entry :
@@ -361,7 +325,7 @@ void EventBuffer::link(std::uint32_t number) {
 }
 
 EventBuffer::Record& EventBuffer::append(LamportTime time, std::uint64_t hash, const Event& event,
-                                         Bytes stamp, Bytes parts) {
+                                         Bytes parts) {
   RingSlot& slot = slot_of(time);
   if (slot.count > 0 && slot.time != time) drop_slot(slot);
   const auto name_bytes = static_cast<std::uint32_t>(event.name.size());
@@ -378,7 +342,6 @@ EventBuffer::Record& EventBuffer::append(LamportTime time, std::uint64_t hash, c
   records_[records_used_] = {.time = time,
                              .hash = hash,
                              .content_hash = content_hash,
-                             .stamp_hash = stamp.empty() ? 0 : hash_stamp(content_hash, stamp),
                              .at = storage_used_,
                              .payload_bytes = payload_bytes,
                              .name_bytes = name_bytes & name_bytes_mask,
@@ -386,8 +349,6 @@ EventBuffer::Record& EventBuffer::append(LamportTime time, std::uint64_t hash, c
                              .undelivered = 0,
                              .provisional = 0,
                              .gone = 0,
-                             .stamped = !stamp.empty(),
-                             .repeated = 0,
                              .next = nothing,
                              .parts_bytes = static_cast<std::uint16_t>(parts.size()),
                              .delivery = {.copies = 1}};

@@ -15,11 +15,10 @@
 // full id, is almost always unique within the buffer. On a collision it refers to the first event,
 // and later events are found only by their full id.
 //
-// Provisional events: a push/pull strips the parts that Serf does not define, such as the stamp of
-// an ordered event. The caller can store such an event as provisional. It then counts as missing
-// when starling peers compare events, and is delivered only after a starling peer has sent it or
-// after confirm_provisional(). A stamped copy that arrives later still replaces the unstamped one,
-// so all members converge.
+// Provisional events: a push/pull strips the parts that Serf does not define, such as the position
+// of a Serf copy in its log. The caller can store such an event as provisional. It then counts as
+// missing when starling peers compare events, and is delivered only after a starling peer has sent
+// it or after confirm_provisional().
 //
 // Owned by one shard and called on its thread. Bounds: `limits`, with all memory from the arena.
 // accept() is amortized O(1).
@@ -108,15 +107,10 @@ class EventBuffer {
     Event event;
     Bytes parts;
     bool coalesce;
-    bool repeated;  // already delivered to the application without its stamp
     DeliveryRecord* delivery;
   };
-  // Returns the event's id: a hash of the time, name, payload and the stamp in `parts`, if any.
-  static EventId id_of(LamportTime time, const Event& event, Bytes parts = {});
-  // Returns true if an event with this time, name and payload is stored, with any stamp.
-  bool has_content(LamportTime time, const Event& event) {
-    return find(time, id_of(time, event), event, {}) != nullptr;
-  }
+  // Returns the event's id: a hash of the time, name and payload.
+  static EventId id_of(LamportTime time, const Event& event);
   // Looks up an event by its full or short id.
   std::optional<Held> find(EventId id);
   // Like find(), but returns only the delivery record, or nullptr if the event is not stored.
@@ -175,7 +169,7 @@ class EventBuffer {
   // Returns the number of compactions. Each costs a pass over the whole storage.
   std::uint64_t compactions() const { return compactions_; }
   // Returns the number of index entries that accept() would probe for this event.
-  std::uint32_t events_read(LamportTime time, const Event& event, Bytes stamp = {}) const;
+  std::uint32_t events_read(LamportTime time, const Event& event) const;
 
  private:
   static constexpr std::uint32_t nothing = UINT32_MAX;
@@ -191,16 +185,13 @@ class EventBuffer {
     LamportTime time;
     std::uint64_t hash;          // the event's id; equal on every node
     std::uint32_t content_hash;  // keyed hash for the content index, before masking
-    std::uint32_t stamp_hash;    // keyed hash for the stamp index, before masking
     std::uint32_t at, payload_bytes;
     std::uint32_t name_bytes : 26;
     std::uint32_t coalesce : 1;
     std::uint32_t undelivered : 1;
     std::uint32_t provisional : 1;
     std::uint32_t gone : 1;  // replaced by another record
-    std::uint32_t stamped : 1;
-    std::uint32_t repeated : 1;  // already delivered without the stamp
-    std::uint32_t next;          // next record in the same slot
+    std::uint32_t next;      // next record in the same slot
     std::uint16_t parts_bytes;
     DeliveryRecord delivery;
   };
@@ -210,7 +201,7 @@ class EventBuffer {
   bool live(const Record& record) const;
   Event view(const Record& record) const;
   Held held(Record& record);
-  Record* find(LamportTime time, EventId id, const Event& event, Bytes stamp);
+  Record* find(LamportTime time, const Event& event);
   std::uint32_t* id_entry(EventId id);
   Record* indexed_as(EventId id);
   Record* record_of(EventId id);
@@ -220,22 +211,17 @@ class EventBuffer {
   bool fits(std::size_t bytes) const;
   RingSlot* lowest_before(LamportTime time);
   void compact();
-  Record& append(LamportTime time, std::uint64_t hash, const Event& event, Bytes stamp,
-                 Bytes parts);
+  Record& append(LamportTime time, std::uint64_t hash, const Event& event, Bytes parts);
   void drop_slot(RingSlot& slot);
   void remove(std::uint32_t number);
   void link(std::uint32_t number);
 
   std::uint32_t hash_content(LamportTime time, const Event& event) const;
-  std::uint32_t hash_stamp(std::uint32_t content_hash, Bytes stamp) const;
 
   HashKey key_;
   std::span<RingSlot> slots_;
   std::span<Record> records_;
-  // The three indexes use open addressing and store the record number + 1. Thousands of events can
-  // share their content and differ only in the stamp. Each has an entry in the stamp index, and
-  // together they have one entry in the content index.
-  std::span<std::uint32_t> stamps_;
+  // Both indexes use open addressing and store the record number + 1.
   std::span<std::uint32_t> contents_;
   // Maps each short id to its first event. A later event with the same short id is entered under
   // its full id.

@@ -26,8 +26,8 @@ namespace starling {
 
 // Append only: the numbers are on the wire.
 enum class StopKind : std::uint8_t {
-  // Default: the event goes into a sender log (core/events/sender_logs.h). An ordered event, or one
-  // from a Serf member, is gossiped: its sender sends the event, and others the id, for one round.
+  // Default: the event goes into a sender log (core/events/sender_logs.h). An event that bypasses
+  // the logs is gossiped: its sender sends the event, and others the id, for one round.
   automatic = 0,
   // Retransmit limit: sends the event 4 ceil(log10(n + 1)) times, with memberlist's gossip.
   count = 1,

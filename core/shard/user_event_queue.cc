@@ -2,9 +2,7 @@
 
 #include <charconv>
 
-#include "core/exchange/event_fetch.h"
 #include "core/members/user_events.h"
-#include "core/node/send.h"
 #include "core/rounds/event_gossip.h"
 #include "core/serf/event_limits.h"
 
@@ -47,52 +45,31 @@ std::optional<LimitText> exceeded_serf_limit(const ShardState& shard,
 
 std::optional<LimitText> exceeded_log_limit(const ShardState& shard,
                                             const commands::UserEvent& command) {
-  if (!command.starling_only && !command.benchmark && shard.peers_without_logs() > 0) {
+  if (!command.starling_only && !command.benchmark && !command.auxiliary &&
+      shard.peers_without_logs() > 0) {
     if (const auto exceeded = exceeded_serf_limit(shard, command)) return exceeded;
   }
   if (command.name.size() > event_name_bytes_max) {
     return LimitText{"user event name exceeds limit of ", event_name_bytes_max, " bytes"};
   }
-  const std::size_t limit = shard.options.events.event_bytes_max;
-  if (command.name.size() + command.content().size() <= limit) return std::nullopt;
+  if (command.stamp.size() > event_stamp_bytes_max) {
+    return LimitText{"user event stamp exceeds limit of ", event_stamp_bytes_max, " bytes"};
+  }
+  const std::size_t limit =
+      command.auxiliary ? event_bytes_upper : shard.options.events.event_bytes_max;
+  if (command.stamp.size() + command.name.size() + command.content().size() <= limit)
+    return std::nullopt;
   return LimitText{"user event exceeds limit of ", limit, " bytes"};
-}
-
-// Returns the Lamport time for a new event. Peers remember a fixed number of Lamport times,
-// regardless of how many events each time has. Ordered events sent in quick succession therefore
-// share a time. An identical event gets a new time, or it would be dropped as a duplicate.
-LamportTime time_for(ShardState& shard, Instant now, const commands::UserEvent& command) {
-  const LamportTime next = shard.events.time();
-  if (command.stamp.empty()) return next;
-  OrderedEvents& ordered = shard.ordered;
-  const bool newest = to_number(ordered.shared) + 1 == to_number(next);
-  const bool equal = shard.events.has_content(ordered.shared, {command.name, command.content()});
-  if (newest && now < ordered.shared_until && !equal) return ordered.shared;
-  ordered.shared = next;
-  ordered.shared_until = now + shard.options.swim.gossip_interval / 2;
-  return next;
 }
 
 void gossip_user_event(ShardState& shard, Instant now, std::uint64_t request_id,
                        const commands::UserEvent& command) {
-  const LamportTime time = time_for(shard, now, command);
-  const Bytes payload = command.content();
   GossipPartBuffer gossip;
-  std::array<std::byte, event_parts_bytes_max> buffer;
-  Writer parts(buffer);
-  parts.put(gossip_part(command.gossip, gossip));
-  if (!command.stamp.empty()) put_event_part(EventPart::stamp, command.stamp, parts);
-  // A stamped event must fit in a datagram: a push/pull through a Serf peer would lose the stamp.
-  const std::size_t bytes = command.name.size() + payload.size() + parts.size();
-  if (!parts.ok() || (!command.stamp.empty() && !fits_datagram(shard, bytes))) {
-    return shard.report.done(now, request_id, CommandResult::too_large, packet_payload_bytes(shard),
-                             "an ordered event must fit into a packet");
-  }
-  const UserEvent event{.time = time,
+  const UserEvent event{.time = shard.events.time(),
                         .name = command.name,
-                        .payload = payload,
+                        .payload = command.content(),
                         .coalesce = command.coalesce,
-                        .parts = parts.written()};
+                        .parts = gossip_part(command.gossip, gossip)};
   Writer out(shard.packet_scratch);
   encode(event, out);
   CHECK(out.ok());  // check_size has bounded it
@@ -129,12 +106,21 @@ UserEventQueue::Taken UserEventQueue::take(Instant now, const Budget& budget) {
 // Returns false if the command must wait.
 bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
                             const commands::UserEvent& command) {
-  const bool plain = command.stamp.empty() && clamped(command.gossip) == StopRule{};
-  const bool to_log = logs_.enabled() && (plain || command.benchmark);
+  const bool needs_log = command.benchmark || command.auxiliary || !command.stamp.empty();
+  const bool to_log = needs_log || (logs_.enabled() && !command.bypass_log &&
+                                    clamped(command.gossip) == StopRule{});
   if (!appending_ && logs_.finishing()) {
     ++shard_.counters.commands;
     gossip_waits_since_ = Instant::max();
     shard_.report.done(now, request_id, CommandResult::not_alive);
+    return true;
+  }
+  if (needs_log && !logs_.enabled()) {
+    ++shard_.counters.commands;
+    shard_.report.done(now, request_id, CommandResult::refused, 0,
+                       command.benchmark
+                           ? "a benchmark requires digests"
+                           : "an ordered event requires digests, which enable sender logs");
     return true;
   }
   if (!appending_) {
@@ -151,14 +137,10 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
     appending_ = !logs_.append(now, request_id, command);
     return !appending_;
   }
-  // Ordered events have their own flow control, and a node without logs behaves as Serf does.
-  if (logs_.enabled() && command.stamp.empty() && !may_gossip(now)) return false;
+  // A node without logs behaves as Serf does.
+  if (logs_.enabled() && !may_gossip(now)) return false;
   ++shard_.counters.commands;
-  if (command.benchmark) {
-    shard_.report.done(now, request_id, CommandResult::refused, 0, "a benchmark requires digests");
-  } else {
-    gossip_user_event(shard_, now, request_id, command);
-  }
+  gossip_user_event(shard_, now, request_id, command);
   return true;
 }
 

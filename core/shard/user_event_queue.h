@@ -1,7 +1,7 @@
 // UserEventQueue executes commands::UserEvent from their ring, in order. Shard 0 only.
 //
-// An event goes into the sender log, unless it has a stop rule or a stamp and is gossiped. A
-// command that must wait stays at the front of the ring. The ring then fills, which is the
+// An event goes into the sender log, unless it has a stop rule and no stamp and is gossiped.
+// A command that must wait stays at the front of the ring. The ring then fills, which is the
 // backpressure that the application sees.
 //
 // Gossip has no flow control, and members remember only 512 Lamport times. Events with a stop rule

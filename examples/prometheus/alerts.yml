@@ -54,6 +54,27 @@ groups:
           summary: "{{ $labels.instance }} has a full or nearly full member table"
           action: Restart the agent with a larger -members-max. While the table is full, the agent does not see new members.
 
+      - alert: StarlingKvNotReady
+        expr: starling_kv_ready == 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} refuses KV reads"
+          action: The agent has not joined its cluster. Check its join addresses and its log.
+
+      - alert: StarlingKvFull
+        expr: >
+          starling_kv_keys > 0.9 * starling_kv_keys_max or starling_kv_bytes > 0.9 * starling_kv_bytes_max
+          or increase(starling_kv_entries_refused_total[5m]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} has a full or nearly full KV store"
+          action: Delete keys, give them a TTL, or raise kv_keys_max and kv_bytes_max on all agents.
+
+      - alert: StarlingKvFileErrors
+        expr: increase(starling_kv_file_errors_total[5m]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its KV file"
+          action: Check the path and the free space. A restart of the whole cluster would lose recent writes.
+
       - alert: StarlingMembersFlap
         expr: >
           increase(starling_member_flaps_total[1h])
@@ -68,3 +89,44 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} observes {{ $value }} members over degraded paths"
           action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.
+
+      - alert: StarlingJournalFailing
+        expr: starling_sequencer_state{state="failing"} == 1
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its journal"
+          action: Read the error from /readyz on this agent. Repair the disk or etcd, or the credentials for etcd.
+
+      - alert: StarlingNoSequencer
+        expr: starling_order_leader_known == 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} has no leader for the topics {{ $labels.group }}"
+          action: Total order is paused at this agent. Run starling info on the sequencers, and check their journal and their network.
+
+      - alert: StarlingPublishingFails
+        expr: rate(starling_order_publish_failures_total[5m]) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} fails to publish ordered events"
+          action: Run starling topics on this agent to check that the topics have a sequencer. The publishers receive the exact error.
+
+      - alert: StarlingOrderedEventsMissed
+        expr: increase(starling_order_gaps_total[10m]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} has reported a gap in ordered events"
+          action: A consumer has missed events. Resynchronize its state. If it was behind, increase -journal-retention.
+
+      - alert: StarlingConsumerLags
+        expr: max by (instance) (starling_order_consumer_lag_events) > 10000
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has a consumer that is {{ $value }} events behind"
+          action: A stream or handler is slow or blocked; starling_handler_lag_events identifies a handler. It gets a gap once the journal deletes its events.
+
+      - alert: StarlingNamedConsumerLags
+        expr: max by (consumer) (starling_named_consumer_lag_events) > 10000
+        for: 5m
+        annotations:
+          summary: "the consumer {{ $labels.consumer }} has not committed the last {{ $value }} events"
+          action: Restart the consumer before the journal deletes its events, or delete its name if it is no longer used.

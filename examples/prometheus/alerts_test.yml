@@ -4,6 +4,40 @@ evaluation_interval: 1m
 
 tests:
   - interval: 1m
+    name: KV alerts fire only for the affected agent
+    input_series:
+      - {series: 'starling_kv_ready{instance="a"}', values: "0x20"}
+      - {series: 'starling_kv_ready{instance="b"}', values: "1x20"}
+      - {series: 'starling_kv_keys{instance="a"}', values: "95x20"}
+      - {series: 'starling_kv_keys{instance="b"}', values: "50x20"}
+      - {series: 'starling_kv_keys_max{instance="a"}', values: "100x20"}
+      - {series: 'starling_kv_keys_max{instance="b"}', values: "100x20"}
+      - {series: 'starling_kv_file_errors_total{instance="a"}', values: "0+1x20"}
+      - {series: 'starling_kv_file_errors_total{instance="b"}', values: "3x20"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: StarlingKvNotReady
+        exp_alerts:
+          - exp_labels: {instance: a}
+            exp_annotations:
+              summary: a refuses KV reads
+              action: The agent has not joined its cluster. Check its join addresses and its log.
+      - eval_time: 10m
+        alertname: StarlingKvFull
+        exp_alerts:
+          - exp_labels: {instance: a}
+            exp_annotations:
+              summary: a has a full or nearly full KV store
+              action: Delete keys, give them a TTL, or raise kv_keys_max and kv_bytes_max on all agents.
+      - eval_time: 10m
+        alertname: StarlingKvFileErrors
+        exp_alerts:
+          - exp_labels: {instance: a}
+            exp_annotations:
+              summary: a cannot write its KV file
+              action: Check the path and the free space. A restart of the whole cluster would lose recent writes.
+
+  - interval: 1m
     name: a healthy cluster fires no alerts
     input_series:
       - {series: 'starling_members{job="starling", instance="a", status="alive"}', values: "1000x60"}
@@ -105,3 +139,73 @@ tests:
             exp_annotations:
               summary: a observes 2 members over degraded paths
               action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.
+
+  - interval: 1m
+    name: a failover and a short backlog fire no ordering alerts
+    input_series:
+      - {series: 'starling_sequencer_state{job="starling", instance="a", state="failing"}', values: "0x48 1 0x10"}
+      - {series: 'starling_order_leader_known{job="starling", instance="a", group="all"}', values: "1x49 0 1x9"}
+      - {series: 'starling_order_publish_failures_total{job="starling", instance="a"}', values: "3x60"}
+      - {series: 'starling_order_gaps_total{job="starling", instance="a"}', values: "1x60"}
+      - {series: 'starling_order_consumer_lag_events{job="starling", instance="a"}', values: "50x47 20000 20000 20000 0x10"}
+      - {series: 'starling_named_consumer_lag_events{job="starling", instance="a", consumer="billing"}', values: "900x60"}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: StarlingJournalFailing, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingNoSequencer, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingPublishingFails, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingOrderedEventsMissed, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingConsumerLags, exp_alerts: []}
+      - {eval_time: 50m, alertname: StarlingNamedConsumerLags, exp_alerts: []}
+
+  - interval: 1m
+    name: a dead journal and slow consumers fire every ordering alert
+    input_series:
+      - {series: 'starling_sequencer_state{job="starling", instance="a", state="failing"}', values: "0x10 1x50"}
+      - {series: 'starling_order_leader_known{job="starling", instance="a", group="all"}', values: "1x10 0x50"}
+      - {series: 'starling_order_publish_failures_total{job="starling", instance="a"}', values: "0+5x60"}
+      - {series: 'starling_order_gaps_total{job="starling", instance="a"}', values: "0x15 1x45"}
+      - {series: 'starling_order_consumer_lag_events{job="starling", instance="a"}', values: "0x10 20000x50"}
+      - {series: 'starling_named_consumer_lag_events{job="starling", instance="a", consumer="billing"}', values: "0x10 20000x50"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: StarlingJournalFailing
+        exp_alerts:
+          - exp_labels: {job: starling, instance: a, state: failing}
+            exp_annotations:
+              summary: a cannot use its journal
+              action: Read the error from /readyz on this agent. Repair the disk or etcd, or the credentials for etcd.
+      - eval_time: 20m
+        alertname: StarlingNoSequencer
+        exp_alerts:
+          - exp_labels: {job: starling, instance: a, group: all}
+            exp_annotations:
+              summary: a has no leader for the topics all
+              action: Total order is paused at this agent. Run starling info on the sequencers, and check their journal and their network.
+      - eval_time: 20m
+        alertname: StarlingPublishingFails
+        exp_alerts:
+          - exp_labels: {job: starling, instance: a}
+            exp_annotations:
+              summary: a fails to publish ordered events
+              action: Run starling topics on this agent to check that the topics have a sequencer. The publishers receive the exact error.
+      - eval_time: 20m
+        alertname: StarlingOrderedEventsMissed
+        exp_alerts:
+          - exp_labels: {job: starling, instance: a}
+            exp_annotations:
+              summary: a has reported a gap in ordered events
+              action: A consumer has missed events. Resynchronize its state. If it was behind, increase -journal-retention.
+      - eval_time: 20m
+        alertname: StarlingConsumerLags
+        exp_alerts:
+          - exp_labels: {instance: a}
+            exp_annotations:
+              summary: a has a consumer that is 20000 events behind
+              action: A stream or handler is slow or blocked; starling_handler_lag_events identifies a handler. It gets a gap once the journal deletes its events.
+      - eval_time: 20m
+        alertname: StarlingNamedConsumerLags
+        exp_alerts:
+          - exp_labels: {consumer: billing}
+            exp_annotations:
+              summary: the consumer billing has not committed the last 20000 events
+              action: Restart the consumer before the journal deletes its events, or delete its name if it is no longer used.

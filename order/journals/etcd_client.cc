@@ -1,144 +1,167 @@
 #include "order/journals/etcd_client.h"
 
-#include <curl/curl.h>
-#include <openssl/evp.h>
-
+#include <algorithm>
+#include <csignal>
 #include <utility>
 
+#include "io/clock.h"
 #include "wire/base/check.h"
 
 namespace starling::order {
 
 namespace {
 
-using Json = nlohmann::json;
+constexpr Duration interrupt_interval = std::chrono::milliseconds(20);
+// etcd spends about 100 ms of CPU time on a password.
+constexpr Duration authenticate_hedge = std::chrono::milliseconds(400);
+// A token can become invalid again while an administrator changes roles.
+constexpr int authentications_max = 3;
 
-// No legitimate response is longer.
-constexpr std::size_t answer_bytes_max = 64u << 20;
-constexpr long connect_ms = 500;
-
-std::size_t take_answer(char* data, std::size_t, std::size_t size, void* to) {
-  std::string& answer = *static_cast<std::string*>(to);
-  if (answer.size() + size > answer_bytes_max) return 0;  // aborts the transfer
-  answer.append(data, size);
-  return size;
+// etcd's versions use different status codes for these errors.
+bool is_token_error(std::string_view text) {
+  return text.contains("invalid auth token") || text.contains("revision of auth store is old") ||
+         text.contains("revision in header is old") || text.contains("user name is empty");
 }
 
-int look_whether_to_end(void* interrupted, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<const std::atomic<bool>*>(interrupted)->load(std::memory_order_relaxed) ? 1
-                                                                                             : 0;
+EtcdClient::Error error_of(const GrpcConnection::Reply& reply) {
+  if (reply.error.contains("database space exceeded")) {
+    return {.text =
+                "etcd is full: its database exceeds the quota; run 'etcdctl compact', 'defrag' and "
+                "'alarm disarm', and start etcd with --auto-compaction-retention",
+            .refused = true,
+            .full = true};
+  }
+  // InvalidArgument, NotFound, PermissionDenied, FailedPrecondition, OutOfRange, Unauthenticated.
+  constexpr std::array final_codes{3, 5, 7, 9, 11, 16};
+  const bool refused = std::ranges::count(final_codes, std::to_underlying(reply.code)) > 0 ||
+                       is_token_error(reply.error);
+  return {.text = (refused ? "etcd refused the request: " : "") + reply.error, .refused = refused};
 }
 
 }  // namespace
 
-std::string to_base64(Bytes bytes) {
-  std::string text(4 * ((bytes.size() + 2) / 3) + 1, '\0');  // plus a terminating zero
-  const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
-                                   reinterpret_cast<const unsigned char*>(bytes.data()),
-                                   static_cast<int>(bytes.size()));
-  text.resize(static_cast<std::size_t>(size));
-  return text;
-}
-std::string to_base64(std::string_view text) {
-  return to_base64(as_bytes(text));
+EtcdClient::EtcdClient(Options options) : options_(std::move(options)) {
+  CHECK(!options_.servers.empty());
+  for (const ServerUrl& server : options_.servers) connections_.emplace_back(server, options_.tls);
 }
 
-std::vector<std::byte> from_base64(std::string_view text) {
-  if (text.size() % 4 != 0 || text.empty() || text.size() > answer_bytes_max) return {};
-  std::vector<std::byte> bytes(text.size() / 4 * 3);
-  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(bytes.data()),
-                                   reinterpret_cast<const unsigned char*>(text.data()),
-                                   static_cast<int>(text.size()));
-  if (size < 0) return {};
-  const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  bytes.resize(static_cast<std::size_t>(size) - padding);
-  return bytes;
+EtcdClient::Result EtcdClient::call(const etcd::Request& request, Timing timing) {
+  // OpenSSL writes to sockets without MSG_NOSIGNAL.
+  [[maybe_unused]] static thread_local const int blocked = [] {
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGPIPE);
+    return pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  }();
+  bool pending = false;
+  for (int attempt = 1;; ++attempt) {
+    if (!options_.user.empty() && !token_) {
+      const auto password = options_.password();
+      if (!password) return std::unexpected(Error{.text = password.error()});
+      const Result result = hedge(etcd::authenticate(options_.user, *password), {},
+                                  {.timeout = timing.timeout, .hedge = authenticate_hedge});
+      if (!result && !result.error().text.contains("authentication is not enabled")) {
+        return std::unexpected(Error{.text = result.error().text});
+      }
+      token_ = result ? result->token : "";
+    }
+    Result result = hedge(request, token_.value_or(""), timing);
+    if (result) return result;
+    pending = result.error().pending |= pending;
+    if (options_.user.empty() || !is_token_error(result.error().text)) return result;
+    token_.reset();
+    if (attempt == authentications_max) return result;
+  }
 }
 
-const Json& member_at(const Json& object, const char* name) {
-  static const Json nothing;
-  if (!object.is_object()) return nothing;
-  const auto found = object.find(name);
-  return found == object.end() ? nothing : *found;
-}
-std::string_view text_at(const Json& object, const char* name) {
-  const Json& member = member_at(object, name);
-  return member.is_string() ? std::string_view(member.get_ref<const std::string&>())
-                            : std::string_view();
-}
-std::uint64_t number_at(const Json& object, const char* name) {
-  const Json& member = member_at(object, name);
-  if (member.is_number_unsigned()) return member.get<std::uint64_t>();
-  std::uint64_t number = 0;
-  for (const char digit : text_at(object, name)) {
-    if (digit < '0' || digit > '9') return 0;
-    number = 10 * number + static_cast<std::uint64_t>(digit - '0');
+EtcdClient::Result EtcdClient::hedge(const etcd::Request& request, std::string_view token,
+                                     Timing timing) {
+  struct Attempts {  // shared with the copies of the request that outlive this call
+    std::optional<Result> result;
+    std::size_t winner = 0, failed = 0;
+    std::vector<std::string> errors;
+  };
+  const std::size_t servers = connections_.size();
+  const auto attempts = std::make_shared<Attempts>();
+  attempts->errors.resize(servers, "no response");
+  const std::size_t first = preferred_;
+  std::size_t sent = 0;
+  Instant now = io::MonotonicClock::now(), next = now;
+  const Instant end = now + timing.timeout;
+  // The load pairs with set_interrupted().
+  while (!attempts->result && now < end && !interrupted_.load(std::memory_order_relaxed)) {
+    // After failures, only the first round goes on without a pause.
+    if (now >= next || (attempts->failed == sent && sent < servers)) {
+      const std::size_t server = (first + sent++) % servers;
+      send_to(server, request, token, [attempts, server](Result result) {
+        if (!result && !result.error().refused) {
+          attempts->errors[server] = std::move(result.error().text);
+          ++attempts->failed;
+        } else if (!attempts->result) {
+          attempts->result = std::move(result);
+          attempts->winner = server;
+        }
+      });
+      next = now + timing.hedge;
+    } else {
+      drive(std::min(next - now, interrupt_interval));
+    }
+    now = io::MonotonicClock::now();
   }
-  return number;
+  if (!attempts->result) {
+    std::string text = "etcd is unavailable:";
+    for (std::size_t i = 0; i < servers; ++i) {
+      text += " server=" + options_.servers[i].authority() + " (" + attempts->errors[i] + ")";
+    }
+    return std::unexpected(Error{.text = std::move(text)});
+  }
+  if (attempts->winner != first) preferred_ = attempts->winner;
+  if (!*attempts->result) attempts->result->error().pending = sent > 1;
+  return std::move(*attempts->result);
 }
 
-struct EtcdClient::Handle {
-  Handle() : easy(curl_easy_init()) {
-    CHECK(easy != nullptr);
-    headers = curl_slist_append(nullptr, "Content-Type: application/json");
-    headers = curl_slist_append(headers, "Expect:");  // no round trip before a large batch
-  }
-  ~Handle() {
-    curl_easy_cleanup(easy);
-    curl_slist_free_all(headers);
-  }
-  Handle(const Handle&) = delete;
-  Handle& operator=(const Handle&) = delete;
-  CURL* easy;
-  curl_slist* headers = nullptr;
-};
-
-EtcdClient::EtcdClient(std::vector<std::string> servers)
-    : servers_(std::move(servers)), handle_(std::make_unique<Handle>()) {
-  CHECK(!servers_.empty());
+void EtcdClient::send_to(std::size_t server, const etcd::Request& request, std::string_view token,
+                         std::function<void(Result)> done) {
+  const auto on_reply = [this, done = std::move(done)](GrpcConnection::Reply reply) {
+    if (reply.code != GrpcConnection::Code::ok) return done(std::unexpected(error_of(reply)));
+    auto response = etcd::decode_response(reply.message);
+    if (!response) return done(std::unexpected(Error{.text = "malformed response"}));
+    raft_term_ = std::max(raft_term_, response->raft_term);
+    done(std::move(*response));
+  };
+  connections_[server].send({request.method, token, request.message}, on_reply);
+  connections_[server].drive(false);
 }
-EtcdClient::~EtcdClient() = default;
 
-std::expected<Json, EtcdClient::Error> EtcdClient::call(std::string_view path, const Json& request,
-                                                        Duration at_most) {
-  const std::string body = request.dump();
-  const std::string address = servers_[server_ % servers_.size()] + std::string(path);
-  std::string answer;
-  CURL* const easy = handle_->easy;
-  curl_easy_setopt(easy, CURLOPT_URL, address.c_str());
-  curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
-  curl_easy_setopt(easy, CURLOPT_PROXY, "");  // ignore proxy variables
-  curl_easy_setopt(easy, CURLOPT_HTTPHEADER, handle_->headers);
-  curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
-  curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body.data());
-  curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, take_answer);
-  curl_easy_setopt(easy, CURLOPT_WRITEDATA, &answer);
-  curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, connect_ms);
-  curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS,
-                   static_cast<long>(at_most / std::chrono::milliseconds(1)));
-  curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, look_whether_to_end);
-  curl_easy_setopt(easy, CURLOPT_XFERINFODATA, &interrupted_);
-  const CURLcode result = curl_easy_perform(easy);
-  if (result != CURLE_OK) {
-    ++server_;
-    return std::unexpected(Error{.text = address + ": " + curl_easy_strerror(result)});
+void EtcdClient::send(const etcd::Request& request,
+                      std::function<void(const etcd::Response&)> done) {
+  send_to(background_, request, token_.value_or(""), [this, done = std::move(done)](Result result) {
+    if (result && done) done(*result);
+    if (!result && is_token_error(result.error().text)) token_refused_ = true;
+  });
+}
+
+void EtcdClient::rotate() {
+  // The server that has refused the token is reachable, so it gets the request for a new one.
+  if (std::exchange(token_refused_, false) && !options_.user.empty()) {
+    if (const auto password = options_.password()) {
+      send_to(background_, etcd::authenticate(options_.user, *password), {}, [this](Result result) {
+        if (result) token_ = result->token;
+      });
+    }
   }
-  Json read = Json::parse(answer, nullptr, false);
-  if (read.is_discarded()) {
-    ++server_;
-    return std::unexpected(Error{.text = address + ": the response is not JSON"});
-  }
-  long status = 0;
-  curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-  if (status == 200) return read;
-  ++server_;
-  const int code = static_cast<int>(number_at(read, "code"));
-  const std::string_view text = text_at(read, "error");
-  return std::unexpected(
-      Error{.code = code,
-            .text = address + ": " + (text.empty() ? std::to_string(status) : std::string(text))});
+  background_ = (background_ + 1) % connections_.size();
+  send(etcd::status(), [this, server = background_](const etcd::Response& status) {
+    if (status.leader == status.member && status.raft_term >= raft_term_) preferred_ = server;
+  });
+}
+
+void EtcdClient::drive(Duration wait) {
+  std::vector<pollfd> waits;
+  for (const GrpcConnection& connection : connections_) waits.push_back(connection.wanted());
+  ::poll(waits.data(), waits.size(),
+         static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(wait).count()));
+  for (std::size_t i = 0; i < waits.size(); ++i) connections_[i].drive(waits[i].revents != 0);
 }
 
 }  // namespace starling::order

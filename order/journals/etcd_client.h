@@ -1,66 +1,74 @@
-// A client for etcd's HTTP/JSON gateway.
+// A gRPC client for an etcd cluster, with TLS and authentication.
 //
-// Fails over to the next server after an error. Uses plain HTTP, so etcd must be on a protected
-// network. Calls block; only interrupt() may be called from other threads.
+// It sends a request to the preferred server: the Raft leader if known, or else the last server
+// that responded. While there is no response, it repeats the request at the other servers in turn
+// and uses the first response (hedged requests). A dead server thus costs little time, and a slow
+// cluster still works. Every request must therefore be safe to apply twice, and late.
+//
+// Single-threaded, except for set_interrupted(). Blocks SIGPIPE on the calling thread.
 #pragma once
 
 #include <atomic>
 #include <expected>
-#include <memory>
-#include <string>
-#include <string_view>
-#include <vector>
 
-#include <nlohmann/json.hpp>
-
-#include "core/base/time.h"
-#include "wire/base/types.h"
+#include "order/journals/etcd_messages.h"
+#include "order/journals/grpc_connection.h"
 
 namespace starling::order {
 
-// Keys and values are base64 in etcd's JSON.
-std::string to_base64(Bytes bytes);
-std::string to_base64(std::string_view text);
-// Returns an empty vector for invalid input.
-std::vector<std::byte> from_base64(std::string_view text);
-
-// These return the value of a JSON object's field. etcd encodes 64-bit numbers as strings and omits
-// zero values, so an absent field yields "" or 0.
-std::string_view text_at(const nlohmann::json& object, const char* name);
-std::uint64_t number_at(const nlohmann::json& object, const char* name);
-// Returns a JSON null if the field is absent.
-const nlohmann::json& member_at(const nlohmann::json& object, const char* name);
-
 class EtcdClient {
  public:
-  struct Error {
-    // etcd's error code, or 0 if no server responded; the request may then have been applied.
-    int code = 0;
-    std::string text;
+  struct Options {
+    std::vector<ServerUrl> servers;  // at least one
+    TlsFiles tls = {};
+    std::string user = {};  // empty: no password authentication
+    // Returns the password, or an error. Called at each authentication.
+    std::function<std::expected<std::string, std::string>()> password = {};
   };
-  static constexpr int not_found = 5;
-  static constexpr int resource_exhausted = 8;  // out of space, or request too large
+  struct Timing {
+    Duration timeout = std::chrono::seconds(5);  // longer than an election in etcd
+    Duration hedge = std::chrono::milliseconds(200);
+  };
+  struct Error {
+    std::string text;
+    bool refused = false;  // a server has refused the request, and a retry would not help
+    bool full = false;     // the reason is etcd's storage quota
+    bool pending = true;   // a server may still apply a copy of the request
+  };
+  using Result = std::expected<etcd::Response, Error>;
 
-  // Servers as "http://HOST:PORT".
-  explicit EtcdClient(std::vector<std::string> servers);
-  ~EtcdClient();
+  explicit EtcdClient(Options options);
   EtcdClient(const EtcdClient&) = delete;
   EtcdClient& operator=(const EtcdClient&) = delete;
 
-  // Sends one request with a timeout. After an error, the next call uses the next server.
-  std::expected<nlohmann::json, Error> call(std::string_view path, const nlohmann::json& request,
-                                            Duration at_most = std::chrono::seconds(2));
-  // Aborts the current call and all later ones. Thread-safe.
-  void interrupt() { interrupted_.store(true, std::memory_order_relaxed); }
-  bool interrupted() const { return interrupted_.load(std::memory_order_relaxed); }
-  void resume() { interrupted_.store(false, std::memory_order_relaxed); }
+  // Blocks until the response or the timeout. Authenticates first, if necessary.
+  Result call(const etcd::Request& request, Timing timing);
+  Result call(const etcd::Request& request) { return call(request, {}); }
+
+  // These three do not block. send() sends one copy to the current background server; `done` runs
+  // in a later poll() or call() if the request succeeds, and must not call the client.
+  void send(const etcd::Request& request, std::function<void(const etcd::Response&)> done = {});
+  // Selects the next background server, and asks it whether it is the Raft leader.
+  void rotate();
+  void poll() { drive(Duration::zero()); }
+
+  std::size_t preferred() const { return preferred_; }
+  // While set, call() fails within 20 ms. Relaxed, like the load in hedge(): no data depends on it.
+  void set_interrupted(bool on) { interrupted_.store(on, std::memory_order_relaxed); }
 
  private:
-  struct Handle;
-  std::vector<std::string> servers_;
-  std::size_t server_ = 0;
-  std::unique_ptr<Handle> handle_;
-  std::atomic<bool> interrupted_ = false;  // relaxed: it publishes no other data
+  Result hedge(const etcd::Request& request, std::string_view token, Timing timing);
+  void send_to(std::size_t server, const etcd::Request& request, std::string_view token,
+               std::function<void(Result)> done);
+  void drive(Duration wait);
+
+  Options options_;
+  std::vector<GrpcConnection> connections_;
+  std::size_t preferred_ = 0, background_ = 0;
+  std::int64_t raft_term_ = 0;        // the highest in any response
+  std::optional<std::string> token_;  // empty if etcd has authentication disabled
+  bool token_refused_ = false;        // by a background request
+  std::atomic<bool> interrupted_ = false;
 };
 
 }  // namespace starling::order

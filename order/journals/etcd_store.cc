@@ -1,10 +1,7 @@
 #include "order/journals/etcd_store.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
-#include <cstdlib>
-#include <thread>
 #include <utility>
 
 #include "io/clock.h"
@@ -13,312 +10,321 @@ namespace starling::order {
 
 namespace {
 
-using Json = nlohmann::json;
+using namespace std::chrono_literals;
 
-constexpr Duration compact_interval = std::chrono::minutes(1);
-constexpr Duration pause_between_tries = std::chrono::milliseconds(50);
-constexpr Duration release_at_most = std::chrono::milliseconds(300);
-// The target size of a page when reading the journal at startup.
-constexpr std::size_t page_bytes = 1u << 20;
-constexpr std::size_t page_batches_min = 16, page_batches_max = 512;
+// Bounds the rate of changes to the meta keys, and how late a deposed writer notices.
+constexpr Duration probe_interval = 250ms;
+// A standby reads records for about this long before it reads the holder again.
+constexpr Duration read_ahead_time = 100ms;
+// Each attempt to read a damaged journal may transfer all of it.
+constexpr Duration damage_pause = 2s;
+// The target size of a page of records.
+constexpr std::int64_t page_bytes = 4 << 20;
+constexpr std::int64_t page_records_min = 8, page_records_max = 4096;
+// Appends delete old records once per this many bytes, so that most are a single put.
+constexpr std::size_t delete_interval_bytes = 64u << 10;
+// An append is repeated later by the time that its bytes need on a slow network.
+constexpr Duration transfer_time_per_byte = 400ns;
 
-std::string sixteen_digits(std::uint64_t number) {
-  std::array<char, 17> digits{};
-  std::snprintf(digits.data(), digits.size(), "%016llx", static_cast<unsigned long long>(number));
-  return digits.data();
-}
-
-Json put_request(const std::string& key, const std::string& value) {
-  return {{"request_put", {{"key", key}, {"value", value}}}};
-}
-
-// Arrays are explicit, because the library would parse some braced lists as objects.
-Json transaction(Json condition, Json then, const std::string& otherwise_read) {
-  const Json range = {{"request_range", {{"key", otherwise_read}}}};
-  return {{"compare", Json::array({std::move(condition)})},
-          {"success", std::move(then)},
-          {"failure", Json::array({range})}};
-}
-
-// The value of the writer key, as read by a failed transaction.
-std::string writer_in(const Json& answer) {
-  const Json& responses = member_at(answer, "responses");
-  if (!responses.is_array() || responses.empty()) return {};
-  const Json& found = member_at(member_at(responses[0], "response_range"), "kvs");
-  if (!found.is_array() || found.empty()) return {};
-  return std::string(text_at(found[0], "value"));
-}
-
-// The value is the nonce and the member's name.
-std::string value_of_writer(const EtcdStore::Options& options) {
-  return to_base64(sixteen_digits(options.nonce) + " " + options.writer);
-}
-std::string name_of_writer(const std::string& value) {
-  const std::vector<std::byte> bytes = from_base64(value);
-  const std::string_view text = as_text(bytes);
-  return std::string(text.substr(std::min(text.size(), std::size_t{17})));
-}
-
-std::string why_not_writer(const Json& answer) {
-  const std::string name = name_of_writer(writer_in(answer));
-  return name.empty() ? "the lease has expired" : name + " has taken over";
-}
-
-bool succeeded(const Json& answer) {
-  const Json& member = member_at(answer, "succeeded");
-  return member.is_boolean() && member.get<bool>();
+std::string why_not_writer(const Journal::Holder& holder) {
+  return holder.name.empty() ? "the lease has expired" : holder.name + " has taken over";
 }
 
 }  // namespace
 
-EtcdStore::EtcdStore(Options options)
+EtcdStore::EtcdStore(Options options, const Keyring& keyring)
     : options_(std::move(options)),
-      prefix_("/starling/" + options_.group + "/"),
-      writer_key_(to_base64(prefix_ + "writer")),
-      writer_value_(value_of_writer(options_)),
-      client_(options_.servers) {}
+      name_(options_.cluster + "/" + options_.group),
+      directory_(options_.prefix + (options_.prefix.ends_with('/') ? "" : "/") + name_ + "/"),
+      keyring_(keyring),
+      page_records_(page_records_min),
+      client_(options_.etcd) {}
 
-EtcdStore::~EtcdStore() {
-  client_.resume();
-  EtcdStore::close();
+// ---- keys ---------------------------------------------------------------------------------------
+
+std::string EtcdStore::record_key(std::uint64_t number) const {
+  std::array<char, 17> digits{};
+  std::snprintf(digits.data(), digits.size(), "%016llx", static_cast<unsigned long long>(number));
+  return directory_ + "record/" + digits.data();
 }
 
-void EtcdStore::close() {
-  if (lease_.empty()) return;
-  // Revoking the lease deletes the key, whichever value it has.
-  for (std::size_t i = 0; i < options_.servers.size(); ++i) {
-    const auto revoked = client_.call("/v3/kv/lease/revoke", {{"ID", lease_}}, release_at_most);
-    if (revoked || revoked.error().code == EtcdClient::not_found) break;
+std::string EtcdStore::writer_value() const {
+  return std::to_string(reach_) + " " + options_.writer;
+}
+
+Journal::Holder EtcdStore::Meta::holder() const {
+  constexpr std::size_t name_bytes_max = 512;
+  const std::string& text = writer.value;
+  Journal::Holder holder{.name = text.substr(text.find(' ') + 1, name_bytes_max),
+                         .version = static_cast<std::uint64_t>(writer.revision)};
+  std::from_chars(text.data(), text.data() + text.size(), holder.reach);
+  return holder;
+}
+
+EtcdStore::Meta EtcdStore::meta_in(const etcd::Response& response) const {
+  Meta meta;
+  for (const etcd::KeyValue& entry : response.values) {
+    if (entry.key == directory_ + "meta/writer") meta.writer = entry;
+    if (entry.key == directory_ + "meta/key") meta.key = entry;
   }
-  lease_.clear();  // if no server responded, the lease expires
+  return meta;
 }
 
-std::string EtcdStore::batch_key(Hlc first) const {
-  return to_base64(prefix_ + "batch/" + sixteen_digits(to_number(first)));
+etcd::Transaction EtcdStore::if_writer() const {
+  etcd::Transaction transaction;
+  transaction.if_lease(directory_ + "meta/writer", tenure_->lease)
+      .else_read(etcd::keys_under(directory_ + "meta/"));
+  return transaction;
 }
 
-// ---- the writer ---------------------------------------------------------------------------------
-
-EtcdStore::Json EtcdStore::writer_is(const std::string& value) const {
-  return {{"key", writer_key_}, {"target", "VALUE"}, {"result", "EQUAL"}, {"value", value}};
+// Replaces meta_, and reads the meta keys in either case.
+etcd::Transaction EtcdStore::write_meta() const {
+  const std::string writer = directory_ + "meta/writer", key = directory_ + "meta/key";
+  const etcd::KeyRange both = etcd::keys_under(directory_ + "meta/");
+  etcd::Transaction transaction;
+  transaction.if_revision(writer, meta_.writer.revision)
+      .if_revision(key, meta_.key.revision)
+      .put(writer, writer_value(), tenure_->lease)
+      .put(key, tenure_->wrapped_key)
+      .read(both)
+      .else_read(both);
+  return transaction;
 }
 
-EtcdStore::Response EtcdStore::if_writer(Json then, Duration at_most) {
-  Response answer = client_.call(
-      "/v3/kv/txn", transaction(writer_is(writer_value_), std::move(then), writer_key_), at_most);
-  if (answer) revision_ = std::max(revision_, number_at(member_at(*answer, "header"), "revision"));
-  return answer;
-}
+// ---- opening ------------------------------------------------------------------------------------
 
-bool EtcdStore::renew_lease(std::string& why) {
-  const Instant asked = io::MonotonicClock::now();
-  if (!lease_.empty()) {
-    const auto kept = client_.call("/v3/lease/keepalive", {{"ID", lease_}});
-    if (kept) {
-      if (number_at(member_at(*kept, "result"), "TTL") > 0) {
-        lease_ends_ = asked + options_.lease;
-        return true;
-      }
-      lease_.clear();  // expired
-    } else if (asked < lease_ends_) {
-      return true;  // presumably still valid
-    } else {
-      why = kept.error().text;
-      return false;
-    }
-  }
-  const auto granted =
-      client_.call("/v3/lease/grant", {{"TTL", std::to_string(options_.lease.count())}});
-  if (!granted) {
-    why = granted.error().text;
-    return false;
-  }
-  lease_ = text_at(*granted, "ID");
-  lease_ends_ = asked + options_.lease;
-  return !lease_.empty();
-}
-
-std::expected<std::string, std::string> EtcdStore::take_over() {
-  Json put = put_request(writer_key_, writer_value_);
-  put["request_put"]["lease"] = lease_;
-  const Json no_writer = {
-      {"key", writer_key_}, {"target", "CREATE"}, {"result", "EQUAL"}, {"create_revision", "0"}};
-  const auto answer =
-      client_.call("/v3/kv/txn", transaction(no_writer, Json::array({put}), writer_key_));
-  if (!answer) return std::unexpected(answer.error().text);
-  if (succeeded(*answer)) return std::string();
-  const std::string value = writer_in(*answer);
-  if (value == former_value_ && !value.empty()) {
-    const auto replaced = client_.call(
-        "/v3/kv/txn", transaction(writer_is(former_value_), Json::array({put}), writer_key_));
-    if (!replaced) return std::unexpected(replaced.error().text);
-    if (!succeeded(*replaced)) return std::unexpected("the writer changed concurrently");
-    return std::string();
-  }
-  // An earlier attempt succeeded, and its response was lost.
-  if (value == writer_value_) return std::string();
-  const std::string name = name_of_writer(value);
-  return name.empty() ? "another sequencer" : name;
-}
-
-// Gives this store a new writer value after a failed append. The append may still be pending in a
-// server. Once open() stores the new value, its condition fails, so it cannot be applied after
-// open() has read the journal.
-void EtcdStore::end_tenure() {
-  ++options_.nonce;
-  former_value_ = std::exchange(writer_value_, value_of_writer(options_));
-}
-
-Store::Opened EtcdStore::open() {
+Store::Opened EtcdStore::open(std::optional<std::uint64_t> replace) {
   Opened opened;
-  if (!renew_lease(opened.why)) return opened;
-  const auto writer = take_over();
-  if (!writer) {
-    opened.why = writer.error();
-  } else if (!writer->empty()) {
-    opened.writer = *writer;
-  } else if (const auto read = read_all(opened.kept); !read) {
-    opened.why = read.error();
-    opened.kept.clear();
-  } else {
-    opened.open = true;
+  if (const Result result = try_to_open(replace, opened); !result) opened.error = result.error();
+  if (opened.open) return opened;
+  close();
+  // The writer of a journal that this member cannot read is not one that it could replace.
+  if (chain_ && damage_.empty() && meta_.holder().name != options_.writer) {
+    opened.holder = meta_.holder();
   }
   return opened;
 }
 
-void EtcdStore::keep() {
-  if (lease_.empty()) return;
-  std::string why;  // the next append reports the error
-  renew_lease(why);
-  compact();
+EtcdStore::Result EtcdStore::try_to_open(std::optional<std::uint64_t> replace, Opened& opened) {
+  if (io::MonotonicClock::now() < damage_until_) return std::unexpected(damage_);
+  damage_.clear();
+  const auto response =
+      client_.call(etcd::Transaction().read(etcd::keys_under(directory_ + "meta/")).request());
+  if (!response) return std::unexpected(response.error().text);
+  meta_ = meta_in(*response);
+  if (Result loaded = load_data_key(); !loaded) return loaded;
+  const Journal::Holder holder = meta_.holder();
+  if (holder.version != 0 && holder.name != options_.writer && holder.version != replace) {
+    return read_records(io::MonotonicClock::now() + read_ahead_time);
+  }
+  // The long read comes first, so that it cannot outlast the lease.
+  if (Result read = read_records(Instant::max()); !read) return read;
+  if (Result acquired = acquire(); !acquired || meta_.writer.lease != tenure_->lease) {
+    return acquired;
+  }
+  if (Result read = read_records(Instant::max()); !read) return read;
+  opened.open = tenure_->opened = true;
+  opened.records = chain_->take_records();
+  if (!opened.records.empty()) tenure_->oldest = opened.records.front().number;
+  return {};
 }
 
-// ---- batches ------------------------------------------------------------------------------------
+EtcdStore::Result EtcdStore::load_data_key() {
+  if (meta_.key.revision == 0) {
+    chain_.reset();
+    if (Result unused = check_unused(); !unused) return unused;
+    chain_.emplace(new_data_key(), name_);
+  } else if (!chain_ || meta_.key.value != trusted_key_) {
+    const auto key = unwrap_data_key(meta_.key.value, keyring_, name_);
+    if (!key) {
+      chain_.reset();
+      return std::unexpected("the journal is encrypted for other gossip keys: prefix=" +
+                             directory_ + "; if another cluster uses it, set -journal-cluster-id");
+    }
+    if (!chain_ || chain_->data_key() != *key) chain_.emplace(*key, name_);
+    trusted_key_ = meta_.key.value;
+  }
+  return {};
+}
 
-// Reads within transactions that also write, so that the result is not stale.
-std::expected<void, std::string> EtcdStore::read_all(std::vector<Journal::Content>& kept) {
-  kept_.clear();
-  kept_bytes_ = 0;
-  std::string from = prefix_ + "batch/";
-  const std::string end = to_base64(prefix_ + "batch0");  // '0' follows '/'
-  std::size_t limit = page_batches_min;
+// Checks that a journal without a data key has no records, in this format or the earlier one.
+EtcdStore::Result EtcdStore::check_unused() {
+  const std::string earlier = "/starling/" + options_.group + "/batch/";
+  for (const std::string& directory : {earlier, directory_ + "record/"}) {
+    const auto response = client_.call(etcd::Transaction()
+                                           .if_revision(directory_ + "meta/key", 0)
+                                           .read(etcd::keys_under(directory), 1)
+                                           .request());
+    // The user may have no permission for the earlier prefix.
+    if (!response && directory == earlier && response.error().refused) continue;
+    if (!response) return std::unexpected(response.error().text);
+    if (response->values.empty()) continue;
+    if (directory != earlier) return damaged("its data key is missing");
+    return std::unexpected("the journal has an earlier format: prefix=" + earlier +
+                           "; stop the older sequencers and run 'etcdctl del --prefix " + earlier +
+                           "' to begin a new journal");
+  }
+  return {};
+}
+
+// Afterwards meta_ shows whether this store is the writer. The transaction's own result does not,
+// because another copy of the request may have succeeded first.
+EtcdStore::Result EtcdStore::acquire() {
+  const Instant asked = io::MonotonicClock::now();
+  const auto granted = client_.call(etcd::grant_lease(options_.lease.count()));
+  if (!granted) return std::unexpected(granted.error().text);
+  if (granted->lease == 0) return std::unexpected("etcd granted no lease");
+  tenure_ = Tenure{.lease = granted->lease,
+                   .renewed = asked,
+                   .wrapped_key = wrap_data_key(chain_->data_key(), keyring_, name_)};
+  const auto response = client_.call(write_meta().request());
+  if (!response) return std::unexpected(response.error().text);
+  meta_ = meta_in(*response);
+  tenure_->revision = response->revision;
+  return {};
+}
+
+// Reads the records that the chain lacks. A writer also reads the chain's newest record again,
+// which shows that etcd still has it.
+EtcdStore::Result EtcdStore::read_records(Instant until) {
+  const etcd::KeyRange all = etcd::keys_under(directory_ + "record/");
+  std::string from = record_key(chain_->last() + (tenure_ ? 0 : 1));
   for (bool more = true; more;) {
-    // Reading a long journal can outlast the lease.
-    const bool renew = lease_ends_ - io::MonotonicClock::now() < Duration(options_.lease) * 3 / 4;
-    if (std::string why; renew && !renew_lease(why)) return std::unexpected(why);
-    Json put = put_request(writer_key_, writer_value_);
-    put["request_put"]["lease"] = lease_;
-    const Json range = {
-        {"request_range",
-         {{"key", to_base64(from)}, {"range_end", end}, {"limit", std::to_string(limit)}}}};
-    const Response answer = repeat_if_writer(Json::array({put, range}));
-    if (!answer) return std::unexpected(answer.error().text);
-    if (!succeeded(*answer)) return std::unexpected(why_not_writer(*answer));
-    const Json& responses = member_at(*answer, "responses");
-    if (!responses.is_array() || responses.size() != 2) {
-      return std::unexpected("etcd's response lacks the batches");
+    if (io::MonotonicClock::now() > until) return {};
+    etcd::Transaction transaction;
+    // The deletion of an unused range makes the transaction a write, without a new revision.
+    if (tenure_) (transaction = if_writer()).erase(etcd::keys_under(directory_ + "none/"));
+    const auto page = client_.call(transaction.read({from, all.end}, page_records_).request(),
+                                   {.hedge = page_records_ > page_records_min ? 500ms : 200ms});
+    const std::int64_t limit = std::exchange(page_records_, page_records_min);
+    if (!page) return std::unexpected(page.error().text);
+    if (!page->succeeded) {
+      meta_ = meta_in(*page);
+      return std::unexpected(why_not_writer(meta_.holder()));
     }
-    const Json& page = member_at(responses[1], "response_range");
-    std::size_t bytes = 0, count = 0;
-    for (const Json& entry : member_at(page, "kvs")) {
-      const std::vector<std::byte> key = from_base64(text_at(entry, "key"));
-      from = as_text(key);
-      auto content =
-          std::make_shared<const std::vector<std::byte>>(from_base64(text_at(entry, "value")));
-      const std::string digits = from.substr(std::min(from.size(), prefix_.size() + 6));
-      kept_.push_back({.key = std::string(text_at(entry, "key")),
-                       .first = Hlc{std::strtoull(digits.c_str(), nullptr, 16)},
-                       .bytes = content->size()});
-      kept_bytes_ += content->size();
-      bytes += content->size();
-      ++count;
-      kept.push_back(std::move(content));
+    if (page->values.empty() && tenure_ && chain_->last() != 0) {
+      return damaged("records up to number=" + std::to_string(chain_->last()) + " have vanished");
     }
-    from.push_back('\0');  // the smallest following key
-    const Json& has_more = member_at(page, "more");
-    more = count > 0 && has_more.is_boolean() && has_more.get<bool>();
-    limit = std::clamp(limit * page_bytes / std::max<std::size_t>(bytes, 1), page_batches_min,
-                       std::min(4 * limit, page_batches_max));
+    std::int64_t bytes = 1;
+    for (const etcd::KeyValue& entry : page->values) {
+      const std::string digits = entry.key.substr(std::min(entry.key.size(), all.first.size()));
+      const std::uint64_t number = std::strtoull(digits.c_str(), nullptr, 16);
+      if (entry.key != record_key(number) || !chain_->add(number, entry.value)) {
+        return damaged("a record is not authentic: number=" + std::to_string(number));
+      }
+      bytes += std::ssize(entry.value);
+      from = record_key(number + 1);
+    }
+    more = page->more && !page->values.empty();
+    if (more) {
+      page_records_ = std::clamp(limit * page_bytes / bytes, page_records_min,
+                                 std::min(8 * limit, page_records_max));
+    }
   }
-  return {};
+  const auto missing = chain_->missing();
+  if (!missing) return {};
+  return damaged("a record is missing or replaced: number=" + std::to_string(*missing));
 }
 
-// Retries until a server gives a definite result.
-EtcdStore::Response EtcdStore::repeat_if_writer(const Json& then) {
-  const Instant end = io::MonotonicClock::now() + options_.give_up;
-  bool unanswered = false;
-  for (;;) {
-    Response answer = if_writer(then, std::chrono::seconds(2));
-    if (answer) return answer;
-    // Only a rejection of the first attempt proves that nothing was written.
-    const bool full = answer.error().code == EtcdClient::resource_exhausted &&
-                      answer.error().text.contains("space");
-    if (full && !unanswered) return answer;
-    unanswered = true;
-    if (client_.interrupted() || io::MonotonicClock::now() >= end) {
-      answer.error().code = 0;
-      return answer;
-    }
-    std::this_thread::sleep_for(pause_between_tries);
-  }
+std::unexpected<std::string> EtcdStore::damaged(const std::string& what) {
+  if (chain_) chain_->clear();
+  damage_until_ = io::MonotonicClock::now() + damage_pause;
+  damage_ = "the journal is damaged: " + what + " prefix=" + directory_ +
+            "; restore etcd from a backup, or delete the prefix to begin a new journal";
+  return std::unexpected(damage_);
 }
 
-std::string EtcdStore::drop_until(Hlc needed) {
-  std::size_t bytes = kept_bytes_, count = kept_.size();
-  // Drop down to 7/8 of the limits, so that not every append has to delete.
-  if (bytes <= options_.bytes_max && count <= options_.batches_max) return {};
-  std::string until;
-  for (const Kept& batch : kept_) {
-    if (batch.first >= needed ||
-        (bytes <= options_.bytes_max / 8 * 7 && count <= options_.batches_max / 8 * 7)) {
-      return until.empty() ? until : batch.key;
-    }
-    until = batch.key;
-    bytes -= batch.bytes;
-    --count;
-  }
-  return {};
-}
+// ---- the writer ---------------------------------------------------------------------------------
 
-Store::Appended EtcdStore::append(const Journal::Batch& batch) {
-  const std::string key = batch_key(batch.first);
-  Json then = Json::array({put_request(key, to_base64(*batch.content))});
-  const std::string until = drop_until(batch.needed);
-  if (!until.empty()) {
-    const Json old = {{"key", to_base64(prefix_ + "batch/")}, {"range_end", until}};
-    then.push_back(Json{{"request_delete_range", old}});
+Store::Appended EtcdStore::append(const Journal::Record& record, std::uint64_t needed) {
+  if (tenure_->oldest == 0) tenure_->oldest = record.number;
+  const bool deletes = needed > tenure_->oldest && tenure_->bytes_written >= delete_interval_bytes;
+  const std::uint64_t oldest = deletes ? std::min(needed, record.number) : tenure_->oldest;
+  const std::string sealed = chain_->seal(record, oldest);
+  etcd::Transaction transaction = if_writer();
+  transaction.put(record_key(record.number), sealed);
+  // The range begins at 0, because a late copy of an append can restore a deleted record.
+  if (deletes) transaction.erase({record_key(0), record_key(oldest)});
+  EtcdClient::Timing timing;
+  timing.hedge += transfer_time_per_byte * std::ssize(sealed);
+  const auto response = client_.call(transaction.request(), timing);
+  if (!response) {
+    if (!response.error().full) return {Journal::Result::failed, response.error().text};
+    const Appended appended = after_quota_error(response.error(), record.number, sealed);
+    if (appended.result != Journal::Result::durable) return appended;
+  } else if (!response->succeeded) {
+    meta_ = meta_in(*response);
+    return {Journal::Result::failed, why_not_writer(meta_.holder())};
   }
-  const Response answer = repeat_if_writer(then);
-  if (!answer) {
-    const bool full = answer.error().code == EtcdClient::resource_exhausted;
-    if (!full) end_tenure();
-    return {.result = full ? Journal::Result::full : Journal::Result::failed,
-            .why = answer.error().text};
-  }
-  if (!succeeded(*answer)) {
-    end_tenure();
-    return {.result = Journal::Result::not_writer, .why = why_not_writer(*answer)};
-  }
-  while (!until.empty() && kept_.front().key != until) {
-    kept_bytes_ -= kept_.front().bytes;
-    kept_.pop_front();
-  }
-  kept_.push_back({.key = key, .first = batch.first, .bytes = batch.content->size()});
-  kept_bytes_ += batch.content->size();
+  chain_->advance(record.number, sealed);
+  tenure_->oldest = oldest;
+  tenure_->bytes_written = (deletes ? 0 : tenure_->bytes_written) + sealed.size();
   return {.result = Journal::Result::durable};
 }
 
-// etcd keeps old revisions until they are compacted. Compaction also affects other applications,
-// whose watches and paged reads need some history. The revisions of the last compact_interval are
-// therefore kept.
-void EtcdStore::compact() {
+// etcd applies the transaction that exceeds its quota, and then returns the error.
+Store::Appended EtcdStore::after_quota_error(const EtcdClient::Error& error, std::uint64_t number,
+                                             const std::string& sealed) {
+  const auto stored =
+      client_.call(if_writer().read({record_key(number), record_key(number + 1)}).request());
+  if (!stored || !stored->succeeded) return {Journal::Result::failed, error.text};
+  if (!stored->values.empty() && stored->values[0].value == sealed) {
+    return {.result = Journal::Result::durable};
+  }
+  return {error.pending ? Journal::Result::failed : Journal::Result::full, error.text};
+}
+
+void EtcdStore::close() {
+  if (!tenure_) return;
+  // Revoking the lease deletes meta/writer. If no server responds, the lease expires.
+  static_cast<void>(client_.call(etcd::revoke_lease(tenure_->lease), {.timeout = 700ms}));
+  if (tenure_->opened) chain_->clear();  // the user has taken its records
+  tenure_.reset();
+}
+
+void EtcdStore::rekey(const Keyring& keyring) {
+  keyring_ = keyring;
+  if (tenure_) tenure_->wrapped_key = wrap_data_key(chain_->data_key(), keyring_, name_);
+}
+
+std::string EtcdStore::maintain() {
+  client_.poll();
   const Instant now = io::MonotonicClock::now();
-  if (now < compact_next_ || revision_ == 0) return;
-  compact_next_ = now + compact_interval;
-  const std::uint64_t old = std::exchange(revision_to_compact_, revision_);
-  if (old == 0) return;
-  // A failure is harmless: the next compaction covers it.
-  static_cast<void>(client_.call("/v3/kv/compaction", {{"revision", std::to_string(old)}}));
+  if (meta_.writer.lease != tenure_->lease) return why_not_writer(meta_.holder());
+  if (now - tenure_->renewed > options_.lease)
+    return "etcd is unavailable: the lease was not renewed";
+  if (now >= tenure_->next_probe) probe(now);
+  return {};
+}
+
+// Renews the lease, and reads or updates the meta keys. The servers take turns, so that one that is
+// dead or partitioned does not matter. A lost request needs no retry: the next probe repeats it.
+void EtcdStore::probe(Instant now) {
+  tenure_->next_probe = now + probe_interval;
+  client_.rotate();
+  const std::int64_t lease = tenure_->lease;
+  client_.send(etcd::renew_lease(lease), [this, lease, now](const etcd::Response& response) {
+    if (!tenure_ || tenure_->lease != lease || response.lease_seconds <= 0) return;
+    tenure_->renewed = std::max(tenure_->renewed, now);
+  });
+  const bool key_is_current = meta_.key.value == tenure_->wrapped_key;
+  if (key_is_current) trusted_key_ = meta_.key.value;
+  etcd::Transaction transaction;
+  if (key_is_current && meta_.writer.value == writer_value()) {
+    transaction.read_local(etcd::keys_under(directory_ + "meta/"));
+  } else {
+    transaction = write_meta();
+  }
+  client_.send(transaction.request(), [this, lease](const etcd::Response& response) {
+    if (!tenure_ || tenure_->lease != lease || response.revision <= tenure_->revision) return;
+    tenure_->revision = response.revision;
+    meta_ = meta_in(response);
+  });
+  if (options_.compaction > 0s && now >= tenure_->next_compaction) {
+    tenure_->next_compaction = now + options_.compaction;
+    const std::int64_t old = std::exchange(tenure_->revision_to_compact, tenure_->revision);
+    if (old != 0) client_.send(etcd::compact(old));
+  }
 }
 
 }  // namespace starling::order

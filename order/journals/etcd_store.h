@@ -1,23 +1,25 @@
 // A journal in etcd, shared by several sequencers of which one is the writer.
 //
-// /starling/GROUP/ holds the key `writer` and one key per batch, named by its first id. Every
-// append is a transaction conditional on `writer`, which fences a paused, partitioned or deposed
-// writer.
+// The keys under PREFIX/CLUSTER/GROUP/ are:
 //
-// All decisions use transactions that also write. etcd 3.4 can serve stale reads, lose watch events
-// and expire leases early; none of that affects safety here. The lease on `writer` only determines
-// when a standby may try to take over.
+//   meta/writer     "REACH NAME", attached to the writer's lease
+//   meta/key        the wrapped data key (record_chain.h)
+//   record/NUMBER   a sealed record; the number has 16 hexadecimal digits
 //
-// Single-threaded, except for interrupt().
+// Each open() obtains a new lease. Every append, and the last read of open(), is a transaction
+// conditional on meta/writer having that lease. This fences a paused, partitioned or deposed
+// writer, and its delayed requests. The two meta keys are always written together, conditional on
+// their revisions, so a delayed request cannot restore an earlier writer either.
+//
+// All decisions use transactions that also write. etcd 3.4 can serve stale reads and expire leases
+// early; neither affects safety here. The lease's expiry only lets a standby take over without
+// evidence that the writer has failed.
+//
+// A standby reads the records while it waits, so that a takeover reads only the newest.
 #pragma once
 
-#include <deque>
-#include <expected>
-#include <string>
-#include <vector>
-
-#include "core/base/time.h"
 #include "order/journals/etcd_client.h"
+#include "order/journals/record_chain.h"
 #include "order/journals/store.h"
 
 namespace starling::order {
@@ -25,61 +27,76 @@ namespace starling::order {
 class EtcdStore final : public Store {
  public:
   struct Options {
-    std::vector<std::string> servers;  // "http://HOST:PORT"
-    std::string group = "all";         // sequencers of one group replace each other
-    std::string writer;                // this member's name, shown to other sequencers
-    std::uint64_t nonce = 0;           // random; distinguishes runs of one member
-    std::uint64_t bytes_max = 16u << 20;
-    std::size_t batches_max = 20'000;
-    // How long a dead writer blocks the next one. etcd's minimum is two seconds.
-    std::chrono::seconds lease{5};
-    Duration give_up = std::chrono::seconds(10);  // retry timeout of an append
+    EtcdClient::Options etcd;
+    std::string prefix = "/starling";
+    std::string cluster = "default";  // no slash
+    std::string group = "all";        // no slash; sequencers of one group replace each other
+    std::string writer;               // this member's name, shown to other sequencers
+    std::chrono::seconds lease{5};    // etcd's minimum is two seconds
+    Duration compaction{};  // if not zero, the writer compacts all of etcd's older history
   };
-  explicit EtcdStore(Options options);
-  // Releases the journal to the next writer immediately.
-  ~EtcdStore() override;
+  EtcdStore(Options options, const Keyring& keyring);
 
-  Opened open() override;
-  Appended append(const Journal::Batch& batch) override;
+  bool shared() const override { return true; }
+  // etcd's default limit for a request is 1.5 MiB.
+  std::size_t record_bytes_max() const override { return 1'408u << 10; }
+  void set_interrupted(bool on) override { client_.set_interrupted(on); }
+
+  Opened open(std::optional<std::uint64_t> replace) override;
+  Appended append(const Journal::Record& record, std::uint64_t needed) override;
   void close() override;
-  void keep() override;
-  void interrupt() override { client_.interrupt(); }
+  std::string maintain() override;
+  void set_reach(std::uint32_t members) override { reach_ = members; }
+  void rekey(const Keyring& keyring) override;
 
  private:
-  struct Kept {
-    std::string key;
-    Hlc first{};
-    std::size_t bytes = 0;
+  struct Meta {
+    etcd::KeyValue writer, key;  // revision 0 if absent
+    Journal::Holder holder() const;
   };
-  using Json = nlohmann::json;
-  using Response = std::expected<Json, EtcdClient::Error>;
+  // The state of a writer, from the grant of its lease until close().
+  struct Tenure {
+    std::int64_t lease = 0;
+    Instant renewed{};
+    bool opened = false;
+    std::int64_t revision = 0;  // etcd's, when meta_ was read
+    std::string wrapped_key = {};
+    std::uint64_t oldest = 0;       // the first record that is not deleted
+    std::size_t bytes_written = 0;  // since the last deletion
+    Instant next_probe{}, next_compaction{};
+    std::int64_t revision_to_compact = 0;
+  };
+  using Result = std::expected<void, std::string>;  // the error is user-facing
 
-  std::string batch_key(Hlc first) const;
-  Json writer_is(const std::string& value) const;  // a transaction condition
-  // Runs the operations `then` in a transaction if this store is still the writer. Otherwise the
-  // response names the current writer.
-  Response if_writer(Json then, Duration at_most);
-  Response repeat_if_writer(const Json& then);
-  bool renew_lease(std::string& why);
-  std::expected<std::string, std::string> take_over();  // returns the other writer's name, if any
-  void end_tenure();
-  std::expected<void, std::string> read_all(std::vector<Journal::Content>& kept);
-  // The end of the key range to delete in order to meet the limits, or empty.
-  std::string drop_until(Hlc needed);
-  void compact();
+  std::string record_key(std::uint64_t number) const;
+  Meta meta_in(const etcd::Response& response) const;
+  etcd::Transaction if_writer() const;
+  etcd::Transaction write_meta() const;
+  std::string writer_value() const;
 
-  Options options_;
-  std::string prefix_;      // of all keys
-  std::string writer_key_;  // base64, as are writer_value_ and former_value_
-  std::string writer_value_;
-  std::string former_value_;  // the value before the last failed append
+  Result try_to_open(std::optional<std::uint64_t> replace, Opened& opened);
+  Result load_data_key();
+  Result check_unused();
+  Result acquire();
+  Result read_records(Instant until);
+  std::unexpected<std::string> damaged(const std::string& what);
+  Appended after_quota_error(const EtcdClient::Error& error, std::uint64_t number,
+                             const std::string& sealed);
+  void probe(Instant now);
+
+  const Options options_;
+  const std::string name_;       // CLUSTER/GROUP
+  const std::string directory_;  // PREFIX/CLUSTER/GROUP/
+  Keyring keyring_;
+  std::uint32_t reach_ = 0;
+  Meta meta_;                         // as last read
+  std::optional<RecordChain> chain_;  // set once the data key is known
+  std::string trusted_key_;           // a value of meta/key that holds the chain's data key
+  std::int64_t page_records_;
+  std::string damage_;  // returned by open() until damage_until_
+  Instant damage_until_{};
+  std::optional<Tenure> tenure_;
   EtcdClient client_;
-  std::string lease_;  // lease id; empty: none
-  Instant lease_ends_{};
-  Instant compact_next_{};
-  std::uint64_t revision_ = 0, revision_to_compact_ = 0;
-  std::deque<Kept> kept_;
-  std::size_t kept_bytes_ = 0;
 };
 
 }  // namespace starling::order

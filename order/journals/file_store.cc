@@ -21,14 +21,18 @@ namespace {
 
 constexpr std::string_view segment_ending = ".journal";
 
+// An fdatasync is cheaper if the file does not grow, because the file system has no metadata to
+// commit. A small record that extends the file is therefore followed by zeros for its successors.
+constexpr std::size_t padding_bytes = 256u << 10;
+constexpr std::size_t padded_record_bytes_max = padding_bytes / 8;
+
 std::string journal_error(std::string_view call, const std::string& path, int error) {
   return std::string(call) + " " + path + ": " + io::errno_text(error);
 }
 
-std::string segment_name(Hlc first) {
+std::string segment_name(std::uint64_t first) {
   std::array<char, 17> digits{};
-  std::snprintf(digits.data(), digits.size(), "%016llx",
-                static_cast<unsigned long long>(to_number(first)));
+  std::snprintf(digits.data(), digits.size(), "%016llx", static_cast<unsigned long long>(first));
   return digits.data() + std::string(segment_ending);
 }
 
@@ -69,26 +73,26 @@ std::vector<std::string> names_in(const io::File& lock) {
 
 }  // namespace
 
-std::vector<std::string> FileStore::writers(const std::string& directory) {
-  const io::File lock(::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
+std::vector<std::string> FileStore::previous_writers() const {
+  const io::File lock(::open(path("lock").c_str(), O_RDONLY | O_CLOEXEC));
   return lock.open() ? names_in(lock) : std::vector<std::string>();
 }
 
-Store::Opened FileStore::open() {
+Store::Opened FileStore::open(std::optional<std::uint64_t>) {
   Opened opened;
   if (!failure_.empty()) {
-    opened.why = failure_;
+    opened.error = failure_;
     return opened;
   }
   const auto locked = lock(opened);
   if (!locked) {
-    opened.why = locked.error();
+    opened.error = locked.error();
     return opened;
   }
   if (!*locked) return opened;
-  if (const Result read = read_all(opened.kept); !read) {
-    opened.why = failure_ = read.error();
-    opened.kept.clear();
+  if (const Result read = read_all(opened); !read) {
+    opened.error = failure_ = read.error();
+    opened.records.clear();
     return opened;
   }
   opened.open = true;
@@ -113,8 +117,8 @@ std::expected<bool, std::string> FileStore::lock(Opened& opened) {
   if (flock(file.descriptor(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return std::unexpected(journal_error("lock", directory, errno));
     const std::vector<std::string> names = names_in(file);
-    if (!names.empty()) opened.writer = names.back();
-    opened.why = "another agent is writing the journal in " + directory;
+    if (!names.empty()) opened.holder.name = names.back();
+    opened.error = "another agent is writing the journal in " + directory;
     return false;
   }
   // Informational only, so write errors are ignored.
@@ -133,7 +137,49 @@ std::expected<bool, std::string> FileStore::lock(Opened& opened) {
   return true;
 }
 
-FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
+FileStore::Result FileStore::read_segment(const std::string& name, bool is_last, Opened& opened) {
+  using End = SegmentScan::End;
+  io::File file(::open(path(name).c_str(), O_RDWR | O_CLOEXEC));
+  if (!file.open()) return std::unexpected(journal_error("open", path(name), errno));
+  const auto bytes = read_file(file.descriptor());
+  if (!bytes) return std::unexpected(journal_error("read", path(name), bytes.error()));
+  const SegmentScan scan = scan_segment(*bytes);
+  const std::string place = "file=" + path(name) + " offset=" + std::to_string(scan.whole);
+  if (scan.end == End::earlier_format) {
+    return std::unexpected("the journal has an earlier format: directory=" + options_.directory +
+                           "; move the directory away and restart to begin a new journal");
+  }
+  if (scan.end == End::damaged || (scan.end == End::interrupted && !is_last)) {
+    return std::unexpected("the journal is damaged: " + place +
+                           "; remove this file and the older ones to restart without their events");
+  }
+  if (scan.end == End::interrupted) {
+    opened.warning = "Truncated the journal's damaged last record: " + place +
+                     "; unless a crash interrupted its write, acknowledged events are lost";
+  }
+  if (scan.records.empty()) {
+    if (unlink(path(name).c_str()) == 0) return {};
+    return std::unexpected(journal_error("remove", path(name), errno));
+  }
+  if (!segments_.empty() && scan.records.front().number != segments_.back().last + 1) {
+    return std::unexpected("the journal lacks records: before=" + path(name) +
+                           "; remove the older files to restart without their events");
+  }
+  for (const auto& [number, content] : scan.records) {
+    opened.records.push_back(
+        {number, std::make_shared<const std::vector<std::byte>>(content.begin(), content.end())});
+  }
+  segments_.push_back({.name = name, .last = scan.records.back().number, .bytes = scan.whole});
+  if (scan.whole < bytes->size() &&
+      ftruncate(file.descriptor(), static_cast<off_t>(scan.whole)) != 0) {
+    return std::unexpected(journal_error("truncate", path(name), errno));
+  }
+  file_ = std::move(file);
+  file_bytes_ = scan.whole;
+  return {};
+}
+
+FileStore::Result FileStore::read_all(Opened& opened) {
   std::vector<std::string> names;
   std::error_code error;
   for (std::filesystem::directory_iterator entry(options_.directory, error), end;
@@ -145,39 +191,8 @@ FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
   std::ranges::sort(names);
 
   segments_.clear();
-  bytes_ = 0;
-  Hlc last{};
   for (const std::string& name : names) {
-    const bool is_last = name == names.back();
-    io::File file(::open(path(name).c_str(), O_RDWR | O_CLOEXEC));
-    if (!file.open()) return std::unexpected(journal_error("open", path(name), errno));
-    const auto bytes = read_file(file.descriptor());
-    if (!bytes) return std::unexpected(journal_error("read", path(name), bytes.error()));
-    const SegmentScan scan = scan_segment(*bytes, last);
-    if (scan.end == SegmentScan::End::damaged ||
-        (scan.end == SegmentScan::End::interrupted && !is_last)) {
-      return std::unexpected("the journal is damaged: " + path(name) + " at byte " +
-                             std::to_string(scan.whole) +
-                             "; remove this file to start without the events in it");
-    }
-    for (const SegmentBatch& batch : scan.batches) {
-      kept.push_back(std::make_shared<const std::vector<std::byte>>(batch.content.begin(),
-                                                                    batch.content.end()));
-      last = batch.last;
-    }
-    if (scan.whole == 0) {  // created, but holds no complete batch
-      if (unlink(path(name).c_str()) != 0) {
-        return std::unexpected(journal_error("remove", path(name), errno));
-      }
-      continue;
-    }
-    segments_.push_back({.name = name, .last = last, .bytes = scan.whole});
-    bytes_ += scan.whole;
-    if (scan.whole < bytes->size() &&
-        ftruncate(file.descriptor(), static_cast<off_t>(scan.whole)) != 0) {
-      return std::unexpected(journal_error("truncate", path(name), errno));
-    }
-    file_ = std::move(file);
+    if (Result read = read_segment(name, name == names.back(), opened); !read) return read;
   }
   // Data written by a killed process may still be only in the page cache.
   if ((file_.open() && fdatasync(file_.descriptor()) != 0) || fsync(directory_.descriptor()) != 0) {
@@ -186,57 +201,63 @@ FileStore::Result FileStore::read_all(std::vector<Journal::Content>& kept) {
   return {};
 }
 
-int FileStore::begin_segment(Hlc first) {
+int FileStore::begin_segment(std::uint64_t first) {
   const std::string name = segment_name(first);
   io::File file(::open(path(name).c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file.open()) return errno;
   file_ = std::move(file);
+  file_bytes_ = 0;
   segments_.push_back({.name = name});
   return 0;
 }
 
-int FileStore::write_batch(const Journal::Batch& batch) {
-  const SegmentHead head = segment_head(batch);
-  const Bytes content = *batch.content;
+int FileStore::write_record(const Journal::Record& record) {
+  static std::array<std::byte, padding_bytes> zeros;  // not const, so that it takes no file space
+  const Bytes content = *record.content;
+  const SegmentHead head = segment_head({record.number, content});
   const std::size_t size = head.size() + content.size();
   const std::uint64_t start = segments_.back().bytes;
+  const bool pads = start + size > file_bytes_ && size <= padded_record_bytes_max;
   for (std::size_t at = 0; at < size;) {
     const std::size_t of_head = std::min(at, head.size());
     const std::size_t of_content = at - of_head;
     // iovec is not const-qualified.
-    const std::array<iovec, 2> pieces{
+    const std::array<iovec, 3> pieces{
         iovec{const_cast<std::byte*>(head.data()) + of_head, head.size() - of_head},
-        iovec{const_cast<std::byte*>(content.data()) + of_content, content.size() - of_content}};
+        iovec{const_cast<std::byte*>(content.data()) + of_content, content.size() - of_content},
+        iovec{zeros.data(), pads ? zeros.size() : 0}};
     const ssize_t count =
         pwritev(file_.descriptor(), pieces.data(), pieces.size(), static_cast<off_t>(start + at));
     if (count < 0 && errno == EINTR) continue;
     if (count <= 0) return count == 0 ? ENOSPC : errno;
     at += static_cast<std::size_t>(count);
+    file_bytes_ = std::max(file_bytes_, start + at);
   }
   return 0;
 }
 
 // Returns 0, or an errno after undoing the partial write.
-int FileStore::try_to_write(const Journal::Batch& batch) {
+int FileStore::try_to_write(const Journal::Record& record) {
   const bool fresh = segments_.empty() || segments_.back().bytes >= options_.segment_bytes;
-  if (const int error = fresh ? begin_segment(batch.first) : 0; error != 0) return error;
-  const int error = write_batch(batch);
+  if (const int error = fresh ? begin_segment(record.number) : 0; error != 0) return error;
+  const int error = write_record(record);
   if (error == 0) return 0;
   if (fresh) {
     unlink(path(segments_.back().name).c_str());
     segments_.pop_back();
   } else if (ftruncate(file_.descriptor(), static_cast<off_t>(segments_.back().bytes)) != 0) {
-    return EIO;  // a partial batch remains at the append position
+    return EIO;  // a partial record remains at the append position
   }
+  file_bytes_ = 0;
   return error;
 }
 
-Store::Appended FileStore::append(const Journal::Batch& batch) {
+Store::Appended FileStore::append(const Journal::Record& record, std::uint64_t needed) {
   if (!failure_.empty()) return fail(failure_);
-  for (int error = 0; (error = try_to_write(batch)) != 0;) {
+  if (const int error = try_to_write(record); error != 0) {
     const std::string why = journal_error("write to", options_.directory, error);
     if (!no_space(error)) return fail(why);
-    if (!drop_oldest(batch.needed)) return {.result = Journal::Result::full, .why = why};
+    return {Journal::Result::full, why + "; free disk space or lower journal_retention"};
   }
   Segment& segment = segments_.back();
   // A new segment's directory entry must be durable too.
@@ -244,26 +265,19 @@ Store::Appended FileStore::append(const Journal::Batch& batch) {
       (segment.bytes == 0 && fsync(directory_.descriptor()) != 0)) {
     return fail(journal_error("sync", path(segment.name), errno));
   }
-  const std::uint64_t size = segment_head_bytes + batch.content->size();
-  segment.bytes += size;
-  segment.last = batch.last;
-  bytes_ += size;
-  while (bytes_ > options_.bytes_max && drop_oldest(batch.needed)) {
+  segment.bytes += segment_head_bytes + record.content->size();
+  segment.last = record.number;
+  // The next append repeats a failed deletion.
+  while (segments_.size() > 1 && segments_.front().last < needed &&
+         (unlink(path(segments_.front().name).c_str()) == 0 || errno == ENOENT)) {
+    segments_.pop_front();
   }
   return {.result = Journal::Result::durable};
 }
 
-bool FileStore::drop_oldest(Hlc needed) {
-  if (segments_.size() < 2 || segments_.front().last >= needed) return false;
-  if (unlink(path(segments_.front().name).c_str()) != 0 && errno != ENOENT) return false;
-  bytes_ -= segments_.front().bytes;
-  segments_.pop_front();
-  return true;
-}
-
 Store::Appended FileStore::fail(std::string why) {
   if (failure_.empty()) failure_ = why + "; restart the agent to use the journal again";
-  return {.result = Journal::Result::failed, .why = std::move(why)};
+  return {.result = Journal::Result::failed, .error = std::move(why)};
 }
 
 }  // namespace starling::order

@@ -9,130 +9,170 @@ namespace starling::order {
 
 namespace {
 
-constexpr Duration keep_interval = std::chrono::seconds(1);
+// Bounds how late a standby sees a new holder.
+constexpr Duration open_interval = std::chrono::milliseconds(200);
+constexpr Duration maintain_interval = std::chrono::milliseconds(100);
 
 }  // namespace
 
-JournalThread::JournalThread(std::unique_ptr<Store> store, ToApplication to_application)
-    : store_(std::move(store)), to_application_(std::move(to_application)) {}
+// ---- the application's thread -------------------------------------------------------------------
 
-JournalThread::~JournalThread() {
+template <class Change>
+void JournalThread::request(Change change) {
   {
     const std::lock_guard lock(mutex_);
-    stopping_ = true;
+    change(requests_ ? *requests_ : requests_.emplace(Requests{}));
   }
   changed_.notify_one();
-  store_->interrupt();
+}
+
+JournalThread::JournalThread(std::unique_ptr<Store> store, Application application)
+    : store_(std::move(store)),
+      application_(std::make_shared<const Application>(std::move(application))) {}
+
+JournalThread::~JournalThread() {
+  close();
+  request([](Requests& requests) { requests.close = requests.stop = true; });
   thread_.join();
 }
 
 void JournalThread::open(User& user) {
-  shared_->user = &user;
-  {
-    const std::lock_guard lock(mutex_);
-    CHECK(!batch_);
-    open_requested_ = true;
+  CHECK(!session_);
+  session_ = std::make_shared<User*>(&user);
+  request([&](Requests& requests) { requests.open = session_; });
+  if (thread_.running()) return;
+  if (auto started = io::Thread::start([this] { run(); })) {
+    thread_ = std::move(*started);
+  } else {
+    post(session_, [error = started.error()](User& waiting) { waiting.on_waiting({}, error); });
   }
-  start_thread();
-  changed_.notify_one();
 }
 
-void JournalThread::append(Batch batch) {
-  {
-    const std::lock_guard lock(mutex_);
-    CHECK(!batch_ && !open_requested_);
-    batch_ = std::move(batch);
-  }
-  changed_.notify_one();
+void JournalThread::take_over(const Holder& holder) {
+  request([&](Requests& requests) { requests.replace = holder.version; });
+}
+
+void JournalThread::set_reach(std::uint32_t members) {
+  request([&](Requests& requests) { requests.reach = members; });
+}
+
+void JournalThread::rekey(const Keyring& keyring) {
+  request([&](Requests& requests) { requests.keyring = std::make_unique<Keyring>(keyring); });
+}
+
+void JournalThread::append(Record record, std::uint64_t needed) {
+  CHECK(session_ && !appending_);
+  CHECK(!record.content->empty() && record.content->size() <= record_bytes_max());
+  appending_ = true;
+  request([&](Requests& requests) {
+    requests.record = std::move(record);
+    requests.needed = needed;
+  });
 }
 
 void JournalThread::close() {
-  {
-    const std::lock_guard lock(mutex_);
-    CHECK(!batch_ && !open_requested_);
-    closing_ = true;
-  }
-  changed_.notify_one();
+  if (!session_) return;
+  session_.reset();
+  appending_ = false;
+  request([&](Requests& requests) {
+    requests.close = true;
+    requests.open.reset();
+    requests.replace.reset();
+    requests.record.reset();
+    store_->set_interrupted(true);
+  });
 }
 
-void JournalThread::start_thread() {
-  if (thread_.running()) return;
-  auto started = io::Thread::start([this] { run(); });
-  if (started) {
-    thread_ = std::move(*started);
-  } else {
-    post_to_user([why = started.error()](User& user) { user.on_waiting("", why); });
-  }
+void JournalThread::post(const std::weak_ptr<User*>& session, std::function<void(User&)> callback) {
+  application_->post([this, session, callback = std::move(callback)] {
+    if (session.expired()) return;
+    const auto application = application_;  // the callback may destroy the journal
+    callback(**session_);
+    if (application.use_count() > 1) application->after_callback();
+  });
+}
+
+// ---- the journal's thread -----------------------------------------------------------------------
+
+JournalThread::Requests JournalThread::take_requests(Instant until) {
+  std::unique_lock lock(mutex_);
+  const auto has_requests = [this] { return requests_.has_value(); };
+  if (state_ == State::closed) changed_.wait(lock, has_requests);
+  const Instant now = io::MonotonicClock::now();
+  if (until > now) changed_.wait_for(lock, until - now, has_requests);
+  store_->set_interrupted(false);
+  return std::exchange(requests_, std::nullopt).value_or(Requests{});
 }
 
 void JournalThread::run() {
-  constexpr Instant at_once{};  // in the past, and safe from overflow
-  Instant next_open = at_once;
-  Instant next_keep = io::MonotonicClock::now() + keep_interval;
-  for (;;) {
-    bool closes = false, opens = false;
-    std::optional<Batch> batch;
-    {
-      std::unique_lock lock(mutex_);
-      const Instant now = io::MonotonicClock::now();
-      const Duration pause = std::max(
-          Duration::zero(), (open_requested_ ? std::min(next_open, next_keep) : next_keep) - now);
-      const auto has_work = [&] {
-        return stopping_ || batch_ || closing_ || (open_requested_ && next_open == at_once);
-      };
-      changed_.wait_for(lock, pause, has_work);
-      if (stopping_) return;
-      closes = std::exchange(closing_, false);
-      opens = open_requested_;
-      batch = batch_;
+  for (Instant due{};;) {
+    const Requests requests = take_requests(due);
+    if (requests.close) {
+      store_->close();
+      state_ = State::closed;
     }
-    if (closes) store_->close();
-    if (batch) {
-      Store::Appended appended = store_->append(*batch);
-      {
-        const std::lock_guard lock(mutex_);
-        batch_.reset();
+    if (requests.stop) return;
+    if (requests.reach) store_->set_reach(*requests.reach);
+    if (requests.keyring) store_->rekey(*requests.keyring);
+    if (!requests.open.expired()) {
+      served_ = requests.open;
+      state_ = State::opening;
+      reported_.reset();
+      due = {};
+    }
+    if (state_ == State::open && requests.record) {
+      Store::Appended appended = store_->append(*requests.record, requests.needed);
+      if (appended.result == Result::failed) {
+        close_store(std::move(appended.error));
+      } else {
+        post(served_, [this, appended = std::move(appended)](User& user) {
+          appending_ = false;
+          user.on_appended(appended.result, appended.error);
+        });
       }
-      post_to_user([appended = std::move(appended)](User& user) {
-        user.on_appended(appended.result, appended.why);
-      });
-      next_open = at_once;
     }
     const Instant now = io::MonotonicClock::now();
-    if (opens && now >= next_open) {
-      try_to_open();
-      next_open = io::MonotonicClock::now() + open_again;
-    }
-    if (now >= next_keep) {
-      store_->keep();
-      next_keep = now + keep_interval;
+    if (state_ == State::opening && (now >= due || requests.replace)) {
+      try_to_open(requests.replace);
+      due = now + open_interval;
+    } else if (state_ == State::open && now >= due) {
+      if (std::string why = store_->maintain(); !why.empty()) close_store(std::move(why));
+      due = now + maintain_interval;
     }
   }
 }
 
-void JournalThread::try_to_open() {
-  Store::Opened opened = store_->open();
+// Only the application's thread can tell whether an append is pending when the callback runs.
+void JournalThread::close_store(std::string why) {
+  post(served_, [this, why = std::move(why)](User& user) {
+    const bool appending = appending_;
+    close();
+    appending ? user.on_appended(Result::failed, why) : user.on_lost(why);
+  });
+  state_ = State::closed;
+}
+
+void JournalThread::try_to_open(std::optional<std::uint64_t> replace) {
+  Store::Opened opened = store_->open(replace);
+  if (!opened.warning.empty()) {
+    application_->post([weak = std::weak_ptr(application_), warning = opened.warning] {
+      if (const auto application = weak.lock()) application->warn(warning);
+    });
+  }
   if (opened.open) {
-    {
-      const std::lock_guard lock(mutex_);
-      open_requested_ = false;
-    }
-    reported_writer_.clear();
-    reported_why_.clear();
-    post_to_user([kept = std::move(opened.kept)](User& user) { user.on_open(kept); });
+    state_ = State::open;
+    post(served_, [records = std::move(opened.records)](User& user) mutable {
+      user.on_open(std::move(records));
+    });
     return;
   }
-  if (opened.writer == reported_writer_ && opened.why == reported_why_) return;
-  reported_writer_ = opened.writer;
-  reported_why_ = opened.why;
-  post_to_user(
-      [opened = std::move(opened)](User& user) { user.on_waiting(opened.writer, opened.why); });
-}
-
-void JournalThread::post_to_user(std::function<void(User&)> what) {
-  to_application_([shared = std::weak_ptr(shared_), what = std::move(what)] {
-    if (const auto there = shared.lock()) what(*there->user);
-  });
+  if (!replace && reported_ && reported_->error == opened.error &&
+      reported_->holder.name == opened.holder.name &&
+      reported_->holder.version == opened.holder.version) {
+    return;
+  }
+  reported_ = opened;
+  post(served_, [opened](User& user) { user.on_waiting(opened.holder, opened.error); });
 }
 
 }  // namespace starling::order

@@ -1,8 +1,5 @@
 // A Journal that runs a blocking Store on its own thread, so that a slow disk or network does not
-// block the application.
-//
-// Results are delivered through the application's event loop. Use it from the sequencer's thread,
-// and destroy it right after the sequencer.
+// block the application. Results are delivered through the application's event loop.
 #pragma once
 
 #include <condition_variable>
@@ -20,45 +17,68 @@ namespace starling::order {
 
 class JournalThread final : public Journal {
  public:
-  // Posts a function to the application's thread, which then polls the sequencer. Called from any
-  // thread.
-  using ToApplication = std::function<void(std::function<void()>)>;
+  struct Application {
+    // Runs a function on the application's thread. Called from any thread.
+    std::function<void(std::function<void()>)> post;
+    // These run on the application's thread, and not after the journal's destruction.
+    std::function<void()> after_callback = [] {};  // follows each callback to the User
+    std::function<void(std::string_view)> warn = [](std::string_view) {};
+  };
 
-  // The interval between attempts to open the store.
-  static constexpr Duration open_again = std::chrono::milliseconds(500);
-
-  JournalThread(std::unique_ptr<Store> store, ToApplication to_application);
-  // Waits for the current operation. No callbacks run afterwards.
+  JournalThread(std::unique_ptr<Store> store, Application application);
+  // Closes the store and waits for the thread. No callbacks run afterwards.
   ~JournalThread() override;
   JournalThread(const JournalThread&) = delete;
   JournalThread& operator=(const JournalThread&) = delete;
 
+  bool shared() const override { return store_->shared(); }
+  std::size_t record_bytes_max() const override { return store_->record_bytes_max(); }
+  std::vector<std::string> previous_writers() const override { return store_->previous_writers(); }
   void open(User& user) override;
-  void append(Batch batch) override;
+  void take_over(const Holder& holder) override;
+  void set_reach(std::uint32_t members) override;
+  void append(Record record, std::uint64_t needed) override;
   void close() override;
+  void rekey(const Keyring& keyring) override;
 
  private:
-  // Application-side state. It is destroyed with the journal, so late results are dropped.
-  struct Shared {
-    User* user = nullptr;
+  // The calls that the journal thread has not seen yet. It applies them in this order.
+  struct Requests {
+    bool close = false, stop = false;
+    std::optional<std::uint32_t> reach;
+    std::unique_ptr<Keyring> keyring;
+    std::weak_ptr<User*> open;  // the session that open() has started
+    std::optional<std::uint64_t> replace;
+    std::optional<Record> record;
+    std::uint64_t needed = 0;
   };
-  void start_thread();
-  void run();
-  void try_to_open();
-  void post_to_user(std::function<void(User&)> what);
+  enum class State : std::uint8_t { closed, opening, open };
 
-  std::unique_ptr<Store> store_;  // journal thread only, except interrupt()
-  ToApplication to_application_;
-  std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
-  std::string reported_writer_, reported_why_;  // journal thread only: last reported status
+  template <class Change>
+  void request(Change change);
+  void run();
+  Requests take_requests(Instant until);
+  void try_to_open(std::optional<std::uint64_t> replace);
+  void close_store(std::string why);
+  void post(const std::weak_ptr<User*>& session, std::function<void(User&)> callback);
+
+  const std::unique_ptr<Store> store_;
+  const std::shared_ptr<const Application> application_;
+
+  // Application thread only. A session lasts from open() to close(); posted callbacks hold a weak
+  // pointer to it, so that those of an ended session are dropped.
+  std::shared_ptr<User*> session_;
+  bool appending_ = false;
+
+  // Journal thread only.
+  State state_ = State::closed;
+  std::weak_ptr<User*> served_;
+  std::optional<Store::Opened> reported_;  // the last on_waiting() of this session
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  bool open_requested_ = false;  // open is requested; mutex_ guards this and the next three
-  std::optional<Batch> batch_;
-  bool closing_ = false;
-  bool stopping_ = false;
-  io::Thread thread_;  // declared last: it uses the other members
+  std::optional<Requests> requests_;  // guarded by mutex_
+  io::Thread thread_;
 };
 
 }  // namespace starling::order

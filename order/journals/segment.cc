@@ -1,6 +1,7 @@
 #include "order/journals/segment.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "wire/crc.h"
 
@@ -8,12 +9,12 @@ namespace starling::order {
 
 namespace {
 
-constexpr std::uint32_t segment_magic = 0x736a6231;  // "sjb1"
+constexpr std::uint32_t segment_magic = 0x736a6232;  // "sjb2"
 constexpr std::size_t summed_bytes = segment_head_bytes - 4;
 
 struct Head {
   std::uint32_t size = 0;
-  Hlc first{}, last{};
+  std::uint64_t number = 0;
   std::uint32_t sum = 0;
 };
 
@@ -23,8 +24,7 @@ std::optional<Head> read_head(Bytes file) {
   if (in.u32() != segment_magic) return std::nullopt;
   Head head;
   head.size = in.u32();
-  head.first = Hlc{in.u64()};
-  head.last = Hlc{in.u64()};
+  head.number = in.u64();
   head.sum = in.u32();
   const std::uint32_t sum = in.u32();
   if (!in.ok() || sum != crc32_ieee(file.first(summed_bytes))) return std::nullopt;
@@ -33,10 +33,8 @@ std::optional<Head> read_head(Bytes file) {
 
 // Whether a valid header starts anywhere in `file`.
 bool holds_head(Bytes file) {
-  constexpr std::array<std::byte, 4> magic{std::byte{'s'}, std::byte{'j'}, std::byte{'b'},
-                                           std::byte{'1'}};
   for (;;) {
-    const auto found = std::ranges::search(file, magic);
+    const auto found = std::ranges::search(file, as_bytes("sjb2"));
     if (found.empty()) return false;
     file = file.subspan(static_cast<std::size_t>(found.begin() - file.begin()));
     if (read_head(file)) return true;
@@ -46,24 +44,25 @@ bool holds_head(Bytes file) {
 
 }  // namespace
 
-SegmentHead segment_head(const Journal::Batch& batch) {
+SegmentHead segment_head(const SegmentRecord& record) {
   SegmentHead head;
   Writer out(head);
   out.u32(segment_magic);
-  out.u32(static_cast<std::uint32_t>(batch.content->size()));
-  out.u64(to_number(batch.first));
-  out.u64(to_number(batch.last));
-  out.u32(crc32_ieee(*batch.content));
+  out.u32(static_cast<std::uint32_t>(record.content.size()));
+  out.u64(record.number);
+  out.u32(crc32_ieee(record.content));
   out.u32(crc32_ieee(Bytes(head).first(summed_bytes)));
   return head;
 }
 
-SegmentScan scan_segment(Bytes file, Hlc before) {
+SegmentScan scan_segment(Bytes file) {
+  if (as_text(file).starts_with("sjb1")) return {.end = SegmentScan::End::earlier_format};
   SegmentScan scan;
   while (scan.whole < file.size()) {
     const Bytes rest = file.subspan(scan.whole);
     const std::optional<Head> head = read_head(rest);
     if (!head) {
+      if (as_text(rest).find_first_not_of('\0') == std::string_view::npos) return scan;
       const bool more = holds_head(rest.subspan(std::min<std::size_t>(rest.size(), 1)));
       scan.end = more ? SegmentScan::End::damaged : SegmentScan::End::interrupted;
       return scan;
@@ -75,13 +74,12 @@ SegmentScan scan_segment(Bytes file, Hlc before) {
       scan.end = more ? SegmentScan::End::damaged : SegmentScan::End::interrupted;
       return scan;
     }
-    if (head->first <= before || head->last < head->first) {
+    if (!scan.records.empty() && head->number != scan.records.back().number + 1) {
       scan.end = SegmentScan::End::damaged;
       return scan;
     }
-    scan.batches.push_back({.first = head->first, .last = head->last, .content = content});
+    scan.records.push_back({.number = head->number, .content = content});
     scan.whole += segment_head_bytes + head->size;
-    before = head->last;
   }
   return scan;
 }

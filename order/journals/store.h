@@ -1,6 +1,7 @@
 // The blocking backend of a journal. JournalThread calls it on a dedicated thread.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,26 +13,37 @@ class Store {
  public:
   struct Opened {
     bool open = false;
-    std::vector<Journal::Content> kept;  // in order
+    std::vector<Journal::Record> records;  // see Journal::User::on_open()
     // If not open: the current writer and the error, each possibly empty.
-    std::string writer;
-    std::string why;
+    Journal::Holder holder;
+    std::string error;
+    std::string warning;  // for the log; usually empty
   };
   struct Appended {
     Journal::Result result{};
-    std::string why;
+    std::string error;
   };
 
   virtual ~Store() = default;
-  // Tries to become the writer. Called again periodically until it succeeds.
-  virtual Opened open() = 0;
-  virtual Appended append(const Journal::Batch& batch) = 0;
-  // Releases the journal to another writer until the next open().
-  virtual void close() {}
-  // Maintenance, called about once a second whether open or not.
-  virtual void keep() {}
-  // Asks the current operation to end soon. Called from another thread.
-  virtual void interrupt() {}
+
+  // These four are thread-safe. See Journal for the first three.
+  virtual bool shared() const = 0;
+  virtual std::size_t record_bytes_max() const = 0;
+  virtual std::vector<std::string> previous_writers() const { return {}; }
+  // While set, operations that wait for the network fail at once.
+  virtual void set_interrupted(bool) {}
+
+  // Makes one attempt to become the writer. Replaces a writer whose Holder::version is `replace`.
+  virtual Opened open(std::optional<std::uint64_t> replace) = 0;
+  // After Result::failed, call close().
+  virtual Appended append(const Journal::Record& record, std::uint64_t needed) = 0;
+  // Releases the journal to another writer until the next open(). Callable at any time.
+  virtual void close() = 0;
+  // Maintenance of an open store, about ten times a second. Does not block. Returns why the store
+  // is no longer the writer, or an empty string.
+  virtual std::string maintain() { return {}; }
+  virtual void set_reach(std::uint32_t) {}
+  virtual void rekey(const Keyring&) {}
 };
 
 }  // namespace starling::order

@@ -26,7 +26,7 @@ LAYERS = [
     "core/shard",
     "core core/engine",
     "capi",
-    "order",
+    "kv order",
     "io",
     "io/sockets io/uring io/dpdk io/memory",
     "io/thread",

@@ -7,7 +7,7 @@ import pathlib
 import re
 import sys
 
-SOURCE_DIRECTORIES = ["wire", "core", "io", "order", "sim", "agent"]
+SOURCE_DIRECTORIES = ["wire", "core", "io", "kv", "order", "sim", "agent"]
 OTHER_DIRECTORIES = ["tests", "bench", "examples"]
 TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
 TAB_SUFFIXES = {".go"}
@@ -16,24 +16,23 @@ SHARD_LINES_MAX = 400
 # Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths with reasons.
 BANNED = [
     ("a clock", r"\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b",
-     ["wire", "core", "sim", "order"], {}),
-    ("a thread", r"\bstd::j?thread\b|\bpthread_create\b", ["wire", "core", "sim"], {}),
+     ["wire", "core", "sim", "kv", "order"], {}),
+    ("a thread", r"\bstd::j?thread\b|\bpthread_create\b", ["wire", "core", "sim", "kv"], {}),
     ("a lock", r"\bstd::(recursive_|shared_|timed_)?mutex\b|\bstd::(lock_guard|unique_lock|scoped_lock|condition_variable)\b",
-     ["wire", "core", "sim"], {}),
-    ("an exception", r"\b(throw|try|catch)\b", ["wire", "core", "io", "sim"], {}),
-    ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", ["wire", "core", "sim"], {}),
-    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", ["wire", "core", "io", "sim"],
+     ["wire", "core", "sim", "kv"], {}),
+    ("an exception", r"\b(throw|try|catch)\b", ["wire", "core", "io", "sim", "kv"], {}),
+    ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", ["wire", "core", "sim", "kv"], {}),
+    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", ["wire", "core", "io", "sim", "kv"],
      {"wire/base/check.cc": "prints the failed check before it aborts",
-      "sim/main.cc": "a command-line program", "sim/order_check.cc": "a command-line program"}),
+      "sim/main.cc": "a command-line program"}),
     ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], {}),
-    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "order", "sim", "agent", "tests", "bench"],
+    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "kv", "order", "sim", "agent", "tests", "bench"],
      {"io/dpdk/": "the DPDK transport", "tests/io/dpdk/": "tests of the DPDK transport", "bench/": "DPDK benchmarks"}),
 ]
 
 # Sources that need no test at the mirrored path, with the reason.
 UNTESTED = {
     "sim/main.cc": "only prints results; the smoke campaign runs the program",
-    "sim/order_check.cc": "only connects a parser and a checker, which have tests",
     "agent/cli/main.cc": "one call; the interop suite runs the program",
     "agent/http/no_server.cc": "only returns an error, in builds without libmicrohttpd",
     "agent/render/no_template.cc": "only returns an error, in builds without mustache",
@@ -48,7 +47,7 @@ PRIVATE_FIELDS = {
     "merging": ["core/exchange/merge"],
     "local_state_gather": ["core/exchange/local_state_gather", "core/exchange/local_state"],
     "event_gossip": ["core/exchange/event_fetch", "core/rounds/event_gossip"],
-    "ordered": ["core/members/user_events", "core/shard/user_event_queue"],
+    "provisional_since": ["core/members/user_events"],
     "event_round": ["core/rounds/event_gossip"],
     "event_lists": ["core/exchange/event_fetch"],
     "event_tracing": ["core/exchange/event_trace"],
@@ -184,7 +183,7 @@ def private_fields(root):
     """Only the files listed in PRIVATE_FIELDS may access a field."""
     header = root / "core/node/shard_state.h"
     if header.exists():
-        declared = set(re.findall(r"(\w+);", code_only(header.read_text())))
+        declared = set(re.findall(r"(\w+)(?:\{\})?;", code_only(header.read_text())))
         for field in sorted(set(PRIVATE_FIELDS) - declared):
             yield f"core/node/shard_state.h: no field {field}; update PRIVATE_FIELDS"
     member = re.compile(r"\bshard_?\.(" + "|".join(PRIVATE_FIELDS) + r")\b")

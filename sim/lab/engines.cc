@@ -244,9 +244,7 @@ void EngineCluster::wait_for_agreement() {
 
 void EngineCluster::send(NodeId sender, std::string_view name, std::string_view payload,
                          StopRule rule) {
-  // An event with a stamp bypasses the log. The engine does not interpret the stamp.
-  const bool stamped = experiment_.id_gossip && rule.kind == StopKind::automatic;
-  CHECK(world_.send_user_event(sender, name, payload, rule, stamped ? as_bytes("s") : Bytes{}));
+  CHECK(world_.send_user_event(sender, name, payload, rule, experiment_.id_gossip));
 }
 
 std::vector<NodeId> EngineCluster::power_off_dead(NodeId sender) {

@@ -71,24 +71,21 @@ TEST(EventRouter, DeliversEventsToListenersAndLog) {
 }
 
 TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
+  std::string counted;
   EventRouterFixture f;
+  f.metrics.add_sink([&](std::string_view line) { counted += line; }, "host");
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
-  encode_stamp({.topic = "web", .sender = "b", .hlc = Hlc{5}, .first = Hlc{5}}, out);
+  encode_stamp({.topic = "web", .sender = "b", .run = 1, .number = 1, .timestamp = 5}, out);
   f.router.on_event({.what = events::User{.name = "deploy", .stamp = out.written()}});
+  f.router.on_event({.what = events::User{.name = "auxiliary", .stamp = as_bytes("\x06")}});
+  ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
   EXPECT_TRUE(f.delivered.empty());
-  ASSERT_EQ(f.ordered.size(), 1U);
   f.router.on_ordered(f.ordered[0]);
   EXPECT_EQ(f.delivered, std::vector<std::string>{"user deploy"});
-  // An undecodable stamp may come from a newer version. Deliver the event unordered rather than
-  // drop it.
-  f.router.on_event({.what = events::User{.name = "odd", .stamp = as_bytes("?")}});
-  EXPECT_EQ(f.delivered.back(), "user odd");
-  HandlerEvent gap;
-  gap.kind = HandlerEvent::Kind::gap;
-  gap.position = EventPosition{.topic = "web"};
-  f.router.on_ordered(gap);
-  EXPECT_TRUE(f.logged("[INFO] agent: Received event: gap in topic: web"));
+  f.router.flush();
+  EXPECT_TRUE(counted.contains("serf.events.deploy"));
+  EXPECT_FALSE(counted.contains("auxiliary"));
 }
 
 TEST(EventRouter, OnLostFiresOnlyForReapedFailedMembers) {

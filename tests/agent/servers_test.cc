@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "agent/base/text_file.h"
+#include "tests/agent/cluster/kv_fixture.h"
 #include "tests/agent/http/web_client.h"
 #include "tests/agent/small_backend.h"
 
@@ -15,6 +16,7 @@ struct ServersFixture {
   Config config;
   EventLoop loop;
   FakeBackend backend;
+  KvFixture store;
   Health health{EventLoop::now()};
   MemberHistory history;
   Metrics metrics;
@@ -26,6 +28,7 @@ struct ServersFixture {
                                  .log = backend.lines,
                                  .health = health,
                                  .backend = backend,
+                                 .kv = *store.map,
                                  .history = history,
                                  .metrics = metrics,
                                  .facts = {}});
@@ -142,7 +145,8 @@ TEST(Servers, EveryRouteIsDocumented) {
   const auto page = read_text_file(STARLING_SOURCE_DIR "/docs/reference/http-api.md");
   ASSERT_TRUE(page);
   std::size_t lines = 0;
-  for (const std::string_view start : {"\n| `GET /", "\n| `POST /"}) {
+  for (const std::string_view start :
+       {"\n| `GET /", "\n| `POST /", "\n| `PUT /", "\n| `DELETE /"}) {
     for (std::size_t at = page->find(start); at != std::string::npos;
          at = page->find(start, at + 1))
       ++lines;

@@ -19,7 +19,7 @@ struct BackendFixture : EngineFixture {
   MemberHistory history;
   Resolver resolver{loop};
   Joiner joiner;
-  std::vector<HandlerEvent> ordered;  // ordered events and gaps, in delivery order
+  std::vector<HandlerEvent> ordered;  // ordered events, in delivery order
   OrderedBroadcast ordered_broadcast;
   std::vector<std::string> queries;  // names of the queries received
   int leaves = 0, ends = 0;
@@ -35,7 +35,6 @@ struct BackendFixture : EngineFixture {
              .engine = *engine,
              .log = log,
              .members = members,
-             .snapshot = nullptr,
              .on_ordered = [this](const HandlerEvent& event) { ordered.push_back(event); },
              .on_change = [](const KvChange&) {},
              .is_hosted_member =
@@ -57,7 +56,11 @@ struct BackendFixture : EngineFixture {
                 options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
     on_event = [this](const Event& event) {
       history.apply(event);
-      if (const auto* member = event.as<events::Member>()) members.apply(*member);
+      if (const auto* member = event.as<events::Member>()) {
+        members.apply(*member);
+        ordered_broadcast.on_member(*member);
+      }
+      if (const auto* user = event.as<events::User>()) ordered_broadcast.take(*user);
       if (const auto* query = event.as<events::Query>()) service.query_manager().on_event(*query);
       if (const auto* message = event.as<events::DirectMessage>()) ordered_broadcast.take(*message);
     };

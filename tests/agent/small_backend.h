@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/cluster/backend.h"
+#include "tests/agent/lone_member.h"
 
 namespace starling::agent {
 
@@ -36,6 +37,12 @@ struct FakeBackend : Backend {
   void flush_events() override {}
   std::shared_ptr<void> permit_large_request(const std::shared_ptr<EventSender>&) override {
     return std::make_shared<bool>();
+  }
+
+  LoneMember member;  // ordered events move only in member.settle()
+  order::Ordering& ordering() override { return member.ordering; }
+  void on_ordering_space(std::function<void()> callback) override {
+    member.waiting_for_space.push_back(std::move(callback));
   }
 
   void join(const JoinRequest& request, JoinDone done) override {
@@ -95,17 +102,6 @@ struct FakeBackend : Backend {
   void explain(const ExplainRequest& request, ExplainDone done) override {
     if (request.node != "known") return done({}, "no such member");
     done({{"member", {{"name", request.node}}}}, "");
-  }
-  void publish(const PublishRequest& request, PublishDone done) override {
-    record("publish", request.order + " " + request.topic + " " + request.name);
-    if (request.order == "none") return done({}, "no such order");
-    done({.id = 7, .order = request.order}, "");
-  }
-  std::vector<HandlerEvent> lately;  // returned by recent_events()
-  std::vector<HandlerEvent> recent_events(const FollowRequest&) override { return lately; }
-  void topics(const TopicsRequest& request, ExplainDone done) override {
-    if (request.skip) return done({}, "nothing waits");
-    done({{"web", {{"last", "7"}}}}, "");
   }
   void trace_event(const TraceEventRequest& request, TraceEventDone done) override {
     if (request.name != "known") return done({}, "no such event");

@@ -3,6 +3,7 @@
 #include "tests/support/peer_messages.h"
 #include "wire/log_event.h"
 #include "wire/log_messages.h"
+#include "wire/order_batch.h"
 
 namespace starling::test {
 namespace {
@@ -36,6 +37,7 @@ class UserEvents : public Cluster {
   void receive_in_log(const LogEvent& event) {
     LogEventPrefix prefix;
     const std::string record = std::string(as_text(encode_log_event_prefix(event, prefix)))
+                                   .append(as_text(event.stamp))
                                    .append(event.name)
                                    .append(as_text(event.payload));
     for (std::size_t at = 0; at < record.size(); at += 1'000) {
@@ -46,12 +48,12 @@ class UserEvents : public Cluster {
           LogData{.log = {.sender = 77, .run = 1},
                   .epoch = 1,
                   .position = next_,
-                  .starts = at == 0,
+                  .starts = at == 0 && !event.auxiliary,
                   .first_start = static_cast<std::uint16_t>(at == 0 ? 0 : part.size()),
                   .bytes = as_bytes(part)},
           out);
       wire_[1].push_back({9, std::string(as_text(out.written()))});
-      next_ = {.packet = next_.packet + 1, .event = next_.event + (at == 0)};
+      next_ = {.packet = next_.packet + 1, .event = next_.event + (at == 0 && !event.auxiliary)};
       if (next_.packet % 32 == 0) run(1);
     }
     run(100);
@@ -99,6 +101,32 @@ TEST_F(UserEvents, LargestEventIsReportedWholeAndTestLoadIsNot) {
   receive_in_log({.name = "0", .payload = as_bytes(payload)});
   ASSERT_EQ(accounted(a), 1u);
   EXPECT_TRUE(a.reported.back().text == payload);
+}
+
+TEST_F(UserEvents, OrderedEventsAreOrdinaryAndOtherAuxiliaryEventsAreHidden) {
+  Program& a = start("a", 1);
+  run(1000);
+  const std::string large(20'000, 'p');
+  std::vector<std::byte> buffer(30'000);
+  Writer batch(buffer);
+  put_batch_header({.epoch = 1, .count = 2}, batch);
+  put_entry({.run = 1, .number = 1, .sender = "b", .topic = "t", .name = "1"}, batch);
+  put_entry(
+      {.run = 1, .number = 2, .sender = "b", .topic = "t", .name = "2", .payload = as_bytes(large)},
+      batch);
+  const auto receive = [&](StampKind kind, std::string_view name) {
+    receive_in_log({.auxiliary = kind > StampKind::time,
+                    .name = name,
+                    .payload = batch.written(),
+                    .stamp = std::as_bytes(std::span(&kind, 1))});
+  };
+  receive(StampKind::fifo, "0");
+  for (const StampKind kind : {StampKind::tentative, StampKind::batch, StampKind::repeated_batch,
+                               StampKind::serf_copy, StampKind::kv}) {
+    receive(kind, "hidden");
+  }
+  ASSERT_EQ(accounted(a), 3u);
+  EXPECT_TRUE(a.reported.back().text == large);
 }
 
 TEST_F(UserEvents, SenderLearnsThatSerfMemberMissesEventsAboveTheRate) {

@@ -1,8 +1,5 @@
-// Fuzzes the journal segment scanner. The batches that it finds must be contiguous, and their
+// Fuzzes the journal segment scanner. The records that it finds must be contiguous, and their
 // headers must re-encode to the same bytes.
-#include <memory>
-#include <vector>
-
 #include "order/journals/segment.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -10,21 +7,16 @@ namespace starling::order {
 namespace {
 
 void check_segment(Bytes input) {
-  const SegmentScan scan = scan_segment(input, Hlc{});
+  const SegmentScan scan = scan_segment(input);
   CHECK(scan.whole <= input.size());
-  CHECK((scan.end == SegmentScan::End::whole) == (scan.whole == input.size()));
+  const bool zeros = as_text(input).find_first_not_of('\0', scan.whole) == std::string_view::npos;
+  CHECK((scan.end == SegmentScan::End::whole) == zeros);
   std::size_t at = 0;
-  Hlc last{};
-  for (const SegmentBatch& batch : scan.batches) {
-    CHECK(batch.first > last && batch.last >= batch.first);
-    last = batch.last;
-    const SegmentHead head =
-        segment_head({.first = batch.first,
-                      .last = batch.last,
-                      .content = std::make_shared<const std::vector<std::byte>>(
-                          batch.content.begin(), batch.content.end())});
+  for (std::size_t i = 0; i < scan.records.size(); ++i) {
+    CHECK(scan.records[i].number == scan.records[0].number + i);
+    const SegmentHead head = segment_head(scan.records[i]);
     CHECK(equal(head, input.subspan(at, head.size())));
-    at += head.size() + batch.content.size();
+    at += head.size() + scan.records[i].content.size();
   }
   CHECK(at == scan.whole);
 }

@@ -1,11 +1,11 @@
 // Fuzzes the KV file parser with files whose checksum is valid. A file must either be rejected, or
 // merge completely and round-trip.
-#include "order/kv_file_format.h"
+#include "kv/kv_file_format.h"
 #include "tests/fuzz/fuzz.h"
 #include "wire/base/bytes.h"
 #include "wire/crc.h"
 
-namespace starling::order {
+namespace starling::kv {
 namespace {
 
 void check_map_file(Bytes input) {
@@ -17,16 +17,15 @@ void check_map_file(Bytes input) {
     return;
   }
   LwwMap map({});
-  file->merge_into(map, file->written());
-  map.forget_deleted(file->written());  // the copy would drop expired tombstones
-  const auto again = MapFile::read(write_map_file(map, file->written()));
+  file->entries().for_each([&map](const MapEntry& entry) { map.merge(entry); });
+  const auto again = MapFile::read(write_map_file(map, file->header()));
   CHECK(again.has_value());
   LwwMap copy({});
-  again->merge_into(copy, file->written());
+  again->entries().for_each([&copy](const MapEntry& entry) { copy.merge(entry); });
   CHECK(copy.parts() == map.parts());
 }
 
 }  // namespace
-}  // namespace starling::order
+}  // namespace starling::kv
 
-FUZZ_TARGET(starling::order::check_map_file)
+FUZZ_TARGET(starling::kv::check_map_file)

@@ -2,10 +2,10 @@
 // reserved flags.
 #include <vector>
 
-#include "order/kv_messages.h"
+#include "kv/kv_messages.h"
 #include "tests/fuzz/fuzz.h"
 
-namespace starling::order {
+namespace starling::kv {
 namespace {
 
 class Encoder {
@@ -26,10 +26,10 @@ class Encoder {
     for (std::size_t i = 0; i < request.size(); ++i) put_key_request(request[i], out_);
   }
   void operator()(const MapEntries& entries) {
-    begin_kv_message(DirectMessageKind::kv_entries, entries.is_update, out_);
+    begin_kv_message(DirectMessageKind::kv_entries, false, out_);
     entries.for_each([this](const MapEntry& entry) {
       CHECK(!entry.key.empty() && entry.key.size() <= map_key_bytes_max);
-      CHECK(entry.value.size() <= map_value_bytes_max && entry.hlc <= key_versions_max);
+      CHECK(entry.value.size() <= map_value_bytes_max && entry.timestamp <= key_versions_max);
       put_map_entry(entry, out_);
     });
   }
@@ -49,6 +49,6 @@ void check_kv_message(Bytes input) {
 }
 
 }  // namespace
-}  // namespace starling::order
+}  // namespace starling::kv
 
-FUZZ_TARGET(starling::order::check_kv_message)
+FUZZ_TARGET(starling::kv::check_kv_message)

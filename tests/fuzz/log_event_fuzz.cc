@@ -16,6 +16,7 @@ void check_record(Bytes record) {
   std::vector<std::byte> buffer(record.size());
   Writer out(buffer);
   out.put(encode_log_event_prefix(*event, prefix));
+  out.put(event->stamp);
   out.put(as_bytes(event->name));
   out.put(event->payload);
   CHECK(out.ok() && log_event_length(out.written()).value_or(0) == out.size());
@@ -23,6 +24,7 @@ void check_record(Bytes record) {
   CHECK(again && again->time == event->time && again->name == event->name);
   CHECK(equal(again->payload, event->payload) && again->coalesce == event->coalesce);
   CHECK(again->benchmark == event->benchmark && again->serf_copy == event->serf_copy);
+  CHECK(equal(again->stamp, event->stamp) && again->auxiliary == event->auxiliary);
 }
 
 void check_log_events(Bytes input) {

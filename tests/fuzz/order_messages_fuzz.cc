@@ -1,62 +1,52 @@
-// Fuzzes the total order message decoder. Lists must stay in bounds, and a decoded message must
-// re-encode to the same bytes.
-#include <vector>
-
-#include "order/messages.h"
+// Fuzzes the decoders of order/messages.h, and a Connection with the frames among them. The input
+// is a list of sized messages. Each frame that the connection sends must be valid.
+#include "order/connection.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::order {
 namespace {
 
-template <class Item>
-void put_all(const Items<Item>& items, Writer& out) {
-  for (const Item& item : items) put_item(item, out);
+void decode_every_way(Bytes message) {
+  (void)decode_head_notice(message);
+  (void)decode_failed(message);
+  (void)decode_fetch(message);
+  (void)decode_response(message);
+  if (decode_failed_request(message)) CHECK(message.size() >= direct_message_bytes_max);
+  if (const auto fetched = decode_fetched(message)) {
+    for (const Bytes batch : fetched->batches) (void)decode_batch(batch);
+  }
+  if (const auto request = decode_request(message)) {
+    std::array<std::byte, message_header_bytes_max> buffer;
+    Writer out(buffer);
+    encode_request(*request, out);
+    const auto again = decode_request(out.written());
+    CHECK(out.ok() && again && again->number == request->number &&
+          again->retry_after == request->retry_after);
+  }
+  Reader in(message);
+  read_commit(in);
 }
 
-void check_order_message(Bytes input) {
-  const auto message = decode_order_message(input);
-  if (!message) return;
-  std::vector<std::byte> buffer(input.size() + 16);
-  Writer out(buffer);
-  if (const auto* const submission = std::get_if<Submission>(&*message)) {
-    begin_submission(submission->topic, submission->sender, out);
-    put_all(submission->events, out);
-  } else if (const auto* const accepted = std::get_if<Accepted>(&*message)) {
-    begin_accepted(accepted->topic, out);
-    put_all(accepted->events, out);
-  } else if (const auto* const refused = std::get_if<Refused>(&*message)) {
-    put_refused(*refused, out);
-    CHECK(!to_text(refused->why).empty());
-  } else if (const auto* const after = std::get_if<FetchRequest>(&*message)) {
-    put_after(*after, out);
-  } else if (const auto* const events = std::get_if<Events>(&*message)) {
-    begin_events(*events, out);
-    put_all(events->events, out);
-  } else if (const auto* const heads_query = std::get_if<HeadsRequest>(&*message)) {
-    begin_heads(DirectMessageKind::heads_request, out);
-    put_all(heads_query->heads, out);
-  } else if (const auto* const optimistic = std::get_if<OptimisticMessage>(&*message)) {
-    begin_optimistic(*optimistic, out);
-    put_all(optimistic->events, out);
-  } else if (const auto* const failed_query = std::get_if<FailedSequencersRequest>(&*message)) {
-    put_failed_request(*failed_query, out);
-  } else if (const auto* const failed = std::get_if<Failed>(&*message)) {
-    begin_failed(out);
-    put_all(failed->sequencers, out);
-  } else {
-    begin_heads(DirectMessageKind::heads, out);
-    put_all(std::get<Heads>(*message).heads, out);
-  }
-  CHECK(out.ok());
-  // Either encoding may end in zero padding.
-  const std::size_t same = std::min(input.size(), out.size());
-  CHECK(equal(out.written().first(same), input.first(same)));
-  for (const Bytes longer : {input, out.written()}) {
-    for (const std::byte padding : longer.subspan(same)) CHECK(padding == std::byte{0});
+void check_order_messages(Bytes input) {
+  Instant now{};
+  Connection connection(now);
+  connection.write(input, Buffer(4 * frame_data_bytes_max));
+  for (Reader in(input); in.ok() && in.left() > 0; now += std::chrono::milliseconds(7)) {
+    connection.flush(now, [](Frame frame) {
+      std::array<std::byte, direct_message_bytes_max> buffer;
+      Writer out(buffer);
+      encode_frame(frame, out);
+      CHECK(out.ok() && decode_frame(out.written()));
+    });
+    const Bytes message = read_sized(in, input.size());
+    decode_every_way(message);
+    if (const auto frame = decode_frame(message)) connection.receive(now, *frame);
+    CHECK(connection.unread_bytes() <= input.size());
+    while (const std::optional<Bytes> received = connection.read()) decode_every_way(*received);
   }
 }
 
 }  // namespace
 }  // namespace starling::order
 
-FUZZ_TARGET(starling::order::check_order_message)
+FUZZ_TARGET(starling::order::check_order_messages)

@@ -1,4 +1,4 @@
-// Fuzzes the stamp decoder. A decoded stamp must re-encode to the same bytes.
+// Fuzzes both stamp decoders. A decoded stamp must fit its size limit and survive a round trip.
 #include <vector>
 
 #include "tests/fuzz/fuzz.h"
@@ -8,15 +8,20 @@ namespace starling {
 namespace {
 
 void check_stamp(Bytes input) {
-  const auto stamp = decode_stamp(input);
-  if (!stamp) return;
-  CHECK(stamp->topic.size() <= topic_bytes_max && stamp->token.size() <= token_bytes_max);
-  CHECK(stamp->before < stamp->hlc || stamp->before == Hlc{});
-  for (const Dependency& dependency : stamp->dependencies()) CHECK(dependency.hlc <= stamp->hlc);
-  std::vector<std::byte> buffer(input.size() + 1);
+  std::vector<std::byte> buffer(input.size());
   Writer out(buffer);
-  encode_stamp(*stamp, out);
-  CHECK(out.ok() && equal(out.written(), input));
+  if (const auto stamp = decode_stamp(input)) {
+    encode_stamp(*stamp, out);
+    CHECK(out.ok() && out.size() <= stamp_bytes_max + stamp->dependencies.size());
+    const auto again = decode_stamp(out.written());
+    CHECK(again && again->topic == stamp->topic && again->number == stamp->number &&
+          again->timestamp == stamp->timestamp && equal(again->dependencies, stamp->dependencies));
+  } else if (const auto batch = decode_batch_stamp(input)) {
+    encode_batch_stamp(*batch, out);
+    CHECK(out.ok() && out.size() <= stamp_bytes_max);
+    const auto again = decode_batch_stamp(out.written());
+    CHECK(again && again->leader == batch->leader && equal(again->token, batch->token));
+  }
 }
 
 }  // namespace

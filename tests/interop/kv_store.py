@@ -1,13 +1,19 @@
-"""The KV store in a mixed cluster: writes, overwrites, deletes, a late joiner and persistence."""
+"""The KV store in a mixed cluster: writes, overwrites, deletes, a late joiner, persistence, TTLs, watches and HTTP."""
 import json
 import signal
+import struct
+import zlib
 
-from harness import check, expect_equal
+from harness import BINARIES, check, expect_equal
+from web import TOKEN, with_http
 
 
 def keys_of(agent):
-    """Returns the agent's replica as {key: value}."""
-    entries = json.loads(agent.do("kv", "-format=json", "list"))["entries"]
+    """Returns the agent's replica as {key: value}, or None if the replica is not ready."""
+    done = agent.cli("kv", "-format=json", "list")
+    if "replica is not ready" in done.stdout + done.stderr:
+        return None
+    entries = json.loads(done.stdout)["entries"]
     return {entry["key"]: entry["value"] for entry in entries}
 
 
@@ -56,3 +62,76 @@ def kv_file_survives_cluster_restart(stage):
     one.start()
     two.start(join=[one])
     expect_entries(stage, [one, two], {"colour": "blue"})
+
+
+def write_kv_file(path, written, entries):
+    """Writes a KV file in its first format. `entries` is {key: timestamp}; times are microseconds since 1970."""
+    content = b"STARMAP1" + struct.pack(">Q", written)
+    for key, timestamp in entries.items():
+        content += bytes([len(key)]) + key.encode() + b"\1z" + struct.pack(">QH", timestamp, 1) + b"v"
+    path.write_bytes(content + struct.pack(">I", zlib.crc32(content)))
+
+
+@check(60)
+def kv_stale_file_survives_write_to_new_store(stage):
+    """After a long shutdown, a member without a file starts first and writes. The other member's file is still merged."""
+    file = stage.directory / "map"
+    write_kv_file(file, 1, {"old": 1})
+    first = stage.started("starling", "first")
+    first.do("kv", "set", "new", "1")
+    second = stage.started("starling", "second", join=[first], args=[f"-kv-file={file}"])
+    expect_entries(stage, [first, second], {"old": "v", "new": "1"})
+
+
+@check(30)
+def kv_deletes_free_space_whatever_the_clock(stage):
+    """Deleted keys do not count towards the limit, and a key from a clock that is decades ahead can be deleted."""
+    file = stage.directory / "map"
+    write_kv_file(file, 4 * 10**15, {"future": 4 * 10**15})
+    agent = stage.started("starling", args=[f"-kv-file={file}"], config={"kv_keys_max": 3})
+    for number in range(5):
+        agent.do("kv", "set", f"job/{number}", "1")
+        agent.do("kv", "delete", f"job/{number}")
+    agent.do("kv", "delete", "future")
+    expect_equal(keys_of(agent), {}, "the keys")
+
+
+@check(60)
+def kv_watch_starts_with_current_values(stage):
+    """Reads fail before the join. A watch then shows the peer's keys, `live`, a write and its expiry."""
+    one = stage.started("starling", "one")
+    one.do("kv", "set", "web/a", "1")
+    two = stage.started("starling", "two", args=[f"-retry-join={stage.addresses.take()}"])
+    expect_equal(keys_of(two), None, "the keys before the join")
+    expect_equal(two.do("kv", "-stale", "list"), "", "a stale read")
+    for agent in (one, two):
+        stage.spawn([BINARIES["starling"], "kv", f"-rpc-addr={agent.rpc}", "watch", "web/"], f"{agent.name}.watch")
+
+    def expect_watched(lines):
+        for agent in (one, two):
+            path = stage.directory / f"{agent.name}.watch"
+            stage.wait(f"{agent.name} shows {lines}", lambda path=path: ((seen := path.read_text().splitlines()) == lines, seen), 15)
+    two.do("join", one.address)
+    expect_watched(["set web/a 1", "live"])
+    one.do("kv", "set", "-ttl=3s", "web/b", "2")
+    expect_watched(["set web/a 1", "live", "set web/b 2", "delete web/b"])
+
+
+@check(30)
+def kv_over_http(stage):
+    """A binary value that is written over HTTP with the token reaches another agent, and survives its JSON output."""
+    agent, client = with_http(stage)
+    agent.start()
+    other = stage.started("starling", join=[agent])
+    stage.expect_all_alive([agent, other])
+    value = stage.directory / "value"
+    value.write_bytes(b"\xff\0z")
+    put, token = ("--request", "PUT", "--data-binary", f"@{value}"), ("--header", f"Authorization: Bearer {TOKEN}")
+    client.get("/v1/kv/web/a", *put, status=401)
+    client.get("/v1/kv/web/a", *put, *token)
+    expect_equal([entry["value_base64"] for entry in client.json("/v1/kv?prefix=web/")["entries"]], ["/wB6"], "the list")
+    stage.wait("the peer has the value",
+               lambda: ('"value_base64":"/wB6"' in (seen := other.cli("kv", "-format=json", "get", "web/a").stdout), seen), 10)
+    client.get("/v1/kv/web/a", "--request", "DELETE", status=401)
+    client.get("/v1/kv/web/a", "--request", "DELETE", *token)
+    client.get("/v1/kv/web/a", status=404)

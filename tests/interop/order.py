@@ -1,62 +1,114 @@
 """Total order under failures of sequencers, etcd servers and the network.
 
-A Record collects every publish request and every line that `starling follow` prints. The order_check program of the same build
-verifies the record: all members agree on one order, no acknowledged event is missing, and every delivered event was published.
+A Record collects every publish request and every line that `starling follow` prints, and verifies that all consumers agree on
+one order, no acknowledged event is missing, and every delivered event was published.
 Requests use UNIX sockets, which are reachable from outside a network namespace and need no process per request.
 """
 import contextlib
+import itertools
 import json
-import os
-import pathlib
-import shutil
 import signal
 import socket
 import threading
 import time
-import urllib.request
 
 import rpc
-from servers import socket_directory
+from etcd import Etcd
+from servers import request, socket_directory
 from failures import PartitionedNetwork
-from harness import BINARIES, SLACK_SECONDS, check, expect, expect_equal, needs
+from harness import BINARIES, SLACK_SECONDS, check, expect, expect_equal, new_key
 
-ORDER_CHECK = pathlib.Path(BINARIES["starling"]).parents[1] / "sim/order_check"
-# Failover time: the old sequencer's lease expires (5 s), the new one recovers the highest id from its peers (1 s), and
-# publishers discover it (1 s).
-PAUSE_SECONDS = 8.0
+# The longest failover of a sequencer with an etcd journal.
+PAUSE_SECONDS = 3.0
 
 
 def microseconds():
     return time.time_ns() // 1000
 
 
-def call(agent, command, body=None, seconds=60):
-    """Sends an RPC request whose response has a body. Returns (error text, body)."""
+def position(id):
+    """Returns (epoch, counter) of a total order id."""
+    return tuple(map(int, id.partition("@")[0].split("-")))
+
+
+def pipeline(agent, command, bodies, seconds=60, response_body=True):
+    """Sends RPC requests without waiting for responses. Returns (error text, body) for each, in the order of the requests."""
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(seconds)
         connection.connect(agent.rpc)
         unpacker = rpc.Unpacker(connection.makefile("rb"))
-        connection.sendall(rpc.packed({"Command": "handshake", "Seq": 1}) + rpc.packed({"Version": 1}) +
-                           rpc.packed({"Command": command, "Seq": 2}) + (b"" if body is None else rpc.packed(body)))
+        connection.sendall(request("handshake", 0, {"Version": 1}) +
+                           b"".join(request(command, number, body) for number, body in enumerate(bodies, 1)))
         unpacker.value()
-        return unpacker.value()["Error"], unpacker.value()
+        responses = {}
+        for _ in bodies:
+            header = unpacker.value()
+            responses[header["Seq"]] = header["Error"], unpacker.value() if response_body else None
+        return [response for _, response in sorted(responses.items())]
 
 
-def publish(agent, topic, order, payload, seconds=30, **flags):
-    """Publishes an ordered event. `flags` may set Fallback and Optimistic."""
-    return call(agent, "publish", {"Name": "charge", "Payload": payload, "Topic": topic, "Order": order, "Gossip": "",
-                                   "Timeout": int(seconds * 1e9), "Fallback": False, "Optimistic": False} | flags, seconds + 30)
+def call(agent, command, body=None, seconds=60):
+    """Sends an RPC request whose response has a body. Returns (error text, body)."""
+    return pipeline(agent, command, [body], seconds)[0]
+
+
+def publication(topic, order, payload, seconds=30, **fields):
+    """Returns the body of a publish request. `fields` may set Fallback, Optimistic, ClientId and StarlingOnly."""
+    return {"Name": "charge", "Payload": payload, "Topic": topic, "Order": order, "Timeout": int(seconds * 1e9)} | fields
+
+
+def publish(agent, topic, order, payload, seconds=30, **fields):
+    return call(agent, "publish", publication(topic, order, payload, seconds, **fields), seconds + 30)
+
+
+def publish_all(agent, publications):
+    """Publishes the events in a pipeline, expects each to be acknowledged, and returns their ids."""
+    responses = pipeline(agent, "publish", publications)
+    expect_equal({error for error, _ in responses}, {""}, "the errors of publishing")
+    return [body["Id"] for _, body in responses]
+
+
+class Follower:
+    """Runs `starling follow` with `arguments`. An earlier follower's records are kept if it had the same name."""
+
+    def __init__(self, agent, name, *arguments):
+        self.stage, self.file = agent.stage, agent.directory / name
+        self.process = self.stage.spawn(
+            [BINARIES["starling"], "follow", f"-rpc-addr={agent.rpc}", "-format=json", "-progress", *arguments], f"{agent.name}/{name}")
+
+    def records(self, *kinds):
+        """Returns the records that have been printed so far, by default of all kinds."""
+        text = self.file.read_text()
+        lines = map(json.loads, text[:text.rfind("\n") + 1].splitlines())
+        # The last line from a killed agent is an error, without "event".
+        return [line for line in lines if "event" in line and (not kinds or line["event"] in kinds)]
+
+    def payloads(self):
+        return [event["payload"] for event in self.records("ordered")]
+
+    def cursor(self):
+        records = self.records()
+        return (records[-1].get("cursor") or records[-1]["id"]) if records else None
+
+    def wait_started(self):
+        self.stage.wait(f"{self.file.name} reports its start", lambda: (self.cursor(), self.file.read_text()), 20)
+        return self
+
+    def expect(self, payloads, seconds=20):
+        """Waits for the last of `payloads`, then expects exactly these events and no gap."""
+        self.stage.wait(f"{self.file.name} receives {payloads[-1]}", lambda: (payloads[-1] in self.payloads(), self.records()[-3:]), seconds)
+        expect_equal((self.payloads(), self.records("gap")), (payloads, []), f"the events and gaps of {self.file.name}")
 
 
 class Members:
     """Creates starling agents with RPC on UNIX sockets and, by default, no event handler."""
 
-    def __init__(self, stage):
-        self.stage = stage
+    def __init__(self, stage, key=None):
+        self.stage, self.key = stage, key
         self.sockets = socket_directory(stage)
 
     def agent(self, name, handle=None, **options):
-        return self.stage.agent("starling", name, handle=handle, rpc=str(self.sockets / name), **options)
+        return self.stage.agent("starling", name, handle=handle, rpc=str(self.sockets / name), **{"key": self.key} | options)
 
     def in_partition(self, partitions, side, number, make, *arguments):
         """Creates an agent with `make` (self.agent or self.sequencer) on one side of a link that can be cut."""
@@ -65,8 +117,9 @@ class Members:
         return make(f"{side}-{number}", *arguments, address=address, prefix=partitions.spaces[side].prefix)
 
     def sequencer(self, name, journal=None, topics="all", config=None, **options):
-        """Creates a sequencer. The default journal is a directory in the stage's directory."""
-        ordering = {"sequencer": topics, "journal": journal or str(self.stage.directory / "journal")}
+        """Creates a sequencer. `journal` is an Etcd or a directory, by default one in the stage's directory."""
+        ordering = journal.config if isinstance(journal, Etcd) else {"journal": journal or str(self.stage.directory / "journal")}
+        ordering |= {"sequencer": topics}
         return self.agent(name, config=ordering | (config or {}), **options)
 
     def start(self, agents, others=()):
@@ -102,96 +155,37 @@ class Members:
         return found[0]
 
 
-class Etcd:
-    """An etcd cluster, by default of three servers. `hosts` lists (address, command prefix for a network namespace)."""
-
-    def __init__(self, stage, hosts=None):
-        needs(shutil.which("etcd"), "etcd is not installed")
-        self.stage = stage
-        self.hosts = hosts or [(stage.addresses.take(), []) for _ in range(3)]
-        self.processes = [None] * len(self.hosts)
-        for number in range(len(self.hosts)):
-            self.start(number)
-
-    @property
-    def journal(self):
-        return "etcd:" + ",".join(f"http://{address}:2379" for address, _ in self.hosts)
-
-    def start(self, number):
-        address, prefix = self.hosts[number]
-        cluster = ",".join(f"e{other}=http://{host}:2380" for other, (host, _) in enumerate(self.hosts))
-        self.processes[number] = self.stage.spawn(
-            [*prefix, "etcd", f"--name=e{number}", f"--data-dir={self.stage.directory}/etcd-{number}", f"--initial-cluster={cluster}",
-             f"--listen-client-urls=http://{address}:2379", f"--advertise-client-urls=http://{address}:2379",
-             f"--listen-peer-urls=http://{address}:2380", f"--initial-advertise-peer-urls=http://{address}:2380"],
-            f"etcd-{number}.log")
-
-    def kill(self, number):
-        self.processes[number].kill()
-        self.processes[number].wait(timeout=60)
-
-    def signal(self, number, what):
-        self.processes[number].send_signal(what)
-
-    def leader(self):
-        """Waits for a leader and returns its index."""
-        found = []
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-        def has_leader():
-            for number, (address, _) in enumerate(self.hosts):
-                with contextlib.suppress(OSError, ValueError):
-                    with direct.open(f"http://{address}:2379/v3/maintenance/status", b"{}", timeout=2) as response:
-                        status = json.load(response)
-                    if status.get("leader") == status["header"]["member_id"]:
-                        found.append(number)
-            return bool(found), "no server reports itself as leader"
-        self.stage.wait("the etcd servers have a leader", has_leader, 20)
-        return found[0]
-
-
 class Record:
-    """The history of one total order topic: publish requests, and deliveries at each subscriber."""
+    """The history of one total order topic: publish requests, and deliveries at each subscriber. Payloads must be distinct."""
 
     def __init__(self, stage, topic="bill"):
-        needs(os.access(ORDER_CHECK, os.X_OK), f"no program at {ORDER_CHECK}")
         self.stage = stage
         self.topic = topic
         self.published = []  # appended to by several threads
-        self.subscribers = {}  # agent -> a process
-
-    def file(self, agent):
-        return agent.directory / f"delivered-{self.topic}"
+        self.subscribers = {}  # agent -> Follower
 
     def follow(self, agents, *options):
-        """Subscribes the agents, which must deliver every event published from now on. Call again after a restart."""
-        last = max((line["id"] for line in self.acknowledged()), default=1)
+        """Subscribes the agents from the oldest event. After an agent's restart, call it again to resume at the cursor."""
         for agent in agents:
+            cursor = None
             if agent in self.subscribers:
-                self.subscribers[agent].wait(timeout=60)
-            with open(self.file(agent), "a") as file:
-                file.write(json.dumps({"event": "lives", "since": microseconds()}) + "\n")
-            self.subscribers[agent] = self.stage.spawn(
-                [BINARIES["starling"], "follow", f"-rpc-addr={agent.rpc}", f"-after={last}", "-format=json", *options, self.topic],
-                f"{agent.name}/{self.file(agent).name}")
+                self.subscribers[agent].process.wait(timeout=60)
+                cursor = self.subscribers[agent].cursor()
+            self.subscribers[agent] = Follower(agent, f"delivered-{self.topic}", f"-after={cursor or 'oldest'}", *options, self.topic)
 
     def delivered(self, agent):
-        """Returns the lines that the agent's subscriber has printed so far, parsed."""
-        text = self.file(agent).read_text()
-        lines = map(json.loads, text[:text.rfind("\n") + 1].splitlines())
-        return [line for line in lines if "event" in line]  # the last line from a killed agent is an error
+        return self.subscribers[agent].records()
 
     def payloads(self, agent):
-        return [event["payload"] for event in self.delivered(agent) if event["event"] == "ordered"]
+        return self.subscribers[agent].payloads()
 
     def publish(self, agent, payload, seconds=30, **flags):
         """Publishes an event, then records and returns the outcome. Its `error` is the error text, if any."""
         begin = microseconds()
         error, response = publish(agent, self.topic, "total", payload, seconds, **flags)
-        line = {"event": "published", "member": agent.name, "topic": self.topic, "payload": payload, "begin": begin,
-                "end": microseconds(), "error": error}
+        line = {"member": agent.name, "payload": payload, "begin": begin, "end": microseconds(), "error": error}
         if error:
-            line["outcome"] = "unknown" if "may still be delivered" in error else "refused"
+            line["outcome"] = "unknown" if response.get("Uncertain") else "refused"
         elif response["Order"] == "total":
             line |= {"outcome": "acknowledged", "id": response["Id"]}
         else:
@@ -212,7 +206,7 @@ class Record:
         stop = threading.Event()
         errors = []
 
-        def publish_all(agent):
+        def keep_publishing(agent):
             number = 0
             try:
                 while not stop.wait(0.05):
@@ -220,7 +214,7 @@ class Record:
                     number += 1
             except Exception as error:  # re-raised in the check's thread
                 errors.append(error)
-        threads = [threading.Thread(target=publish_all, args=(agent,)) for agent in agents]
+        threads = [threading.Thread(target=keep_publishing, args=(agent,)) for agent in agents]
         for thread in threads:
             thread.start()
         try:
@@ -242,34 +236,51 @@ class Record:
         ends = sorted(line["end"] for line in self.acknowledged())
         return max(later - earlier for earlier, later in zip(ends, ends[1:])) / 1e6
 
-    def verify(self, seconds=40):
-        """Waits until each subscriber has all events acknowledged since it last subscribed, then runs order_check."""
-        for agent in self.subscribers:
-            since = [line["since"] for line in self.delivered(agent) if line["event"] == "lives"][-1]
-            expected = {line["payload"] for line in self.acknowledged() if line["begin"] >= since}
+    def expect_new_journal(self, agent):
+        """Publishes an event. The agent cannot know whether it has missed the end of the old journal, so it must report one gap."""
+        follower, before = self.subscribers[agent], self.payloads(agent)
+        self.must_publish(agent, "new journal")
+        self.stage.wait("the new journal's event arrives", lambda: ("new journal" in follower.payloads(), follower.records()[-3:]), 20)
+        expect_equal([line.get("payload", "gap") for line in follower.records("ordered", "gap")], [*before, "gap", "new journal"],
+                     f"the records at {agent.name}")
 
+    def verify(self, seconds=40):
+        """Waits until each subscriber has all acknowledged events, then checks the guarantees of total order."""
+        acknowledged = {line["payload"]: line["id"] for line in self.acknowledged()}
+        accepted = {line["payload"] for line in self.published if line["outcome"] != "refused"}
+        sequences = {}
+        for agent, follower in self.subscribers.items():
             def complete():
-                missing = expected.difference(self.payloads(agent))
-                return not missing, f"{len(missing)} of {len(expected)} are missing: {sorted(missing)[:5]}"
+                missing = acknowledged.keys() - follower.payloads()
+                return not missing or follower.records("gap"), f"{len(missing)} of {len(acknowledged)} are missing: {sorted(missing)[:5]}"
             self.stage.wait(f"{agent.name} delivers all acknowledged events", complete, seconds)
-        lines = self.published + [line | {"member": agent.name} for agent in self.subscribers for line in self.delivered(agent)]
-        expect_equal([line for line in lines if line["event"] == "gap"], [], "reported gaps")
-        file = self.stage.directory / f"record-{self.topic}"
-        file.write_text("".join(json.dumps(line) + "\n" for line in lines))
-        done = self.stage.run(["sh", "-c", 'exec "$0" < "$1"', ORDER_CHECK, file])
-        expect(done.returncode == 0, f"order_check: {(done.stdout + done.stderr)[:600]}")
+            expect_equal(follower.records("gap"), [], f"gaps at {agent.name}")
+            events = [(event["payload"], event["id"]) for event in follower.records("ordered") if event["order"] == "total"]
+            ids = dict(events)
+            expect_equal(len(events) - len(ids), 0, f"repeated events at {agent.name}")
+            expect_equal(ids.keys() - accepted, set(), f"events at {agent.name} that were refused or never published")
+            expect_equal(acknowledged.items() - ids.items(), set(), f"events that lack their acknowledged id at {agent.name}")
+            for (_, earlier), (_, later) in itertools.pairwise(events):
+                expect(position(earlier) < position(later), f"{agent.name} delivers {earlier} before {later}")
+            sequences[agent.name] = events
+        for (one, first), (other, second) in itertools.combinations(sequences.items(), 2):
+            expect_equal([pair for pair in zip(first, second) if pair[0] != pair[1]][:1], [], f"differences between {one} and {other}")
+        latest_begin = 0
+        for line in sorted(self.acknowledged(), key=lambda line: position(line["id"])):
+            expect(line["end"] >= latest_begin, f"{line} follows an event that was published after its acknowledgment")
+            latest_begin = max(latest_begin, line["begin"])
 
 
 @check(90)
 def order_survives_sequencer_and_etcd_failures(stage):
-    """With three sequencers on three etcd servers, ordering resumes after each failure and publishers only wait.
+    """With three sequencers on three etcd servers with TLS and authentication, ordering resumes after each failure.
 
     Kills the serving sequencer and pauses its successor, then kills the etcd leader and pauses its successor.
     """
     etcd = Etcd(stage)
-    members = Members(stage)
+    members = Members(stage, new_key())
     publishers = [members.agent(f"publisher-{number}") for number in (1, 2)]
-    candidates = [members.sequencer(f"sequencer-{number}", etcd.journal) for number in (1, 2, 3)]
+    candidates = [members.sequencer(f"sequencer-{number}", etcd) for number in (1, 2, 3)]
     all_agents = [*publishers, *candidates]
     members.start(all_agents)
     record = Record(stage)
@@ -280,6 +291,7 @@ def order_survives_sequencer_and_etcd_failures(stage):
         killed.kill()
         record.expect_progress("another sequencer takes over")
         members.start([killed], others=[agent for agent in all_agents if agent is not killed])
+        record.follow([killed])
 
         paused = members.wait_serving(candidates)
         paused.pause()
@@ -289,8 +301,6 @@ def order_survives_sequencer_and_etcd_failures(stage):
         paused.resume()
         record.expect_progress("ordering continues after the replaced sequencer resumes")
         pause = record.longest_pause()
-        # Subscribe only now: for a few seconds, a new member may miss events that were in flight when it joined.
-        record.follow([killed])
 
         leader = etcd.leader()
         etcd.kill(leader)
@@ -313,8 +323,8 @@ def order_survives_sequencer_and_etcd_failures(stage):
 def order_pauses_without_etcd_quorum(stage):
     """Without an etcd quorum, publishing fails with an error. When the quorum returns, ordering resumes without loss."""
     etcd = Etcd(stage)
-    members = Members(stage)
-    publisher, sequencer = agents = [members.agent("publisher"), members.sequencer("sequencer", etcd.journal)]
+    members = Members(stage, new_key())
+    publisher, sequencer = agents = [members.agent("publisher"), members.sequencer("sequencer", etcd)]
     members.start(agents)
     members.wait_serving([sequencer])
     record = Record(stage)
@@ -347,8 +357,8 @@ def order_continues_in_majority_partition(stage):
         partitions.spaces[side].ip(f"addr add {address}/16 dev eth0")
         hosts.append((address, partitions.spaces[side].prefix))
     etcd = Etcd(stage, hosts)
-    members = Members(stage)
-    minor, major = (members.in_partition(partitions, side, 1, members.sequencer, etcd.journal) for side in "ab")
+    members = Members(stage, new_key())
+    minor, major = (members.in_partition(partitions, side, 1, members.sequencer, etcd) for side in "ab")
     small, large = (members.in_partition(partitions, side, 2, members.agent) for side in "ab")
     members.start([minor, small, large])
     members.wait_serving([minor])
@@ -412,30 +422,21 @@ def late_member_gets_history_only_with_replay(stage):
     orders = ("fifo", "total")
     payloads = {age: [f"{age}-{order}-{number}" for order in orders for number in range(3)] for age in ("old", "new")}
 
-    def publish_all(age):
-        for payload in payloads[age]:
-            expect_equal(publish(old, payload.split("-")[1], payload.split("-")[1], payload)[0], "", f"publishing {payload}")
-    publish_all("old")
+    def publish_events(age):
+        publish_all(old, [publication(payload.split("-")[1], payload.split("-")[1], payload) for payload in payloads[age]])
+    publish_events("old")
     time.sleep(3)  # a joiner also accepts events that may still be in flight; wait for that window
     plain, replay = late = [members.agent("plain", handle="*"), members.agent("replay", handle="*", args=["-replay"])]
     members.start(late, others=[old])
-    records = {order: Record(stage, order) for order in orders}
-    for record in records.values():
-        record.follow(late)
-    publish_all("new")
+    followers = {(agent, order): Follower(agent, order, order).wait_started() for agent in late for order in orders}
+    publish_events("new")
     for agent, expected in ((plain, payloads["new"]), (replay, payloads["old"] + payloads["new"])):
         def handled():
             seen = [text.rstrip(";") for _, _, _, text in agent.events("user")]
             return sorted(seen) == sorted(expected), seen
         stage.wait(f"the handler of {agent.name} gets {len(expected)} events", handled, 20)
-        for order, record in records.items():
-            new = [payload for payload in payloads["new"] if order in payload]
-
-            def followed():
-                seen = record.payloads(agent)
-                # A replayed event also appears in the stream once its position is known.
-                return [payload for payload in seen if agent is plain or payload in new] == new, seen
-            stage.wait(f"{agent.name} follows {order}", followed, 20)
+        for order in orders:
+            followers[agent, order].expect([payload for payload in payloads["new"] if order in payload])
 
 
 @check(60)
@@ -452,13 +453,12 @@ def optimistic_events_are_confirmed_or_voided(stage):
         publish(publisher, each.topic, "fifo", "before")  # optimistic events are not kept for later subscribers
         stage.wait("the reader is subscribed", lambda: (each.payloads(reader) == ["before"], each.payloads(reader)), 20)
 
-    # Send several events: each goes to four random members, and all four picks may be the paused sequencer.
     payloads = [f"optimistic-{number}" for number in range(4)]
 
     def shown(record, expected):
         def probe():
             seen = [[event["event"] for event in record.delivered(reader) if event.get("payload") == payload] for payload in payloads]
-            return expected in seen, seen
+            return seen == [expected] * len(payloads), seen
         stage.wait(f"an optimistic event is reported as {expected[-1]}", probe, 20)
     sequencer.pause()
     clients = [threading.Thread(target=record.publish, args=(publisher, payload, 40), kwargs={"Optimistic": True}) for payload in payloads]
@@ -470,8 +470,7 @@ def optimistic_events_are_confirmed_or_voided(stage):
         sequencer.resume()
         for client in clients:
             client.join()
-    with stage.timing_sensitive():  # a longer pause marks the sequencer failed, which voids its optimistic events
-        shown(record, ["tentative", "ordered"])
+    shown(record, ["tentative", "ordered"])
     record.verify()
 
     for payload in payloads:

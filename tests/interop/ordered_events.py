@@ -1,17 +1,16 @@
 """Ordered events in a mixed cluster of starling and Serf agents."""
 import json
-import shutil
 import time
 
 from basics import user_events
-from harness import check, expect, expect_equal, needs
+from harness import check, expect, expect_equal
 
 EVENTS = 20
 
 
 def delivered(agent):
     """Returns (sender, payload) of each retained event of the topic "web", in delivery order."""
-    lines = agent.do("follow", "-after=1", f"-count={EVENTS}", "-format=json", "web").splitlines()
+    lines = agent.do("follow", "-after=oldest", f"-count={EVENTS}", "-format=json", "web").splitlines()
     return [(event["sender"], event["payload"]) for event in map(json.loads, lines) if event["event"] == "ordered"]
 
 
@@ -42,23 +41,24 @@ def causal_events_keep_sender_order(stage):
             expect(numbers == sorted(numbers), f"{agent.name} delivered the events of {sender} out of order: {numbers}")
 
 
-def ids(agent, count):
-    """Returns (id, payload) of the first `count` events of the total order topic "bill", in delivery order."""
-    lines = agent.do("follow", "-after=1", f"-count={count}", "-format=json", "bill", seconds=40).splitlines()
-    return [(event["id"], event["payload"]) for event in map(json.loads, lines)]
+def total_order(agent, count):
+    """Returns the payloads of the first `count` total order events of the topic "bill"."""
+    lines = agent.do("follow", "-after=oldest", "-total-only", f"-count={count}", "-format=json", "bill", seconds=40).splitlines()
+    return [event.get("payload") for event in map(json.loads, lines)]
 
 
 @check(90)
-def new_member_discovers_idle_topic(stage):
-    """A new member discovers an idle topic by comparing topic heads, and does not deliver the topic's past events."""
+def new_member_discovers_idle_sequencer(stage):
+    """A new member discovers an idle sequencer from the leader's heartbeats, and does not deliver past events."""
     first = stage.started("starling", "starling-1", config={"sequencer": "all", "journal": str(stage.directory / "journal")})
     first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "past")
     time.sleep(3)  # an event sent just before a member joins may be delivered to it
     newcomer = stage.started("starling", "starling-2", join=[first])
 
-    def topics():
-        return json.loads(newcomer.do("topics", "-format=json"))
-    stage.wait("the newcomer knows the topic", lambda: (bool(topics()), topics()), 45)
+    def knows_leader():
+        groups = json.loads(newcomer.do("topics", "-format=json"))["groups"]
+        return [group["leader"] for group in groups] == [first.name], groups
+    stage.wait("the newcomer knows the leader", knows_leader, 10)
     first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "present")
     stage.wait("the newcomer delivers the next event", lambda: (("charge", "present;") in user_events(newcomer), user_events(newcomer)), 10)
     expect_equal(user_events(newcomer), [("charge", "present;")], "events delivered by the newcomer")
@@ -70,8 +70,7 @@ def order_survives_sequencer_restart(stage):
     serf = stage.started("serf", "serf-1")
     directory = stage.directory / "journal"
     first = stage.started("starling", "starling-1", join=[serf], config={"sequencer": "all", "journal": str(directory)})
-    others = [stage.started("starling", f"starling-{number}", join=[first], args=[f"-snapshot={stage.directory}/snapshot-{number}"])
-              for number in (2, 3)]
+    others = [stage.started("starling", f"starling-{number}", join=[first]) for number in (2, 3)]
     stage.expect_all_alive([serf, first, *others])
 
     def publish(agent, payload, timeout="40s"):
@@ -96,15 +95,8 @@ def order_survives_sequencer_restart(stage):
     others[0].start(join=[first])
     expect(publish(others[1], "last"), "publishing failed after a member restarted")
 
-    payloads = [payload for _, payload in ids(others[1], 13)]
-    expect_equal([payload for payload in payloads if payload != "late"], [*acknowledged, "again", "last"], "the delivery order")
-
-    def caught_up():
-        topics = json.loads(others[0].do("topics", "-format=json"))
-        count = sum(topic["events"] + topic["gaps"] for topic in topics if topic["topic"] == "bill")
-        seen = [payload for _, payload in ids(others[0], count)] if count else []
-        return [payload for payload in seen if payload != "late"] == ["again", "last"], seen
-    stage.wait("the restarted member delivers the events that it missed", caught_up, 40)
+    for agent in others:  # the restarted member reads them from the journal
+        expect_equal(total_order(agent, 12), [*acknowledged, "again", "last"], f"the delivery order at {agent.name}")
 
     expected = sorted(f"{payload};" for payload in (*acknowledged, "late", "again", "last"))
 
@@ -113,36 +105,3 @@ def order_survives_sequencer_restart(stage):
         return seen == expected, seen
     stage.wait("the Serf member receives each event", serf_has_all, 35)
     stage.hold("the Serf member receives no duplicate", serf_has_all, 3)
-
-
-@check(90)
-def standby_sequencer_takes_over(stage):
-    """Two sequencers share an etcd journal. When the serving one is killed, the other takes over without loss or reordering."""
-    needs(shutil.which("etcd"), "etcd is not installed")
-    address = stage.addresses.take()
-    store, peers = f"http://{address}:2379", f"http://{address}:2380"
-    stage.spawn(["etcd", "--name=one", f"--data-dir={stage.directory}/etcd", f"--listen-client-urls={store}", f"--advertise-client-urls={store}",
-                 f"--listen-peer-urls={peers}", f"--initial-advertise-peer-urls={peers}", f"--initial-cluster=one={peers}"], "etcd.log")
-    reader = stage.started("starling", "reader")
-    candidates = [stage.started("starling", f"sequencer-{number}", join=[reader], config={"sequencer": "all", "journal": f"etcd:{store}"})
-                  for number in (1, 2)]
-    stage.expect_all_alive([reader, *candidates])
-
-    found = []
-
-    def one_is_serving():
-        states = {agent: json.loads(agent.do("info", "-format=json"))["starling"].get("sequencer") for agent in candidates}
-        found[:] = [agent for agent, state in states.items() if state == "serving"]
-        return len(found) == 1, list(states.values())
-
-    def publish(numbers):
-        for number in numbers:
-            reader.do("event", "-order=total", "-topic=bill", "-timeout=40s", "charge", f"a{number}")
-    stage.wait("exactly one sequencer is serving", one_is_serving, 20)
-    publish(range(5))
-    stage.wait("exactly one sequencer is serving", one_is_serving, 20)
-    found[0].kill()
-    candidates.remove(found[0])
-    stage.wait("the other sequencer takes over", one_is_serving, 30)
-    publish(range(5, 10))
-    expect_equal([payload for _, payload in ids(reader, 10)], [f"a{number}" for number in range(10)], "the delivery order")

@@ -16,9 +16,9 @@ def blocks(page, heading):
 
 
 def without_ids(text):
-    """Replaces each id with its rank. Ids differ between runs, but their equality and order must match."""
-    ids = sorted(set(re.findall(r"\b\d{16}\b", text)))
-    return re.sub(r"\b\d{16}\b", lambda match: f"id-{ids.index(match[0])}", text)
+    """Replaces the epoch of each id with its rank. Epochs may differ between runs, but their equality and order must match."""
+    epochs = sorted({int(epoch) for epoch in re.findall(r"\b(\d+)-\d+\b", text)})
+    return re.sub(r"\b(\d+)(-\d+)\b", lambda match: f"epoch{epochs.index(int(match[1]))}{match[2]}", text)
 
 
 @check(180, timing_sensitive=True)  # a stalled etcd may cause an extra failover

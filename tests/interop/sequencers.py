@@ -10,7 +10,7 @@ from failures import PartitionedNetwork
 from harness import BINARIES, check, expect, expect_equal, new_key
 from order import Members, Record, call, publish
 
-# Longer than a sequencer may be absent before another checks whether it has left (tag_time in sequencer_election.h).
+# Longer than a sequencer may be absent before another checks whether it has left (order/election.h).
 RETURN_SECONDS = 13
 
 
@@ -19,7 +19,7 @@ def directory_of(stage, name):
 
 
 def state(agent):
-    """Returns the agent's sequencer state, or None if it is an ordinary member."""
+    """Returns the agent's sequencer state."""
     return call(agent, "stats")[1]["starling"].get("sequencer")
 
 
@@ -47,13 +47,15 @@ def directory_sequencer_hands_over_but_never_fails_over(stage):
         idle[topic] = next(agent for agent in pair if agent is not serving[topic])
         expect(not list(directory_of(stage, idle[topic].name).glob("*.journal")), f"both agents have ordered events of {topic}")
 
+    records["a"].verify()
     serving["a"].do("leave")
     serving["b"].kill()
     stage.expect_status([idle["b"]], serving["b"].name, "failed", 40)
-    stage.hold("no standby replaces the failed sequencer", lambda: (state(idle["b"]) is None, state(idle["b"])), RETURN_SECONDS)
+    stage.hold("no standby replaces the failed sequencer", lambda: (state(idle["b"]) == "standby", state(idle["b"])), RETURN_SECONDS)
     expect(records["b"].publish(reader, "unsequenced", seconds=1)["outcome"] != "acknowledged", "an event was ordered without a sequencer")
     members.wait_serving([idle["a"]])
     serving["b"].start(join=[reader], wait=False)
+    records.pop("a").expect_new_journal(reader)
     for record in records.values():
         record.must_publish(reader, "after")
         record.verify()
@@ -73,7 +75,7 @@ def isolated_directory_sequencer_is_not_replaced(stage):
     members.wait_serving([second])  # while alone it serves, so it has opened its directory
     second.do("join", first.address)
     members.expect_alive([first, second, near, far])
-    stage.wait("the newer sequencer steps down", lambda: (state(second) is None, state(second)), 20)
+    stage.wait("the newer sequencer steps down", lambda: (state(second) == "standby", state(second)), 20)
     record = Record(stage)
     record.follow([first, second, near, far])
     for publisher in (near, far):
@@ -105,15 +107,15 @@ def new_sequencer_waits_for_failed_predecessor(stage):
     record = Record(stage)
     record.follow([reader])
     record.must_publish(reader, "before")
+    record.verify()
     first.kill()
     stage.expect_status([reader], first.name, "failed", 40)
     late.start(join=[reader], wait=False)
     late.expect_logged("first owns topics all and has failed", 40)
-    stage.hold("the new sequencer does not start", lambda: (state(late) is None, state(late)), RETURN_SECONDS)
+    stage.hold("the new sequencer does not start", lambda: (state(late) != "serving", state(late)), RETURN_SECONDS)
     reader.do("force-leave", first.name)
     members.wait_serving([late], 100)
-    record.must_publish(reader, "after")
-    record.verify()
+    record.expect_new_journal(reader)
 
 
 @check(60)

@@ -5,7 +5,6 @@
 #include <string>
 
 #include "tests/support/vectors.h"
-#include "wire/direct_message.h"
 
 namespace starling::order {
 namespace {
@@ -19,61 +18,52 @@ Keyring ring_of(std::initializer_list<char> keys) {
   return ring;
 }
 
-const Stamp third{.order = Order::total,
-                  .topic = "web",
-                  .sender = "n1",
-                  .hlc = Hlc{300},
-                  .before = Hlc{200},
-                  .submitted = Hlc{100}};
+constexpr auto for_broadcast = TokenKeys::Purpose::broadcast;
+const BatchStamp token_stamp{.leader = "n1", .topics = "web"};
 
 // Whether `checker` accepts a token from `maker`.
 bool passes(TokenKeys& maker, TokenKeys& checker) {
-  const Token token = maker.make(third, "go", as_bytes("now"));
-  Stamp stamp = third;
+  const Token token = maker.make(for_broadcast, token_stamp, as_bytes("now"));
+  BatchStamp stamp = token_stamp;
   stamp.key = token.key;
   stamp.token = token.view();
-  return checker.check(stamp, "go", as_bytes("now"));
+  return checker.check(for_broadcast, stamp, as_bytes("now"));
 }
 
-// Calls `expect` with every event that differs in one field from the token's event.
-template <class Expect>
-void change_each_field(const Token& token, Expect&& expect) {
-  Stamp right = third;
-  right.key = token.key;
-  right.token = token.view();
-  const auto changed = [&](auto change) {
-    Stamp stamp = right;
+void expect_every_change_rejected(TokenKeys& keys, const Token& token) {
+  const auto accepts = [&](auto change, TokenKeys::Purpose purpose = for_broadcast,
+                           const char* content = "now") {
+    BatchStamp stamp = token_stamp;
+    stamp.key = token.key;
+    stamp.token = token.view();
     change(stamp);
-    expect(stamp, "go", "now");
+    return keys.check(purpose, stamp, as_bytes(content));
   };
-  changed([](Stamp& stamp) { stamp.topic = "we"; });
-  changed([](Stamp& stamp) { stamp.sender = "n2"; });
-  changed([](Stamp& stamp) { stamp.hlc = Hlc{301}; });
-  changed([](Stamp& stamp) { stamp.before = Hlc{}; });
-  changed([](Stamp& stamp) { stamp.submitted = Hlc{101}; });
-  changed([](Stamp& stamp) { ++stamp.key; });
-  changed([](Stamp& stamp) { stamp.token = stamp.token.first(stamp.token.size() - 1); });
-  changed([](Stamp& stamp) { stamp.token = {}; });
-  expect(right, "gone", "now");
-  expect(right, "go", "no");
-  expect(right, "gon", "ow");  // the same bytes, split differently
+  EXPECT_TRUE(accepts([](BatchStamp&) {}));
+  EXPECT_FALSE(accepts([](BatchStamp&) {}, TokenKeys::Purpose::fetch));
+  EXPECT_FALSE(accepts([](BatchStamp&) {}, for_broadcast, "no"));
+  EXPECT_FALSE(accepts([](BatchStamp& stamp) { stamp.topics = "we"; }));
+  EXPECT_FALSE(accepts([](BatchStamp& stamp) { stamp.leader = "n2"; }));
+  EXPECT_FALSE(accepts([](BatchStamp& stamp) {
+    stamp.leader = "n1w";
+    stamp.topics = "eb";
+  }));
+  EXPECT_FALSE(accepts([](BatchStamp& stamp) { ++stamp.key; }));
+  EXPECT_FALSE(accepts([](BatchStamp& stamp) { stamp.token = stamp.token.first(15); }));
+  EXPECT_FALSE(accepts([](BatchStamp& stamp) { stamp.token = {}; }));
   for (std::size_t bit = 0; bit < 8 * token.view().size(); ++bit) {
     Token flipped = token;
     flipped.bytes[bit / 8] ^= std::byte{1} << (bit % 8);
-    Stamp stamp = right;
-    stamp.token = flipped.view();
-    expect(stamp, "go", "now");
+    EXPECT_FALSE(accepts([&](BatchStamp& stamp) { stamp.token = flipped.view(); }));
   }
 }
 
-TEST(Tokens, ProveEveryFieldOfAnEvent) {
+TEST(Tokens, ProveEveryFieldOfABatch) {
   TokenKeys keys(ring_of({'a'}));
   EXPECT_TRUE(passes(keys, keys));
-  const Token token = keys.make(third, "go", as_bytes("now"));
+  const Token token = keys.make(for_broadcast, token_stamp, as_bytes("now"));
   EXPECT_EQ(token.view().size(), token_bytes);
-  change_each_field(token, [&](const Stamp& stamp, const char* name, const char* payload) {
-    EXPECT_FALSE(keys.check(stamp, name, as_bytes(payload)));
-  });
+  expect_every_change_rejected(keys, token);
 }
 
 TEST(Tokens, FollowTheKeyring) {
@@ -97,12 +87,12 @@ TEST(Tokens, WithoutEncryptionThereIsAFixedKey) {
 }
 
 // The expected bytes are Python's: hmac.new(hmac.new(b"a" * 32, b"starling token 1", "sha256")
-// .digest(), message, "sha256").
+// .digest(), hashlib.sha256(b"\1\2n1\3webnow").digest(), "sha256").
 TEST(Tokens, AreTheSameInEveryRelease) {
   TokenKeys keys(ring_of({'a'}));
-  const Token token = keys.make(third, "go", as_bytes("now"));
+  const Token token = keys.make(for_broadcast, token_stamp, as_bytes("now"));
   EXPECT_EQ(token.key, 51);
-  EXPECT_EQ(test::to_hex(token.view()), "6d96ddc9f5cd5e8314057284c81119f3");
+  EXPECT_EQ(test::to_hex(token.view()), "1c7beb16a52b0e32ba6ac968d2ce9b52");
 }
 
 TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
@@ -126,25 +116,15 @@ TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
   EXPECT_FALSE(passes(insider, member)) << "nothing has changed";
 }
 
-TEST(Signatures, ProveEveryFieldOfAnEvent) {
+TEST(Signatures, ProveEveryFieldOfABatch) {
   const SigningKey pair = SigningKey::generate();
   TokenKeys keys;
   ASSERT_TRUE(keys.sign_with(pair.secret));
   const std::array<Bytes, 1> trusted{pair.open};
   ASSERT_TRUE(keys.trust(trusted));
-  const Token token = keys.make(third, "go", as_bytes("now"));
+  const Token token = keys.make(for_broadcast, token_stamp, as_bytes("now"));
   EXPECT_EQ(token.view().size(), signature_bytes);
-  change_each_field(token, [&](const Stamp& stamp, const char* name, const char* payload) {
-    EXPECT_FALSE(keys.check(stamp, name, as_bytes(payload)));
-  });
-}
-
-TEST(Tokens, OversizedEventGetsEmptyToken) {
-  TokenKeys keys;
-  const std::string large(direct_message_bytes_max + 1, 'x');
-  const Token token = keys.make(third, large, {});
-  EXPECT_TRUE(token.view().empty());
-  EXPECT_FALSE(keys.check(third, large, {}));
+  expect_every_change_rejected(keys, token);
 }
 
 }  // namespace

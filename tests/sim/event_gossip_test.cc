@@ -50,20 +50,20 @@ class EventGossip : public testing::Test {
     return sum;
   }
   // Sends one event, runs until every node has delivered it, and returns the elapsed time.
-  Duration spread(NodeId from, StopRule rule, Bytes stamp = {}) {
+  Duration spread(NodeId from, StopRule rule, bool bypass_log = false) {
     const Instant begin = world_->now();
     std::size_t received = 0;
     world_->set_event_hook([&](Instant, NodeId, const Event& event) {
       received += event.as<events::User>() != nullptr ? 1u : 0u;
     });
-    world_->send_user_event(from, "event-" + std::to_string(sent_++), "payload", rule, stamp);
+    world_->send_user_event(from, "event-" + std::to_string(sent_++), "payload", rule, bypass_log);
     EXPECT_TRUE(world_->run_until(begin + seconds(30),
                                   [&] { return received == world_->options().nodes; }));
     world_->set_event_hook({});
     return world_->now() - begin;
   }
 
-  // Checks the cost of ten events in the tree and ten stamped ones, which spread by id gossip, and
+  // Checks the cost of ten events in the tree and ten that spread by id gossip, and
   // their latency compared with the rule `count`.
   void expect_single_copy_and_low_latency(const WorldOptions& options) {
     World& world = start(options);
@@ -79,7 +79,7 @@ class EventGossip : public testing::Test {
     const Counters before = counters();
     EXPECT_EQ(before.log_packets_out - initial.log_packets_out, events * (options.nodes - 1));
     for (int i = 0; i < events; ++i) {
-      times.push_back(spread(NodeId{static_cast<std::uint16_t>(i)}, {}, as_bytes("stamp")));
+      times.push_back(spread(NodeId{static_cast<std::uint16_t>(i)}, {}, true));
       world.run_until(world.now() + seconds(1));
     }
     const Counters after = counters();
@@ -171,12 +171,12 @@ TEST_F(EventGossip, EveryRuleReachesAllNodesDespiteLoss) {
 // Checks that the data behind `starling trace` matches what happened.
 TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
   const ProbeOptions large{.nodes = 64}, sharded{.nodes = 12, .shards = 3};
-  for (const auto& [cluster, stamped] :
+  for (const auto& [cluster, gossiped] :
        {std::pair{large, false}, {large, true}, {sharded, false}, {sharded, true}}) {
     const int nodes = static_cast<int>(cluster.nodes);
     World& world = start(probed_world(cluster, 6));
     const Instant begin = world.now();
-    const Duration took = spread(NodeId{0}, {}, stamped ? as_bytes("stamp") : Bytes{});
+    const Duration took = spread(NodeId{0}, {}, gossiped);
     world.run_until(begin + seconds(2));
     std::vector<events::DeliveryReport> reports;
     std::optional<std::uint64_t> asked;
@@ -204,13 +204,13 @@ TEST_F(EventGossip, TraceReturnsAccurateReportFromEveryNode) {
         ++senders;
       } else {
         copies += delivery_report.delivery_stats.copies;
-        EXPECT_EQ(delivery_report.delivery_stats.source == EventSource::tree, !stamped);
+        EXPECT_EQ(delivery_report.delivery_stats.source == EventSource::tree, !gossiped);
       }
     }
     EXPECT_EQ(senders, 1);
     EXPECT_GE(copies, nodes - 1);
     EXPECT_LE(copies, nodes + 2);
-    if (!stamped) continue;
+    if (!gossiped) continue;
     EXPECT_GE(answers,
               nodes - 1 - static_cast<int>(event_fanout(static_cast<std::uint32_t>(nodes))));
   }

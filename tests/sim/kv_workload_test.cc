@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "order/kv_messages.h"
+#include "kv/kv_messages.h"
 #include "sim/campaign.h"
 #include "sim/probe.h"
 
@@ -46,8 +46,9 @@ TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   KvWorkload workload(world, random);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  order::begin_kv_message(DirectMessageKind::kv_entries, false, out);
-  order::put_map_entry({.key = "k", .value = "v", .writer = "n000", .hlc = Hlc{1}}, out);
+  kv::begin_kv_message(DirectMessageKind::kv_entries, false, out);
+  kv::put_map_entry({.key = "k", .value = "v", .writer = "n000", .timestamp = kv::Timestamp{1}},
+                    out);
   world.command(NodeId{0},
                 commands::DirectMessage{.to = "n001", .at = {}, .content = out.written()});
   world.run_until(world.now() + seconds(1));

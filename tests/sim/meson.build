@@ -19,8 +19,6 @@ sim_test = executable('sim_test',
   'kv_workload_test.cc',
   'member_gossip_test.cc',
   'network_test.cc',
-  'ordered_events_test.cc',
-  'causal_order_workload_test.cc',
   'api_checker_test.cc',
   'application_sender_test.cc',
   'probe_test.cc',
@@ -35,7 +33,6 @@ sim_test = executable('sim_test',
   'streams_test.cc',
   'summary_test.cc',
   'swim_checker_test.cc',
-  'total_order_workload_test.cc',
   'trace_test.cc',
   'violation_test.cc',
   'world_options_test.cc',
@@ -43,9 +40,14 @@ sim_test = executable('sim_test',
   dependencies: [sim, order, gtest, json])
 test('sim', sim_test, timeout: 600)
 
-order_rules_test = executable('order_rules_test', 'order_checker_test.cc', 'order_lines_test.cc',
-  dependencies: [order_rules, gtest])
-test('order_rules', order_rules_test)
+sim_order_test = executable('sim_order_test',
+  'memory_journal_test.cc',
+  'order_checker_test.cc',
+  'order_consumer_test.cc',
+  'order_workload_test.cc',
+  'ordering_host_test.cc',
+  dependencies: [sim, gtest])
+test('sim_order', sim_order_test, timeout: 300)
 
 # A separate executable for the separate directory sim/lab.
 lab_model_test = executable('lab_model_test',

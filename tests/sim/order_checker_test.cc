@@ -5,276 +5,172 @@
 namespace starling::sim {
 namespace {
 
-using Outcome = OrderedCall::Outcome;
-using Messages = std::vector<std::string>;
-
-// Three members, two of which published the events "1" to "5" with ids 10 to 50. Event "3" was
-// refused, and the outcome of "4" is unknown.
 class OrderRules : public testing::Test {
  protected:
-  OrderRules() {
-    for (const char* const member : {"a", "b", "c"}) checker.running_since(member, 0);
-    publish("a", "1", 10);
-    publish("b", "2", 20);
-    publish("a", "3", 30, Outcome::refused);
-    publish("a", "4", 40, Outcome::unknown);
-    publish("b", "5", 50);
-  }
+  using Kind = order::Delivery::Kind;
+  static constexpr order::GroupId group = order::GroupId::all;
 
-  // Records a call that lasts from time `id` to `id` + 5.
-  void publish(const std::string& member, const std::string& payload, std::uint64_t id,
-               Outcome outcome = Outcome::acknowledged) {
-    checker.published({.member = member,
-                       .topic = "t",
-                       .payload = payload,
-                       .begin_us = id,
-                       .end_us = id + 5,
-                       .outcome = outcome,
-                       .id = outcome == Outcome::acknowledged ? id : 0});
+  // Publishes the event `name` on node 0, or on node 1 if the name is in upper case.
+  void call(const std::string& name, Order order = Order::total, const std::string& payload = "") {
+    calls_[name] = {name,   payload.empty() ? name : payload, "t",
+                    order,  {NodeId{name < "a"}, 1},          tick(),
+                    reader_};
+    checker_.on_call(calls_[name]);
   }
-  void deliver(const std::string& member, const std::string& payload, std::uint64_t id) {
-    const bool of_a = payload == "1" || payload == "3" || payload == "4";
-    checker.ordered(
-        {.member = member, .topic = "t", .id = id, .sender = of_a ? "a" : "b", .payload = payload});
+  void ack(const std::string& name, Position at = {}) {
+    checker_.on_outcome(tick(), name, {.order = calls_[name].order, .position = at});
   }
-  void deliver_all(const std::string& member) {
-    deliver(member, "1", 10);
-    deliver(member, "2", 20);
-    deliver(member, "5", 50);
-  }
-  // Returns the violations without the topic prefix.
-  Messages broken() const {
-    Messages all = checker.broken();
-    for (std::string& message : all) {
-      EXPECT_TRUE(message.starts_with("topic 't': "));
-      message.erase(0, 11);
+  // Sequences one event per letter, at 1-1, 1-2 and so on.
+  void sequence(std::string_view names) {
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      call({names[i]});
+      ack({names[i]}, {1, i + 1});
     }
+  }
+  void receive(const std::string& name, order::Delivery delivery = {}) {
+    const OrderChecker::Call& published = calls_.at(name);
+    const std::string sender = name_of(published.publisher.node);
+    delivery.order = published.order;
+    delivery.topic = published.topic;
+    delivery.sender = sender;
+    delivery.name = name;
+    delivery.payload = as_bytes(published.payload);
+    checker_.on_delivery(reader_, delivery, {});
+  }
+  void gap(Position end, Order order = Order::total) {
+    checker_.on_delivery(reader_, {.kind = Kind::gap, .order = order, .position = end}, {});
+  }
+  std::string problems(const OrderChecker::History& history = {.retained = "abc"}) const {
+    std::string all;
+    for (const std::string& text : checker_.violations({{group, history}})) all += text + ";";
+    for (const std::string& text : checker_.missing()) all += text + ";";
     return all;
   }
+  Instant tick() { return now_ += Duration(1); }
 
-  OrderChecker checker;
+  OrderChecker checker_;
+  OrderChecker::ReaderId reader_ = checker_.add_reader("r", "", true);
+  std::map<std::string, OrderChecker::Call> calls_;
+  Instant now_{};
 };
 
-TEST_F(OrderRules, AcceptsIdenticalDeliveries) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  EXPECT_EQ(broken(), Messages());
-  EXPECT_EQ(checker.calls(), 5u);
-  EXPECT_EQ(checker.deliveries(), 9u);
+TEST_F(OrderRules, SkippedOrRepeatedEventIsReported) {
+  sequence("abc");
+  receive("a", {.position = {1, 1}});
+  EXPECT_EQ(problems(), "");
+  receive("c", {.position = {1, 3}});
+  receive("c", {.position = {1, 3}});
+  const std::string expected = "r skipped b between 1-1 and 1-3;r repeated 1-3 after 1-3;";
+  EXPECT_EQ(problems(), expected);
+  EXPECT_EQ(problems({.forked = true}), expected);
 }
 
-TEST_F(OrderRules, AcceptsDeliveryOfEventWithUnknownOutcome) {
-  for (const char* const member : {"a", "b", "c"}) {
-    deliver(member, "1", 10);
-    deliver(member, "2", 20);
-    deliver(member, "4", 40);
-    deliver(member, "5", 50);
+TEST_F(OrderRules, OldestStartMaySkipOnlyDeletedEvents) {
+  sequence("ab");
+  receive("b", {.position = {1, 2}});
+  EXPECT_EQ(problems(), "r skipped a between 0-0 and 1-2;");
+  EXPECT_EQ(problems({.trimmed = true, .retained = "b"}), "");
+}
+
+TEST_F(OrderRules, GapNeedsDeletedEventsOrAForkAndMustPrecedeTheEndOfFaults) {
+  sequence("ab");
+  gap({1, 1});
+  EXPECT_EQ(problems({}), "r received a gap between 0-0 and 1-1, but the journal is complete;");
+  EXPECT_EQ(problems({.trimmed = true, .retained = "ab"}),
+            "r received a gap for the retained a between 0-0 and 1-1;");
+  EXPECT_EQ(problems({.trimmed = true, .retained = "b"}), "");
+  EXPECT_EQ(problems({.forked = true}), "");
+  checker_.on_faults_ended();
+  gap({1, 2});
+  call("c");
+  EXPECT_EQ(problems({.forked = true}), "r received a gap after the faults;r never received c;");
+}
+
+TEST_F(OrderRules, PositionsMustMatchBetweenPublishersAndReaders) {
+  sequence("a");
+  call("b");
+  receive("b", {.position = {1, 1}});
+  receive("a", {.position = {1, 2}});
+  EXPECT_EQ(problems(), "a and b share the position 1-1;a was sequenced twice;");
+}
+
+TEST_F(OrderRules, OnlyConcurrentCallsOfDifferentPublishersMayBeReordered) {
+  for (const char* name : {"a", "b", "C"}) call(name);
+  ack("a", {1, 4});
+  ack("b", {1, 3});
+  ack("C", {1, 2});
+  EXPECT_EQ(problems(), "b was sequenced before a;");
+  call("D");
+  ack("D", {1, 1});
+  EXPECT_TRUE(problems().contains("D was sequenced before b;"));
+}
+
+TEST_F(OrderRules, RefusedOrDuplicateEventMustNotBeSequenced) {
+  sequence("a");
+  call("B", Order::total, "a");
+  checker_.on_outcome(tick(), "B", {.error = "timeout", .uncertain = true});
+  receive("a", {.position = {1, 1}});
+  receive("B", {.position = {1, 2}});
+  EXPECT_EQ(problems(), "B was sequenced although it has the client id of a;");
+  checker_.on_outcome(tick(), "B", {.error = "full"});
+  EXPECT_EQ(problems({.trimmed = true}), "B was refused but sequenced;");
+}
+
+TEST_F(OrderRules, NamedReaderResumesBetweenItsCommits) {
+  sequence("abcd");
+  for (const auto& [name, counter] : {std::pair("b", 2u), {"c", 3u}, {"a", 1u}, {"d", 4u}}) {
+    checker_.on_resume_named(reader_, {{group, {1, 1}}}, {{group, {1, 2}}});
+    receive(name, {.position = {1, counter}});
   }
-  EXPECT_EQ(broken(), Messages());
+  EXPECT_EQ(problems(), "r repeated 1-1 after 1-1;r skipped c between 1-2 and 1-4;");
 }
 
-TEST_F(OrderRules, ChecksTopicsIndependently) {
-  for (const char* const member : {"a", "b", "c"}) {
-    deliver_all(member);
-    checker.ordered({.member = member, .topic = "u", .id = 10, .sender = "a", .payload = "1"});
-  }
-  checker.published({.member = "a", .topic = "u", .payload = "1", .begin_us = 99, .id = 10});
-  EXPECT_EQ(broken(), Messages());
+TEST_F(OrderRules, OvertakenEventMustBeFlaggedLate) {
+  const OrderChecker::ReaderId other = checker_.add_reader("s", "", false);
+  checker_.on_listening(other);
+  call("a", Order::fifo);
+  call("b", Order::fifo);
+  receive("b");
+  receive("a", {.late = true});
+  call("C", Order::causal);
+  call("D", Order::time);
+  call("e", Order::time);
+  EXPECT_EQ(problems(), "");
+  reader_ = other;
+  for (const char* name : {"C", "a"}) receive(name);
+  receive("D", {.timestamp = 2});
+  receive("e", {.timestamp = 1});
+  receive("D", {.timestamp = 2});
+  EXPECT_EQ(problems(),
+            "s received a after an event that must follow it;"
+            "s received e after an event that must follow it;s received D twice;");
 }
 
-// ---- rule 1 -------------------------------------------------------------------------------------
-
-TEST_F(OrderRules, ReportsDuplicateId) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  publish("b", "again", 50);
-  EXPECT_EQ(broken(), Messages{"'again' from b and '5' from b have the same id 50"});
+TEST_F(OrderRules, MissingFifoEventNeedsAGap) {
+  checker_.on_listening(reader_);
+  call("a", Order::fifo);
+  ack("a");
+  EXPECT_EQ(problems(), "r never received a;");
+  gap({}, Order::fifo);
+  EXPECT_EQ(problems(), "");
 }
 
-TEST_F(OrderRules, ReportsAcknowledgmentWithoutId) {
-  checker = {};
-  checker.published({.member = "a", .topic = "t", .payload = "1"});
-  EXPECT_EQ(broken(), Messages{"'1' from a was acknowledged without an id"});
+TEST_F(OrderRules, TentativeEventMustBeConfirmedOrVoided) {
+  call("a");
+  call("b");
+  receive("a", {.kind = Kind::tentative});
+  receive("b", {.kind = Kind::tentative});
+  receive("a", {.position = {1, 1}});
+  EXPECT_EQ(problems(), "r has neither confirmed nor voided b;");
+  receive("b", {.kind = Kind::voided});
+  EXPECT_EQ(problems(), "");
 }
 
-TEST_F(OrderRules, ReportsLaterEventWithSmallerId) {
-  checker = {};
-  const auto call = [&](const char* payload, std::uint64_t begin, std::uint64_t id) {
-    checker.published({.member = "a",
-                       .topic = "t",
-                       .payload = payload,
-                       .begin_us = begin,
-                       .end_us = begin + 10,
-                       .id = id});
-  };
-  call("1", 0, 9);
-  call("at the same time", 10, 5);
-  EXPECT_EQ(broken(), Messages());
-  call("later", 11, 7);
-  EXPECT_EQ(broken(), Messages{"'later' from a has id 7, but '1' from a, acknowledged before it "
-                               "was published, has id 9"});
-}
-
-// ---- rule 2 -------------------------------------------------------------------------------------
-
-TEST_F(OrderRules, ReportsDeliveryOutOfOrder) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "2", 20);
-  deliver("c", "1", 10);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages{"c delivered 10 after 20"});
-}
-
-TEST_F(OrderRules, ReportsHoleWithoutGap) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(),
-            Messages{"c delivered 10 and 50, but skipped '2' from b with id 20 without a gap"});
-}
-
-// The event was never acknowledged, but one member delivered it.
-TEST_F(OrderRules, RequiresUnknownEventOnAllMembersOnceDelivered) {
-  deliver("a", "1", 10);
-  deliver("a", "2", 20);
-  deliver("a", "4", 40);
-  deliver("a", "5", 50);
-  deliver_all("b");
-  deliver_all("c");
-  EXPECT_EQ(broken(),
-            (Messages{"b delivered 20 and 50, but skipped '4' from a with id 40 without a gap",
-                      "c delivered 20 and 50, but skipped '4' from a with id 40 without a gap"}));
-}
-
-TEST_F(OrderRules, AcceptsHoleCoveredByGap) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  checker.gap({.member = "c", .topic = "t", .after = 10, .before = 50});
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages());
-  EXPECT_EQ(checker.gaps(), 1u);
-}
-
-TEST_F(OrderRules, ReportsHoleOutsideGap) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  checker.gap({.member = "c", .topic = "t", .after = 20, .before = 50});
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken().size(), 1u);
-}
-
-TEST_F(OrderRules, ReportsDeliveryOfEventAfterItsGap) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  checker.gap({.member = "c", .topic = "t", .after = 10, .before = 50});
-  deliver("c", "2", 20);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages{"c delivered 20 after 49"});
-}
-
-TEST_F(OrderRules, ReportsDifferentEventsUnderOneId) {
-  publish("b", "6", 60, Outcome::unknown);
-  publish("b", "7", 70, Outcome::unknown);
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  deliver("a", "6", 60);
-  deliver("b", "7", 60);
-  deliver("c", "6", 60);
-  EXPECT_EQ(broken(), Messages{"b delivered '7' from b as 60, but that id belongs to '6' from b"});
-}
-
-// ---- rule 3 -------------------------------------------------------------------------------------
-
-TEST_F(OrderRules, ReportsAcknowledgedEventNeverDelivered) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  deliver("c", "2", 20);
-  EXPECT_EQ(broken(), Messages{"c never delivered '5' from b, which was acknowledged as 50"});
-  checker.gap({.member = "c", .topic = "t", .after = 20, .before = 51});
-  EXPECT_EQ(broken(), Messages());
-}
-
-TEST_F(OrderRules, ReportsMemberWithoutAnyDelivery) {
-  deliver_all("a");
-  deliver_all("b");
-  EXPECT_EQ(broken().size(), 3u);
-}
-
-TEST_F(OrderRules, RequiresOnlyNewEventsOfNewMember) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  checker.running_since("late", 50);
-  EXPECT_EQ(broken(), Messages{"late never delivered '5' from b, which was acknowledged as 50"});
-  deliver("late", "5", 50);
-  EXPECT_EQ(broken(), Messages());
-  deliver("unregistered", "1", 10);
-  EXPECT_EQ(broken(), Messages());
-}
-
-TEST_F(OrderRules, RestartedMemberResumesAtItsPosition) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  deliver("c", "2", 20);
-  checker.restarted("c");
-  EXPECT_EQ(broken().size(), 1u) << "a restart with saved state must not excuse missing events";
-  deliver("c", "2", 20);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages());
-  checker.restarted("b");
-  publish("b", "6", 60);
-  publish("b", "7", 70);
-  for (const char* const member : {"a", "c"}) deliver(member, "6", 60);
-  for (const char* const member : {"a", "b", "c"}) deliver(member, "7", 70);
-  EXPECT_EQ(broken(),
-            Messages{"b delivered 50 and 70, but skipped '6' from b with id 60 without a gap"});
-}
-
-TEST_F(OrderRules, RestartWithoutStateSkipsOlderEvents) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  checker.running_since("c", 45);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages());
-}
-
-// ---- rule 4 -------------------------------------------------------------------------------------
-
-TEST_F(OrderRules, ReportsUnpublishedEvent) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  deliver("c", "6", 60);
-  EXPECT_EQ(broken(), Messages{"c delivered '6' from b as 60, but it was never published"});
-}
-
-TEST_F(OrderRules, ReportsDuplicateDelivery) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages{"c delivered 50 twice"});
-}
-
-TEST_F(OrderRules, ReportsEventUnderTwoIds) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  deliver("c", "5", 60);
-  EXPECT_EQ(broken(), Messages{"c delivered '5' from b as 60, but its id is 50"});
-}
-
-TEST_F(OrderRules, ReportsDeliveryOfRefusedEvent) {
-  deliver_all("a");
-  deliver_all("b");
-  deliver("c", "1", 10);
-  deliver("c", "2", 20);
-  deliver("c", "3", 30);
-  deliver("c", "5", 50);
-  EXPECT_EQ(broken(), Messages{"c delivered '3' from a as 30, but it was refused"});
-}
-
-TEST_F(OrderRules, ReportsDuplicatePayload) {
-  for (const char* const member : {"a", "b", "c"}) deliver_all(member);
-  publish("a", "3", 60, Outcome::refused);
-  EXPECT_EQ(broken(), Messages{"'3' from a was published twice, so its deliveries are ambiguous"});
+TEST_F(OrderRules, AlteredEventIsReported) {
+  call("a", Order::fifo);
+  calls_["a"].payload = "other";
+  receive("a");
+  EXPECT_EQ(problems(), "r received an unexpected event a;");
 }
 
 }  // namespace

@@ -223,8 +223,11 @@ void LogCluster::drain(int index, Node& node) {
   reader.pause_logs(node.allowance == 0);
   reader.drain(SIZE_MAX, [&](const Event& event) {
     if (const auto* const user = event.as<events::User>()) {
-      node.delivered.push_back({std::string(as_text(user->payload)), user->time});
-      ++node.accounted;
+      (user->auxiliary ? node.auxiliary : node.delivered)
+          .push_back({.payload = std::string(as_text(user->payload)),
+                      .time = user->time,
+                      .stamp = std::string(as_text(user->stamp))});
+      node.accounted += !user->auxiliary;
       if (node.allowance > 0) reader.pause_logs(--node.allowance == 0);
     } else if (const auto* const gap = event.as<events::Gap>()) {
       node.delivered.push_back({.gap = gap->count});

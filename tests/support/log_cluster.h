@@ -28,6 +28,7 @@ struct Delivered {
   std::string payload;
   LamportTime time{};
   std::uint64_t gap = 0;
+  std::string stamp;
 };
 
 class LogCluster {
@@ -62,6 +63,7 @@ class LogCluster {
   bool run_until_delivered(std::size_t count, Duration limit);
 
   const std::vector<Delivered>& delivered(int node) const { return nodes_.at(node).delivered; }
+  const std::vector<Delivered>& auxiliary(int node) const { return nodes_.at(node).auxiliary; }
   // Returns the number of events that were delivered or covered by a gap.
   std::size_t accounted(int node) const { return nodes_.at(node).accounted; }
   std::size_t missed(int node) const { return nodes_.at(node).missed; }
@@ -96,7 +98,7 @@ class LogCluster {
     std::multimap<Instant, Datagram> inbox;
     std::vector<Queued> queued;
     std::size_t submitted = 0, numbered = 0, accounted = 0, missed = 0, allowance = 0;
-    std::vector<Delivered> delivered;
+    std::vector<Delivered> delivered, auxiliary;
     std::vector<CapturedEvent> done;
     std::optional<Stats> stats;
   };

@@ -101,16 +101,16 @@ TEST(ExtensionMessages, RoundTrip) {
   EXPECT_TRUE(equal(decoded<DirectMessageFrame>(frame).content, ids));
 }
 
-// The stamp is long enough to need a multibyte varint length.
+// The part is long enough to need a multibyte varint length.
 TEST(EventParts, LongPartRoundTrips) {
-  const ByteVector stamp(300, std::byte{7});
+  const ByteVector part(300, std::byte{7});
   std::array<std::byte, 400> buffer;
   Writer out(buffer);
   put_event_part(EventPart{9}, as_bytes("later"), out);
-  put_event_part(EventPart::stamp, stamp, out);
-  EXPECT_TRUE(equal(find_event_part(out.written(), EventPart::stamp), stamp));
+  put_event_part(EventPart::log, part, out);
+  EXPECT_TRUE(equal(find_event_part(out.written(), EventPart::log), part));
   EXPECT_TRUE(find_event_part(out.written(), EventPart::gossip).empty());
-  EXPECT_TRUE(find_event_part(out.written().first(200), EventPart::stamp).empty());
+  EXPECT_TRUE(find_event_part(out.written().first(200), EventPart::log).empty());
 }
 
 TEST(ExtensionMessages, InvalidInputReportsSpecificFault) {

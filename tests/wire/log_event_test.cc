@@ -52,6 +52,20 @@ TEST(LogEvent, LengthOfLargestEventIsKnownFromItsSizeField) {
   EXPECT_TRUE(decode_log_event(as_bytes(record)));
 }
 
+TEST(LogEvent, StampPrecedesTheNameAndIsBounded) {
+  const Decoded<LogEvent> event = decode_log_event(as_bytes("\x09\x18\x07\x01\x02stnhi"));
+  ASSERT_TRUE(event);
+  EXPECT_TRUE(event->auxiliary);
+  EXPECT_EQ(as_text(event->stamp), "st");
+  EXPECT_EQ(event->name, "n");
+  EXPECT_EQ(as_text(event->payload), "hi");
+  LogEventPrefix prefix;
+  EXPECT_EQ(as_text(encode_log_event_prefix(*event, prefix)), "\x09\x18\x07\x01\x02");
+  const std::string stamp(event_stamp_bytes_max + 1, 's');
+  const std::string record = log_record_of({.stamp = as_bytes(stamp)}) + stamp;
+  EXPECT_EQ(decode_log_event(as_bytes(record)).error().fault, WireFault::too_large);
+}
+
 TEST(LogEvent, OversizedRecordOrNameIsRejected) {
   LogEventPrefix buffer;
   Writer out(buffer);

@@ -70,7 +70,8 @@ TEST(LogMessages, DataWithStartsOutsideItsBytesIsRejected) {
   EXPECT_TRUE(valid(0, 4));
   EXPECT_FALSE(valid(1, 4));
   EXPECT_FALSE(valid(2, 3));
-  EXPECT_FALSE(valid(0, 3));
+  EXPECT_FALSE(valid(0, 5));
+  EXPECT_TRUE(valid(0, 3)) << "an auxiliary event starts";
 }
 
 TEST(LogMessages, InvalidKindStageBitmapOrSurplusIsRejected) {

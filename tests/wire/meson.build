@@ -20,6 +20,7 @@ wire_test_sources = files(
   'serf_queries_test.cc',
   'serf_state_test.cc',
   'stamp_test.cc',
+  'order_batch_test.cc',
   'digest_summary_test.cc',
   'sync_records_test.cc',
   'sync_test.cc',

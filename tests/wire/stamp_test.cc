@@ -12,119 +12,51 @@ ByteVector stamp_hex(std::string digits) {
   return from_hex(digits);
 }
 
-ByteVector encoded_stamp(const Stamp& stamp) {
+TEST(Stamps, EncodingMatchesDocumentedLayout) {
+  const ByteVector bytes = stamp_hex(
+      "02 03 776562 02 6e31 0000000000000007 05 0000000000001000 01"
+      "0000000000000009 02 8002");
+  const Decoded<Stamp> stamp = decode_stamp(bytes);
+  ASSERT_TRUE(stamp);
+  EXPECT_EQ(std::tuple(stamp->kind, stamp->topic, stamp->sender, stamp->run, stamp->number,
+                       stamp->timestamp, stamp->fallback),
+            std::tuple(StampKind::causal, "web", "n1", 7u, 5u, 0x1000u, true));
+  Reader in(stamp->dependencies);
+  EXPECT_EQ(read_dependency(in), (Dependency{9, 2, 256}));
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
-  encode_stamp(stamp, out);
-  EXPECT_TRUE(out.ok());
-  return to_vector(out.written());
-}
-
-Stamp sample_stamp(Order order) {
-  return {.order = order,
-          .topic = "web",
-          .sender = "n1",
-          .hlc = Hlc{0x1000},
-          .before = Hlc{0x0ffe},
-          .first = Hlc{0x0f00}};
-}
-
-void expect_same_stamp(const Stamp& a, const Stamp& b) {
-  EXPECT_EQ(a.order, b.order);
-  EXPECT_EQ(a.topic, b.topic);
-  EXPECT_EQ(a.sender, b.sender);
-  EXPECT_EQ(a.hlc, b.hlc);
-  EXPECT_EQ(a.before, b.before);
-  EXPECT_EQ(a.first, b.first);
-  EXPECT_TRUE(std::ranges::equal(a.dependencies(), b.dependencies()));
-  EXPECT_EQ(a.submitted, b.submitted);
-  EXPECT_EQ(a.key, b.key);
-  EXPECT_TRUE(equal(a.token, b.token));
-}
-
-TEST(Stamps, EncodingMatchesDocumentedLayout) {
-  EXPECT_EQ(encoded_stamp(sample_stamp(Order::fifo)),
-            stamp_hex("01 03 776562 02 6e31 0000000000001000 02 8002"));
-
-  Stamp causal = sample_stamp(Order::causal);
-  causal.named[0] = {ChainId{0x010203040506}, Hlc{0x0fff}};
-  causal.named_count = 1;
-  EXPECT_EQ(encoded_stamp(causal),
-            stamp_hex("02 03 776562 02 6e31 0000000000001000 02 8002 01 010203040506 01"));
-
-  Stamp total = sample_stamp(Order::total);
-  const ByteVector token = stamp_hex("a1a2");
-  total.first = {};
-  total.submitted = Hlc{0x0800};
-  total.key = 9;
-  total.token = token;
-  EXPECT_EQ(encoded_stamp(total),
-            stamp_hex("04 03 776562 02 6e31 0000000000001000 02 0000000000000800 09 02 a1a2"));
-}
-
-TEST(Stamps, RoundTripInEveryOrder) {
-  for (const Order order : {Order::fifo, Order::causal, Order::time, Order::total}) {
-    Stamp stamp = sample_stamp(order);
-    if (order == Order::total) stamp.first = {};
-    if (order == Order::causal) {
-      for (std::uint8_t i = 0; i < dependencies_max; ++i) {
-        stamp.named[i] = {ChainId{chain_id_mask - dependencies_max + i},
-                          Hlc{std::uint64_t{0x1000} - i}};
-      }
-      stamp.named_count = dependencies_max;
-    }
-    const ByteVector bytes = encoded_stamp(stamp);
-    const auto read = decode_stamp(bytes);
-    ASSERT_TRUE(read);
-    expect_same_stamp(*read, stamp);
-    // Every truncation is rejected, and so is a trailing byte.
-    for (std::size_t size = 0; size < bytes.size(); ++size) {
-      EXPECT_FALSE(decode_stamp(Bytes(bytes).first(size)));
-    }
-    ByteVector longer = bytes;
-    longer.push_back(std::byte{0});
-    EXPECT_FALSE(decode_stamp(longer));
+  encode_stamp(*stamp, out);
+  EXPECT_EQ(to_vector(out.written()), bytes);
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    EXPECT_EQ(decode_stamp(Bytes(bytes).first(size)).has_value(),
+              size == bytes.size() - stamp->dependencies.size());
   }
 }
 
-TEST(Stamps, FirstEventOfChainHasNoPredecessor) {
-  Stamp stamp = sample_stamp(Order::fifo);
-  stamp.before = {};
-  stamp.first = stamp.hlc;
-  const ByteVector bytes = encoded_stamp(stamp);
-  const auto read = decode_stamp(bytes);
-  ASSERT_TRUE(read);
-  EXPECT_EQ(read->before, Hlc{});
-  EXPECT_EQ(read->first, stamp.hlc);
+TEST(Stamps, InvalidStampIsRejected) {
+  const std::string rest = "00 0000000000000007 05 0000000000001000 00";
+  EXPECT_TRUE(decode_stamp(stamp_hex("01 00" + rest)));
+  EXPECT_FALSE(decode_stamp(stamp_hex("00 00" + rest)));
+  EXPECT_FALSE(decode_stamp(stamp_hex("06 00" + rest)));
+  EXPECT_FALSE(decode_stamp(stamp_hex("01 41" + std::string(130, '0') + rest))) << "long topic";
+  EXPECT_FALSE(decode_stamp(stamp_hex("01 00" + rest + "0000000000000009 02 01")))
+      << "only a causal event has dependencies";
 }
 
-TEST(Stamps, LargestStampFitsSizeLimit) {
-  const std::string topic(topic_bytes_max, 't');
-  const std::string sender(255, 's');
-  Stamp stamp{.order = Order::causal, .topic = topic, .sender = sender, .hlc = Hlc{1u << 20}};
-  stamp.named_count = dependencies_max;
-  EXPECT_LE(encoded_stamp(stamp).size(), stamp_bytes_max);
-}
-
-TEST(Stamps, InvalidStampReportsField) {
-  const auto fault = [](std::string digits) {
-    const ByteVector bytes = stamp_hex(std::move(digits));
-    const auto read = decode_stamp(bytes);
-    return read ? std::string() : std::string(read.error().field);
-  };
-  EXPECT_EQ(fault("00 00 00 0000000000001000 00 00"), "order");
-  EXPECT_EQ(fault("05 00 00 0000000000001000 00 00"), "order");
-  EXPECT_EQ(fault("41 00 00 0000000000001000 00 00"), "order");  // unknown version
-  EXPECT_EQ(fault("01 41 " + std::string(130, '0')), "topic");   // too long
-  EXPECT_EQ(fault("01 00 00 0000000000000001 02 00"), "back");   // negative timestamp
-  EXPECT_EQ(fault("01 00 00 0000000000000001 01 00"), "back");   // 0 is never assigned
-  EXPECT_EQ(fault("01 00 00 0000000000000009 02 01"), "first");  // later than the predecessor
-  // no predecessor, yet not the first
-  EXPECT_EQ(fault("01 00 00 0000000000000009 00 01"), "first");
-  EXPECT_EQ(fault("02 00 00 0000000000000009 00 00 3d"), "dependencies");
-  EXPECT_EQ(fault("02 00 00 0000000000000009 00 00 02 000000000007 01 000000000007 02"),
-            "dependencies")
-      << "duplicate chain";
+TEST(Stamps, BatchStampMatchesDocumentedLayout) {
+  const ByteVector bytes = stamp_hex("07 02 6e31 03 616c6c 09 02 a1a2");
+  const Decoded<BatchStamp> stamp = decode_batch_stamp(bytes);
+  ASSERT_TRUE(stamp);
+  EXPECT_EQ(
+      std::tuple(stamp->repeated, stamp->leader, stamp->topics, stamp->key, to_hex(stamp->token)),
+      std::tuple(true, "n1", "all", 9, "a1a2"));
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
+  encode_batch_stamp(*stamp, out);
+  EXPECT_EQ(to_vector(out.written()), bytes);
+  for (const char* digits : {"01 00 00 09 00", "06 00 00 09 01", "06 00 00 09 00 00"}) {
+    EXPECT_FALSE(decode_batch_stamp(stamp_hex(digits))) << digits;
+  }
 }
 
 TEST(Orders, NamesRoundTrip) {

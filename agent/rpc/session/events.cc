@@ -32,12 +32,15 @@ bool RpcSession::take_whole_event() {
   Reader in(as_bytes(front), "event");
   RequestHeaderView header{.command = header_.command, .sequence = header_.sequence};
   read_value(in, header);
-  if (!in.ok() || header.command != "event") return false;
-  EventView event;
-  read_value(in, event);
-  if (!in.ok()) return false;
-  if (!submit(event, header.sequence)) return true;
-  if (std::string_view(header_.command) != "event") header_.command = "event";
+  const auto take = [&](auto request) {
+    read_value(in, request);
+    return in.ok() && submit(request, header.sequence);
+  };
+  const bool taken = header.command == "event" ? take(EventView{})
+                                               : header.command == "publish" &&
+                                                     !events_.pending() && take(PublishRequest{});
+  if (!taken) return blocked_;
+  if (std::string_view(header_.command) != header.command) header_.command = header.command;
   header_.sequence = header.sequence;
   consumed_ += front.size() - in.left();
   ++commands_uncounted_;
@@ -74,7 +77,8 @@ void RpcSession::event(std::string_view body) {
 
 bool RpcSession::within_size_limit() {
   if (scanned_ <= access_.request_bytes_max) return true;
-  const bool is_event = awaits_body_ != nullptr && header_.command == "event";
+  const bool is_event =
+      awaits_body_ != nullptr && (header_.command == "event" || header_.command == "publish");
   const std::size_t limit =
       std::max(access_.request_bytes_max, is_event ? event_request_bytes_max : 0);
   if (scanned_ > limit) {
@@ -92,7 +96,7 @@ bool RpcSession::add_user_event(std::uint64_t stream, const HandlerEvent& event,
     consumer_.missed();
     return false;
   }
-  user_event_encoder_.append(listing_ ? held_back_ : output_, stream,
+  user_event_encoder_.append(record_output(), stream,
                              {.time = to_number(event.time),
                               .name = event.name,
                               .payload = event.payload,

@@ -32,7 +32,7 @@ TEST(EventCommand, PublishesInOrder) {
   std::string answers;
   append(answers, ResponseHeader{.error = "", .sequence = 1});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
-  append(answers, Published{.id = 1'766'000'000'123'456, .order = "fifo"});
+  append(answers, Published{.id = "1766000000123456", .order = "fifo"});
   const auto outcome = [&](std::vector<std::string> more) {
     OneShotServer server(answers, SIZE_MAX);
     more.insert(more.begin(), {"-rpc-addr=" + server.address(), "-order=fifo", "-topic=web"});
@@ -40,10 +40,11 @@ TEST(EventCommand, PublishesInOrder) {
   };
   EXPECT_EQ(outcome({"deploy", "v42"}).out,
             "Event 'deploy' dispatched! Order: fifo, topic 'web', id 1766000000123456\n");
-  EXPECT_EQ(
-      outcome({"-format=json", "deploy"}).out,
-      "{\"event\":\"deploy\",\"order\":\"fifo\",\"topic\":\"web\",\"id\":1766000000123456}\n");
+  EXPECT_EQ(outcome({"-format=json", "deploy"}).out,
+            "{\"event\":\"deploy\",\"order\":\"fifo\",\"topic\":\"web\",\"id\":"
+            "\"1766000000123456\",\"duplicate\":false}\n");
   EXPECT_EQ(run_command(event_command(), {"-topic=web", "deploy"}).out, "-topic requires -order\n");
+  EXPECT_TRUE(outcome({"-id=k", "deploy"}).out.ends_with("require -order=total\n"));
 }
 
 // The client validates the rule itself, because a Serf agent would not.

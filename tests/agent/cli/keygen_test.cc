@@ -33,12 +33,13 @@ TEST(KeygenCommand, SignGeneratesMatchingKeyPair) {
   ASSERT_TRUE(signs.sign_with(as_bytes(secret)));
   const std::array<Bytes, 1> trusted{as_bytes(open)};
   ASSERT_TRUE(checks.trust(trusted));
-  Stamp stamp{.order = Order::total, .topic = "bill", .hlc = Hlc{9}, .submitted = Hlc{8}};
-  const order::Token token = signs.make(stamp, "charge", {});
+  BatchStamp stamp{.leader = "n1", .topics = "all"};
+  const auto purpose = order::TokenKeys::Purpose::broadcast;
+  const order::Token token = signs.make(purpose, stamp, as_bytes("charge"));
   stamp.key = token.key;
   stamp.token = token.view();
-  EXPECT_TRUE(checks.check(stamp, "charge", {}));
-  EXPECT_FALSE(checks.check(stamp, "refund", {}));
+  EXPECT_TRUE(checks.check(purpose, stamp, as_bytes("charge")));
+  EXPECT_FALSE(checks.check(purpose, stamp, as_bytes("refund")));
 }
 
 }  // namespace

@@ -41,6 +41,15 @@ TEST(KvCommand, PrintsJson) {
             "{\"total\":20,\"numbers\":1,\"others\":1}\n");
 }
 
+TEST(KvCommand, PrintsBinaryValueAsBase64InJson) {
+  const KvEntry binary{.key = "k", .value = "\xff", .writer = "a", .id = 5, .ttl_ns = 1'500'000};
+  EXPECT_EQ(kv({.entries = {binary}}, "", {"-format=json", "get", "k"}).out,
+            R"({"key":"k","value_base64":"/w==","writer":"a","id":5,"ttl_ms":2})"
+            "\n");
+  EXPECT_TRUE(kv({.entries = {{.key = "\xff"}}}, "", {"-format=json", "list"})
+                  .out.contains(R"("key_base64":"/w==")"));
+}
+
 TEST(KvCommand, ReportsAgentErrors) {
   const Outcome outcome = kv({}, "key not found: 'a'", {"get", "a"});
   EXPECT_EQ(outcome.status, 1);
@@ -67,6 +76,8 @@ TEST(KvCommand, WatchRunsUntilAgentExits) {
   }
   append(answers, KvChange{.key = "a b", .value = "1", .writer = "x", .id = 5});
   append(answers, ResponseHeader{.error = "", .sequence = 2});
+  append(answers, KvChange{.live = true});
+  append(answers, ResponseHeader{.error = "", .sequence = 2});
   append(answers, KvChange{.key = "c", .writer = "x", .id = 6, .deleted = true});
   append(requests, RequestHeader{.command = "handshake", .sequence = 1});
   append(requests, HandshakeRequest{.version = 1});
@@ -76,7 +87,7 @@ TEST(KvCommand, WatchRunsUntilAgentExits) {
   const Outcome outcome =
       run_command(kv_command(), {"-rpc-addr=" + server.address(), "watch", "a"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out, "set a b 1\ndelete c\nthe agent has exited or crashed\n");
+  EXPECT_EQ(outcome.out, "set a b 1\nlive\ndelete c\nthe agent has exited or crashed\n");
   EXPECT_EQ(server.received(), requests);
 }
 

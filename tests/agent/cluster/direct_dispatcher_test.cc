@@ -6,7 +6,7 @@ namespace starling::agent {
 namespace {
 
 struct ReceivedDirectMessage {
-  order::ReplyTo from;
+  ReplyTo from;
   std::string message;
 };
 
@@ -16,7 +16,7 @@ struct DispatcherFixture : EngineFixture {
   std::vector<ReceivedDirectMessage> received;
 
   explicit DispatcherFixture(const std::string& name) : EngineFixture(name), dispatcher(*engine) {
-    dispatcher.read({DirectMessageKind::heads}, [this](const order::ReplyTo& from, Bytes message) {
+    dispatcher.read({DirectMessageKind::head_notice}, [this](const ReplyTo& from, Bytes message) {
       received.push_back({from, std::string(as_text(message))});
     });
     on_event = [this](const Event& event) {
@@ -25,7 +25,7 @@ struct DispatcherFixture : EngineFixture {
   }
 };
 
-const std::string hello = "\x07hello";  // 7: heads
+const std::string hello = "\x0ehello";  // 14: head_notice
 
 TEST(DirectDispatcher, CarriesMessagesBetweenAgents) {
   DispatcherFixture a("a"), b("b");

@@ -30,6 +30,18 @@ TEST(EngineRunner, EveryCommandCompletesWhenRingIsFull) {
   EXPECT_TRUE(f.run_until([&] { return completed == count; })) << completed;
 }
 
+// The shard has stopped, so the ring fills. Its rest is too small for the queued command.
+TEST(EngineRunner, BestEffortCommandIsDroppedOnlyIfTheRingIsFull) {
+  EngineFixture f("a");
+  f.engine->stop();
+  const std::string name(60'000, 'x');
+  for (int i = 0; i < 20; ++i) f.engine->send(commands::Explain{.name = name}, {});
+  f.engine->send_best_effort(commands::DirectMessage{.content = as_bytes("x")});
+  EXPECT_EQ(f.engine->best_effort_dropped(), 0U);
+  f.engine->send_best_effort(commands::Explain{.name = name});
+  EXPECT_EQ(f.engine->best_effort_dropped(), 1U);
+}
+
 // A client can send a megabyte in one field, which exceeds the ring's maximum record size.
 TEST(EngineRunner, CommandLargerThanRingCompletes) {
   EngineFixture f("a");

@@ -16,7 +16,7 @@ struct EagerSender : EventSender, std::enable_shared_from_this<EagerSender> {
                                                    shared_from_this())) {
       --left;
     }
-    engine.flush_user_events();
+    engine.flush();
   }
 
   EngineRunner& engine;

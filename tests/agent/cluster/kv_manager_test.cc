@@ -1,78 +1,17 @@
 #include "agent/cluster/kv_manager.h"
 
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+#include "tests/agent/cluster/kv_fixture.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
 
-using std::chrono::milliseconds;
-
-// A KvManager without an engine. Outgoing messages are only counted.
-struct MapFixture : order::DirectSender {
-  test::TemporaryDirectory directory;
-  EventLoop loop;
-  Log log{LogLevel::err, [](std::string_view) {}};
-  Config config;
-  std::vector<std::string> changes;
-  std::size_t messages = 0;
-  std::optional<KvManager> map;
-
-  explicit MapFixture(std::optional<order::MapFile> file = {}) {
-    config.node_name = "a";
-    config.kv_file = directory.path("map");
-    start(std::move(file));
-  }
-  void start(std::optional<order::MapFile> file) {
-    map.emplace(KvManager::Parts{.config = config,
-                                 .loop = loop,
-                                 .log = log,
-                                 .post = *this,
-                                 .on_change =
-                                     [this](const KvChange& change) {
-                                       changes.push_back(change.key + "=" + change.value +
-                                                         (change.deleted ? " deleted" : ""));
-                                     }},
-                std::move(file));
-  }
-  void send(std::string_view, Bytes) override { ++messages; }
-  void send_to_random_peer(Bytes) override { ++messages; }
-  void reply(const order::ReplyTo&, Bytes) override { ++messages; }
-
-  // Executes a request and returns a short form of the response.
-  std::string ask(const std::string& operation, const std::string& key,
-                  const std::string& value = {}) {
-    const auto answer = map->handle({.operation = operation, .key = key, .value = value});
-    if (!answer) return answer.error();
-    std::string text;
-    for (const KvEntry& entry : answer->entries) text += entry.key + "=" + entry.value + " ";
-    return operation == "sum" ? std::to_string(answer->total) : text;
-  }
-  void receive_sums(std::uint64_t total, std::size_t times) {
-    std::array<std::byte, direct_message_bytes_max> buffer;
-    Writer out(buffer);
-    order::put_map_sums({.total = total, .parts = {}}, out);
-    for (; times > 0; --times) map->take({.proven = true}, out.written());
-  }
-  void run(Duration duration) {
-    const Instant end = EventLoop::now() + duration;
-    while (EventLoop::now() < end) loop.run_once(milliseconds(20));
-  }
-  // Bounded by loop iterations, not by time: after ten seconds the manager stops waiting for peers.
-  template <class Done>
-  bool run_until(Done done) {
-    for (int i = 0; i < 200 && !done(); ++i) loop.run_once(milliseconds(20));
-    return done();
-  }
-};
-
-std::optional<order::MapFile> file_written_at(Hlc hlc) {
-  order::LwwMap map({});
-  EXPECT_TRUE(map.write({.key = "old", .value = "1", .writer = "z"}, Hlc{1}));
-  return *order::MapFile::read(write_map_file(map, hlc));
-}
-
 TEST(KvManager, ExecutesClientRequests) {
-  MapFixture f;
+  KvFixture f;
   EXPECT_EQ(f.ask("set", "web/a", "1"), "web/a=1 ");
   EXPECT_EQ(f.ask("set", "web/b", "2"), "web/b=2 ");
   EXPECT_EQ(f.ask("get", "web/b"), "web/b=2 ");
@@ -89,54 +28,69 @@ TEST(KvManager, ExecutesClientRequests) {
   EXPECT_EQ(numbers["kv_keys_deleted"], "1");
 }
 
-TEST(KvManager, SendsMessagesOnlyWhenPeersExist) {
-  MapFixture f;
-  f.ask("set", "a", "1");
-  f.run(milliseconds(50));
-  EXPECT_EQ(f.messages, 0U);
-  f.map->set_members(5);
-  f.ask("set", "b", "1");
-  EXPECT_TRUE(f.run_until([&] { return f.messages >= 6; }))
-      << "one request and five copies of the update";
+TEST(KvManager, BroadcastWriteReachesPeer) {
+  KvFixture writer, peer;
+  writer.map->set_members(2);
+  writer.ask("set", "k", "1");
+  writer.loop.run_once(std::chrono::seconds(1));
+  ASSERT_EQ(writer.broadcasts.size(), 1U);
+  peer.map->take(events::User{.payload = as_bytes(writer.broadcasts[0])});
+  EXPECT_EQ(peer.ask("get", "k"), "k=1 ");
+}
+
+TEST(KvManager, TimerExpiresKey) {
+  KvFixture f;
+  ASSERT_TRUE(f.map->handle({.operation = "set", .key = "k", .ttl_ns = 1'000'000}));
+  for (int i = 0; i < 100 && f.changes.size() < 2; ++i)
+    f.loop.run_once(std::chrono::milliseconds(20));
+  EXPECT_EQ(f.changes, (std::vector<std::string>{"k=", "k= deleted"}));
+}
+
+TEST(KvManager, AgentWithJoinTargetIsNotReadyUntilItHasCompared) {
+  KvFixture f;
+  f.config.retry_join = {"127.0.0.1:1"};
+  f.start();
+  for (const char* operation : {"get", "list", "sum"}) {
+    EXPECT_TRUE(f.ask(operation, "k").starts_with("the KV replica is not ready")) << operation;
+  }
+  EXPECT_FALSE(f.map->handle({.operation = "list", .stale = true}).value().ready);
+  f.hear_from_peer();
+  EXPECT_EQ(f.ask("get", "k"), "key not found: 'k'");
+  EXPECT_EQ(f.changes, std::vector<std::string>{"live"});
 }
 
 TEST(KvManager, RestoresEntriesAfterRestart) {
-  MapFixture f;
+  const test::TemporaryDirectory directory;
+  KvFixture f;
+  f.config.kv_file = directory.path("map");
+  f.start();
   f.ask("set", "a", "1");
   f.map->stop();
-  auto file = order::MapFile::read(f.directory.read("map"));
-  ASSERT_TRUE(file) << file.error();
-  f.start(std::move(*file));
+  f.start(kv::MapFile::read(directory.read("map")).value());
   EXPECT_EQ(f.ask("get", "a"), "a=1 ");
 }
 
-TEST(KvManager, MergesStaleFileIfPeersAreEmpty) {
-  MapFixture f(file_written_at(Hlc{5}));
-  f.map->set_members(2);
-  EXPECT_EQ(f.ask("list", ""), "");
-  f.receive_sums(0, order::KvReplica::responses_min);
-  EXPECT_TRUE(f.run_until([&] { return f.ask("list", "") == "old=1 "; }));
-  EXPECT_EQ(f.changes, (std::vector<std::string>{"old=1"})) << "watchers are notified";
-}
-
-TEST(KvManager, IgnoresStaleFileIfPeersHaveEntries) {
-  MapFixture f(file_written_at(Hlc{5}));
-  f.map->set_members(2);
-  f.receive_sums(7, 1);
-  f.receive_sums(0, order::KvReplica::responses_min);
-  EXPECT_TRUE(f.run_until([&] {
-    return std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
-      return line.text.find("is older than a day") != std::string::npos;
-    });
-  }));
+TEST(KvManager, KeepsCopyOfDiscardedFile) {
+  const test::TemporaryDirectory directory;
+  kv::LwwMap old({});
+  old.merge({.key = "old", .writer = "z"});
+  const std::string content = write_map_file(old, {kv::Timestamp{5}, kv::HistoryId{7}});
+  KvFixture f;
+  f.config.kv_file = directory.path("map");
+  std::ofstream(f.config.kv_file) << content;
+  f.start(kv::MapFile::read(content).value());
+  f.hear_from_peer(kv::HistoryId{7});
+  EXPECT_EQ(directory.read("map.unused"), content);
   EXPECT_EQ(f.ask("list", ""), "");
 }
 
-TEST(KvManager, LogsErrorIfFileIsNotWritable) {
-  MapFixture f;
-  f.config.kv_file = f.directory.path("no/directory");
-  f.start({});
+TEST(KvManager, LogsAndCountsErrorIfFileIsNotWritable) {
+  const test::TemporaryDirectory directory;
+  KvFixture f;
+  f.config.kv_file = directory.path("no/directory");
+  f.start();
   f.map->stop();  // no key has been written yet
+  EXPECT_EQ(f.map->file_errors(), 1U);
   EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
     return line.text.find("agent: kv: open ") != std::string::npos;
   }));

@@ -247,7 +247,7 @@ TEST(Config, WarnsAboutIneffectiveArguments) {
 
 TEST(Config, RejectsJournalUrlWithoutEtcdPrefix) {
   for (const std::string url : {"http://a:2379", "etcd://a:2379"}) {
-    EXPECT_TRUE(load_error_of({"-sequencer", "all", "-journal", url}).ends_with("; not " + url));
+    EXPECT_TRUE(load_error_of({"-sequencer", "all", "-journal", url}).contains("-journal must"));
   }
   EXPECT_EQ(load_error_of({"-sequencer", "all", "-journal", "etcd:https://a:2379"}), "");
 }

@@ -29,6 +29,12 @@ TEST(LogJson, DataListsWholeEventsAndTheOneThatContinues) {
             R"({"continues":true,"bytes_here":2,"record_bytes":64}])");
 }
 
+TEST(LogJson, AuxiliaryEventShowsItsStamp) {
+  const auto shown = described_log(LogData{.bytes = as_bytes("\5\30\7\0\1\20"sv)});
+  EXPECT_EQ(shown.json["events"][0]["stamp"].dump(), R"({"kind":16,"hex":"10"})");
+  EXPECT_EQ(shown.json["events"][0]["auxiliary"], true);
+}
+
 TEST(LogJson, MalformedEventOrMessageIsReported) {
   EXPECT_TRUE(described_log(LogData{.starts = 1, .bytes = as_bytes("\3\0\0\11"sv)}).fault);
   EXPECT_TRUE(log_message_json(as_bytes("\77")).fault);

@@ -60,9 +60,12 @@ TEST(HandlerEvent, EnvironmentHasTentativeIdOnlyIfSet) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
   event.position = EventPosition{.topic = "web"};
-  EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_ID=0");
+  for (const std::string& variable : handler_environment(event, {"me", {}})) {
+    EXPECT_FALSE(variable.starts_with("STARLING_TENTATIVE_ID"));
+  }
   event.position->tentative_id = 7;
-  EXPECT_EQ(handler_environment(event, {"me", {}}).back(), "STARLING_TENTATIVE_ID=7");
+  EXPECT_EQ(std::ranges::count(handler_environment(event, {"me", {}}), "STARLING_TENTATIVE_ID=7"),
+            1);
   EXPECT_EQ(std::ranges::count(handler_environment(event, {"me", {}}), "STARLING_EARLY_ID=7"), 1);
 }
 

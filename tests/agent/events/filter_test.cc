@@ -5,27 +5,27 @@
 namespace starling::agent {
 namespace {
 
-std::vector<EventScript> scripts_of(std::string_view text) {
+std::vector<EventScript> parsed_scripts(std::string_view text) {
   auto parsed = parse_event_script(text);
   EXPECT_TRUE(parsed) << parsed.error();
   return parsed ? *parsed : std::vector<EventScript>{};
 }
 
 TEST(EventScript, WithoutFilterRunsForEverything) {
-  EXPECT_EQ(scripts_of("./run.sh"), (std::vector<EventScript>{{{"*", ""}, "./run.sh"}}));
-  EXPECT_EQ(scripts_of("=./run.sh"), (std::vector<EventScript>{{{"*", ""}, "./run.sh"}}));
-  EXPECT_EQ(scripts_of(""), (std::vector<EventScript>{{{"*", ""}, ""}}));
+  EXPECT_EQ(parsed_scripts("./run.sh"), (std::vector<EventScript>{{{"*", ""}, "./run.sh"}}));
+  EXPECT_EQ(parsed_scripts("=./run.sh"), (std::vector<EventScript>{{{"*", ""}, "./run.sh"}}));
+  EXPECT_EQ(parsed_scripts(""), (std::vector<EventScript>{{{"*", ""}, ""}}));
 }
 
 TEST(EventScript, SplitsAtTheFirstEqualsSign) {
-  EXPECT_EQ(scripts_of("user:a=b=c d"), (std::vector<EventScript>{{{"user", "a"}, "b=c d"}}));
+  EXPECT_EQ(parsed_scripts("user:a=b=c d"), (std::vector<EventScript>{{{"user", "a"}, "b=c d"}}));
   // As in Serf, a bare command that contains '=' is parsed as a filter.
   EXPECT_EQ(parse_event_script("A=1 ./run.sh").error(),
             "Invalid event script: Event 'A' invoking '1 ./run.sh'");
 }
 
 TEST(EventScript, EveryFilterIsItsOwnScript) {
-  EXPECT_EQ(scripts_of("member-join,member-reap,query:q,user:,*=x"),
+  EXPECT_EQ(parsed_scripts("member-join,member-reap,query:q,user:,*=x"),
             (std::vector<EventScript>{{{"member-join", ""}, "x"},
                                       {{"member-reap", ""}, "x"},
                                       {{"query", "q"}, "x"},
@@ -46,10 +46,10 @@ TEST(EventScript, RejectsUnknownKindsAndDoesNotTrim) {
 
 TEST(EventScript, MemberEventsCanHaveADelay) {
   using namespace std::chrono_literals;
-  EXPECT_EQ(scripts_of("member-failed+30s,member-join=a+b"),
+  EXPECT_EQ(parsed_scripts("member-failed+30s,member-join=a+b"),
             (std::vector<EventScript>{{{"member-failed", "", 30s}, "a+b"},
                                       {{"member-join", ""}, "a+b"}}));
-  EXPECT_EQ(scripts_of("user:a+b=x"), (std::vector<EventScript>{{{"user", "a+b"}, "x"}}));
+  EXPECT_EQ(parsed_scripts("user:a+b=x"), (std::vector<EventScript>{{{"user", "a+b"}, "x"}}));
   const std::string only = ": only member events can have a delay, e.g. member-failed+30s";
   for (const std::string event :
        {"user+30s", "query+30s", "*+30s", "ordered+1s", "query+5s:load"}) {
@@ -126,8 +126,8 @@ TEST(EventFilter, MatchesByKindAndName) {
 
 TEST(EventScript, AcceptsEarlyAsAliasOfOptimistic) {
   const std::vector<EventScript> expected{{{"optimistic", "web"}, "x"}, {{"optimistic", ""}, "x"}};
-  EXPECT_EQ(scripts_of("optimistic:web,optimistic=x"), expected);
-  EXPECT_EQ(scripts_of("early:web,early=x"), expected);
+  EXPECT_EQ(parsed_scripts("optimistic:web,optimistic=x"), expected);
+  EXPECT_EQ(parsed_scripts("early:web,early=x"), expected);
 }
 
 TEST(EventFilter, ListsAreSplitAtCommas) {

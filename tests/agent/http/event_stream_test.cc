@@ -46,6 +46,20 @@ struct EventStreamFixture {
   }
 };
 
+TEST(EventStreams, OpenStreamsShareSpaceForUserEvents) {
+  EventStreamFixture f;
+  std::vector<RecordedResponse> clients;
+  while (clients.size() < EventStreams::streams_max) {
+    clients.push_back(call_route(f.routes, "/s?topics=three"));
+  }
+  const std::string event(1000, 'x');
+  std::size_t bytes = 0;
+  for (; f.out->admit_user_event(event.size()); bytes += event.size())
+    f.out->send_user_event(event);
+  EXPECT_GT(bytes, Backpressure::full_bytes);
+  EXPECT_LE(bytes * clients.size(), EventStreams::user_event_bytes_max);
+}
+
 TEST(EventStreams, SendInitialStateThenChanges) {
   EventStreamFixture f;
   RecordedResponse stream = call_route(f.routes, "/s?topics=three");

@@ -49,5 +49,12 @@ TEST(LineOf, ReplacesInvalidUtf8) {
   EXPECT_EQ(line_of({{"a", "\xff"}}), "{\"a\":\"\xef\xbf\xbd\"}");
 }
 
+TEST(MemberJson, BytesThatAreNotUtf8BecomeBase64) {
+  std::string out;
+  append_json_bytes(out, "payload", "é");
+  append_json_bytes(out, "value", "a\xff");
+  EXPECT_EQ(out, R"("payload": "é""value_base64": "Yf8=")");
+}
+
 }  // namespace
 }  // namespace starling::agent

@@ -30,7 +30,9 @@ TEST(HttpRoutes, MatchesPathAndCapturesName) {
 }
 
 TEST(HttpRoutes, ReportsAllowedMethodOnMismatch) {
-  const HttpRoutes routes = small_table();
+  HttpRoutes routes = small_table();
+  routes.add({.method = "PUT", .path = "/v1/members", .description = "", .handler = {}});
+  EXPECT_EQ(routes.find("POST", "/v1/members").allowed, "GET, PUT");
   const auto found = routes.find("GET", "/v1/event");
   EXPECT_EQ(found.route, nullptr);
   EXPECT_EQ(found.allowed, "POST");

@@ -122,6 +122,15 @@ struct HttpServerFixture {
         "POST", "/echo",
         [](const HttpRequest& request, const HttpDone& done) { done({.body = request.body}); },
         HttpPermission::actor);
+    routes.add({.method = "POST",
+                .path = "/raw",
+                .description = "",
+                .right = HttpPermission::actor,
+                .raw_body = true,
+                .body_bytes_max = HttpServer::large_bodies_bytes_max,
+                .handler = [](const HttpRequest& request, const HttpDone& done) {
+                  done({.body = std::to_string(request.body.size())});
+                }});
     auto started = HttpServer::listen("127.0.0.1:0", loop, log, routes,
                                       HttpAccess({.token = "right", .hosts = {}}), options);
     EXPECT_TRUE(started);
@@ -226,19 +235,46 @@ TEST(HttpServer, RejectsForeignHostHeader) {
   EXPECT_TRUE(response.starts_with("HTTP/1.1 403")) << response;
 }
 
-TEST(HttpServer, ClosesConnectionOnOversizedBody) {
+TEST(HttpServer, RefusesOversizedBody) {
   HttpServerFixture f;
-  const std::string largest_body(HttpServer::body_bytes_max, 'x');
+  const std::string largest_body(http_body_bytes_usual, 'x');
   const WebRequest with{.method = "POST", .headers = posted, .body = largest_body};
   EXPECT_EQ(web_body(web_fetch(f.endpoint, "/echo", with)), largest_body);
   const io::File socket = web_dial(f.endpoint);
   web_send(socket, "POST /echo HTTP/1.1\r\nHost: localhost\r\n" + std::string(posted) +
                        "Content-Length: 9000000000\r\n\r\n");
-  const std::string chunk(32 * 1024, 'x');
-  for (int i = 0; i < 1000; ++i) {
-    if (send(socket.descriptor(), chunk.data(), chunk.size(), MSG_NOSIGNAL) < 0) break;
-  }
-  EXPECT_EQ(web_read(socket).find("HTTP/1.1 200"), std::string::npos);
+  EXPECT_TRUE(web_read(socket).starts_with("HTTP/1.1 413"));
+}
+
+TEST(HttpServer, ClosesConnectionOnOversizedChunkedBody) {
+  HttpServerFixture f;
+  const io::File socket = web_dial(f.endpoint);
+  const std::string request = "POST /echo HTTP/1.1\r\nHost: localhost\r\n" + std::string(posted) +
+                              "Transfer-Encoding: chunked\r\n\r\n10001\r\n" +
+                              std::string(0x10001, 'x') + "\r\n0\r\n\r\n";
+  send(socket.descriptor(), request.data(), request.size(), MSG_NOSIGNAL);
+  EXPECT_EQ(web_read(socket, "\r\n"), "");
+}
+
+TEST(HttpServer, LargeBodiesNeedTokenAndShareOneMemoryLimit) {
+  HttpServerFixture f;
+  const std::string token = "Authorization: Bearer right\r\n";
+  // Sends only the headers. The connection stays open as long as the result exists.
+  const auto announce = [&](const std::string& headers, std::size_t bytes, const char* status) {
+    io::File socket = web_dial(f.endpoint);
+    web_send(socket, "POST /raw HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n" + headers +
+                         "Content-Length: " + std::to_string(bytes) + "\r\n\r\n");
+    EXPECT_EQ(web_read(socket, "\r\n\r\n").substr(9, 3), status);
+    return socket;
+  };
+  const std::string body(HttpServer::large_bodies_bytes_max / 2 + 1, 'x');
+  announce("", body.size(), "401");
+  const io::File first = announce(token, body.size(), "100");
+  announce(token, body.size(), "503");
+  web_send(first, body);
+  EXPECT_TRUE(web_read(first, std::to_string(body.size())).starts_with("HTTP/1.1 200"));
+  announce(token, body.size(), "100");
+  announce("Authorization: Bearer wrong\r\n", 100'000, "401");
 }
 
 TEST(HttpServer, ClosesConnectionAtRequestDeadline) {

@@ -206,7 +206,7 @@ TEST(RpcMessages, EncodingIsStable) {
       {encoded(ExplainRequest{.node = "n"}), "81a44e6f6465a16e"},
       {encoded(TraceEventRequest{.name = "n", .sample = 5}), "82a44e616d65a16ea653616d706c6505"},
       {encoded(KvRequest{.operation = "get", .key = "k"}),
-       "83a34b6579a16ba24f70a3676574a556616c7565c0"},
+       "85a34b6579a16ba24f70a3676574a55374616c65c2a354544c00a556616c7565c0"},
       {encoded(ResponseHeader{.error = "no", .sequence = 5'000'000'000}),
        "82a54572726f72a26e6fa3536571cf000000012a05f200"},
       {encoded(UserEventRecord{.time = 5, .name = "n", .payload = "p", .coalesce = true}),

@@ -3,12 +3,15 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "tests/agent/lone_member.h"
+
 namespace starling::agent {
 namespace {
 
 struct StreamsFixture : RpcStreams::Output {
   std::vector<std::string> shown;  // the stream's number and the event
-  RpcStreams streams{*this};
+  LoneMember member;
+  RpcStreams streams{*this, member.ordering};
   bool has_space = true;
 
   bool add_record(std::uint64_t stream,
@@ -23,37 +26,42 @@ struct StreamsFixture : RpcStreams::Output {
   bool add_gap(std::uint64_t stream, const MissedRecord& gap) override {
     return show(stream, "gap " + gap.sender + " " + std::to_string(gap.count));
   }
+  bool has_room() const override { return has_space; }
+  void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool) override {
+    EXPECT_TRUE(show(stream, "ordered " + event.position->topic));
+  }
+  // Passes an ordered event to the streams and to their consumers, as the agent does.
+  void publish_ordered(const std::string& topic) {
+    struct Ignored final : order::OutcomeListener {
+      void on_outcome(std::uint64_t, const order::Outcome&) override {}
+    };
+    streams.pull();
+    streams.publish({.kind = HandlerEvent::Kind::user, .position = EventPosition{.topic = topic}},
+                    false);
+    EXPECT_TRUE(member.ordering.publish(order_now(), {.topic = topic, .name = "deploy"},
+                                        std::make_shared<Ignored>(), 0));
+    member.settle();
+  }
   bool show(std::uint64_t stream, const std::string& text) {
     if (has_space) shown.push_back(std::to_string(stream) + " " + text);
     return has_space;
   }
 };
 
-HandlerEvent ordered_event(std::string topic) {
-  HandlerEvent event;
-  event.kind = HandlerEvent::Kind::user;
-  event.name = "deploy";
-  event.position =
-      EventPosition{.topic = std::move(topic), .order = "fifo", .sender = "a", .id = 5};
-  return event;
-}
-
 TEST(RpcStreams, RecordFormatDependsOnFilter) {
   StreamsFixture f;
   EXPECT_EQ(f.streams.open(1, parse_event_filters("user")), "");
   EXPECT_EQ(f.streams.open(2, parse_event_filters("ordered:web")), "");
   EXPECT_EQ(f.streams.open(3, parse_event_filters("user,ordered")), "");
-  f.streams.publish(ordered_event("web"), false);
-  EXPECT_EQ(f.shown, (std::vector<std::string>{"1 user", "2 ordered", "3 ordered"}));
-  f.shown.clear();
-  f.streams.publish(ordered_event("db"), false);
-  EXPECT_EQ(f.shown, (std::vector<std::string>{"1 user", "3 ordered"}));
-  f.shown.clear();
-  HandlerEvent gap = ordered_event("web");
-  gap.kind = HandlerEvent::Kind::gap;
+  EXPECT_EQ(f.streams.open(4, parse_event_filters("user,ordered:db,ordered:dns,optimistic")), "");
+  using Shown = std::vector<std::string>;
+  f.publish_ordered("web");
+  std::ranges::sort(f.shown);
+  EXPECT_EQ(std::exchange(f.shown, {}),
+            (Shown{"1 user", "2 ordered web", "3 ordered web", "4 user"}));
   f.streams.close(3);
-  f.streams.publish(gap, false);
-  EXPECT_EQ(f.shown, std::vector<std::string>{"2 gap"});
+  f.publish_ordered("db");
+  EXPECT_EQ(f.shown, (Shown{"1 user", "4 ordered db"}));
 }
 
 TEST(RpcStreams, DeliverKvChangesUnderPrefix) {
@@ -66,18 +74,24 @@ TEST(RpcStreams, DeliverKvChangesUnderPrefix) {
   f.shown.clear();
   f.streams.publish(KvChange{.key = "cache", .writer = "a", .id = 6, .deleted = true});
   EXPECT_EQ(f.shown, std::vector<std::string>{"2 kv"});
+  f.shown.clear();
+  f.streams.publish(KvChange{.live = true});
+  f.streams.publish(KvChange{.key = "web/limit"}, 2);
+  EXPECT_EQ(f.shown, (std::vector<std::string>{"1 kv", "2 kv", "2 kv"}));
 }
 
-// Serf's streams drop records silently when full, which a topic subscriber must not suffer.
-TEST(RpcStreams, ReportGapsOnlyForOrderedStreams) {
+TEST(RpcStreams, OrderedEventsWaitForRoomAndStreamsTakeTurns) {
   StreamsFixture f;
-  f.has_space = false;
-  f.streams.open(1, parse_event_filters("user"));
-  f.streams.publish(ordered_event("web"), false);
-  EXPECT_FALSE(f.streams.has_gaps());
+  f.streams.open(1, parse_event_filters("ordered"));
   f.streams.open(2, parse_event_filters("ordered"));
-  f.streams.publish(ordered_event("web"), false);
-  EXPECT_TRUE(f.streams.has_gaps());
+  f.streams.pull();
+  f.has_space = false;
+  f.publish_ordered("a");
+  f.publish_ordered("b");
+  f.has_space = true;
+  f.streams.pull();
+  ASSERT_EQ(f.shown.size(), 4U);
+  EXPECT_TRUE(f.shown[0].ends_with("ordered a") && f.shown[1].ends_with("ordered a"));
 }
 
 TEST(RpcStreams, RejectWithSerfErrorTexts) {

@@ -150,24 +150,30 @@ TEST(Snapshot, KeepsABoundAboveEveryIncarnation) {
   }
 }
 
-TEST(Snapshot, StoresPositionOfEachTopic) {
+TEST(Snapshot, CursorsSurviveCompactionAndLeave) {
   SnapshotFixture f;
+  f.options.compaction_bytes_min = 1000;
   f.open();
-  f.snapshot->on_ordered("web", 7);
-  f.snapshot->on_ordered("two words", 8);
-  f.snapshot->on_ordered("", 9);
-  f.snapshot->on_ordered("two\nlines", 10);
-  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.size() == 3; }));
-  f.snapshot->on_ordered("web", 12);
-  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics["web"] == 12; }));
+  f.snapshot->set_cursor("idle", "0-0");
+  f.snapshot->set_cursor("removed", "1-1");
+  for (int i = 0; i < 100; ++i) f.snapshot->set_cursor("busy", "1-" + std::to_string(i));
+  EXPECT_TRUE(f.wait_for([&] { return f.snapshot->timings().compactions > 0; }));
+  f.snapshot->set_cursor("removed", "");
+  f.snapshot->leave();
+  f.snapshot->set_cursor("late", "2-7,3-1@local");
   f.close();
-  using Topics = std::map<std::string, std::uint64_t>;
-  const Topics all{{"", 9}, {"two words", 8}, {"web", 12}};
-  EXPECT_EQ(f.recovered().topics, all);
   f.open();
-  EXPECT_EQ(f.snapshot->recovered().topics, all);
+  EXPECT_EQ(f.snapshot->recovered().cursors,
+            (HandlerCursors{{"busy", "1-99"}, {"idle", "0-0"}, {"late", "2-7,3-1@local"}}));
   EXPECT_TRUE(f.snapshot->recovered().warnings.empty());
-  EXPECT_EQ(recover_text("# starling topic: x web\n# starling topic: 5\n", {}).warnings.size(), 2u);
+}
+
+TEST(Snapshot, CursorIsWrittenBeforeNextTick) {
+  SnapshotFixture f;
+  f.options.tick_interval = 1h;
+  f.open();
+  f.snapshot->set_cursor("a", "1-1");
+  EXPECT_TRUE(f.wait_for([&] { return f.recovered().cursors.contains("a"); }));
 }
 
 TEST(Snapshot, CompactsWhenFileGrowsTooLarge) {
@@ -306,23 +312,15 @@ TEST(Snapshot, RejectsDeviceFile) {
   EXPECT_EQ(opened.error(), "failed to open snapshot: /dev/zero is not a regular file");
 }
 
-TEST(Snapshot, EvictsLeastRecentlyActiveTopicAtLimit) {
-  SnapshotFixture f;
-  f.open();
-  for (std::uint64_t id = 1; id <= snapshot_topics_max; ++id) {
-    f.snapshot->on_ordered("old-" + std::to_string(id), id);
+TEST(Snapshot, RecoveryIgnoresTopicLinesAndWarnsAboutInvalidCursors) {
+  EXPECT_TRUE(recover_text("# starling topic: 1797855347485689 web\n", {}).warnings.empty());
+  std::string text = "# starling cursor: key\n";
+  for (std::size_t i = 0; i <= snapshot_cursors_max; ++i) {
+    text += "# starling cursor: " + std::to_string(i) + " 1-1\n";
   }
-  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.size() == snapshot_topics_max; }));
-  f.snapshot->on_ordered("old-1", 5'000);
-  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics["old-1"] == 5'000; }));
-  f.snapshot->on_ordered("new", 5'001);
-  EXPECT_TRUE(f.wait_for([&] { return f.recovered().topics.contains("new"); }));
-  f.close();
-  TopicPositions kept = f.recovered().topics;
-  EXPECT_EQ(kept.size(), snapshot_topics_max);
-  EXPECT_FALSE(kept.contains("old-2"));
-  EXPECT_EQ(kept["old-1"], 5'000u);
-  EXPECT_EQ(kept["new"], 5'001u);
+  const Recovered recovered = recover_text(text, {});
+  EXPECT_EQ(recovered.cursors.size(), snapshot_cursors_max);
+  EXPECT_EQ(recovered.warnings.size(), 2U);
 }
 
 TEST(Snapshot, ReportsOpenError) {

@@ -15,6 +15,14 @@ std::string event_record(std::string_view payload, bool serf_copy = false) {
   return std::string(as_text(encode_log_event_prefix(event, prefix))) + "e" + std::string(payload);
 }
 
+std::string stamped_record(LogEvent event) {
+  LogEventPrefix prefix;
+  event.name = "e";
+  event.stamp = as_bytes("stamp");
+  return std::string(as_text(encode_log_event_prefix(event, prefix))) + "stampe" +
+         std::string(as_text(event.payload));
+}
+
 class LogReaderTest : public testing::Test {
  protected:
   LogReaderTest() : ring_(make_ring(memory_.arena(), 1 << 16)) {
@@ -92,6 +100,27 @@ TEST_F(LogReaderTest, OnlyTheSecondPathOfASerfCopyIsDropped) {
   packet(2, "", event_record("b", true), 1);
   EXPECT_EQ(read(), (Texts{"b", "b"}));
   EXPECT_FALSE(reader_.admit_gossiped({.name = "e", .payload = as_bytes("b")}));
+}
+
+TEST_F(LogReaderTest, StampedEventIsRepeatedAfterItsGossipedCopy) {
+  EXPECT_TRUE(reader_.admit_gossiped({.name = "e", .payload = as_bytes("a")}));
+  packet(1, "", stamped_record({.serf_copy = true, .payload = as_bytes("a")}) + event_record("b"),
+         2);
+  const auto* const user = reader_.next()->as<events::User>();
+  EXPECT_TRUE(user->repeated);
+  EXPECT_EQ(as_text(user->stamp), "stamp");
+  const auto* const plain = reader_.next()->as<events::User>();
+  EXPECT_TRUE(!plain->repeated && plain->stamp.empty());
+}
+
+TEST_F(LogReaderTest, AuxiliaryEventIsReassembledOrLostWithoutAGapAtEverySplit) {
+  const std::string record = stamped_record({.auxiliary = true, .payload = as_bytes("aux")});
+  for (std::size_t split = 1; split < record.size(); ++split) {
+    packet(1, "", record + event_record("user") + record.substr(0, split), 1);
+    packet(1, record.substr(split), record.substr(0, split), 0);
+    write(log_records::Skipped{.log = {1}, .events = 0});
+    ASSERT_EQ(read(), (Texts{"aux", "user", "aux"}));
+  }
 }
 
 }  // namespace

@@ -56,6 +56,50 @@ TEST(Append, SenderLearnsWhichEventsSerfMembersMiss) {
   EXPECT_EQ(cluster.counters(0).log_events_not_for_serf, 2u);
 }
 
+TEST(Append, GapsAndCountersOmitAuxiliaryEvents) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.capacity.log_store_bytes = 256u << 10;
+  }});
+  cluster.burst(0, 1);
+  ASSERT_TRUE(cluster.run_until_delivered(1, 10ms));
+  std::size_t sent = 0;
+  for (const std::size_t ordinary : {0u, 3u}) {
+    cluster.on_log_message = [](int, int to, const LogMessage&) { return to != 2; };
+    cluster.burst(0, ordinary);
+    for (int i = 0; i < 1'000; ++i, ++sent) {
+      cluster.send(0, std::string(1'000, 'x'), {.stamp = as_bytes("s"), .auxiliary = true});
+    }
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.auxiliary(1).size() == sent; }, 30s));
+    cluster.on_log_message = nullptr;
+    cluster.run(20s);
+    EXPECT_LT(cluster.auxiliary(2).size(), sent - 500);
+    EXPECT_EQ(cluster.missed(2), ordinary);
+  }
+  EXPECT_EQ(cluster.counters(0).log_events_sent, 4u);
+  EXPECT_EQ(cluster.counters(1).log_events_delivered, 4u);
+  EXPECT_EQ(cluster.counters(2).log_events_missed, 3u);
+}
+
+// A busy log would cause reports, and would fill the larger of the two stores.
+TEST(Append, OneSmallEventPerSecondNeverMakesTheLogBusy) {
+  LogCluster cluster;
+  std::size_t messages = 0;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    EXPECT_TRUE(data == nullptr || data->window == 0);
+    ++messages;
+    return true;
+  };
+  constexpr std::size_t seconds = 3'000;  // more packets than a flow control window
+  for (std::size_t second = 0; second < seconds; ++second) {
+    cluster.send(0, "heartbeat", {.stamp = as_bytes("s"), .auxiliary = true});
+    cluster.run(1s);
+  }
+  EXPECT_EQ(cluster.auxiliary(2).size(), seconds);
+  // Two members receive and ack the packet, and three compare their heads.
+  EXPECT_LE(messages, 7 * seconds);
+}
+
 TEST(Append, RestartWithoutStateRaisesTheEpoch) {
   LogCluster cluster;
   std::map<std::uint32_t, std::uint64_t> epochs;  // by run

@@ -32,6 +32,23 @@ TEST(SerfCopies, EveryMemberGossipsTheCopyToSerfPeers) {
   EXPECT_EQ(cluster.accounted(1), 1u);
 }
 
+TEST(SerfCopies, AuxiliaryEventHasACopyOnlyOnRequestAndWithoutItsStamp) {
+  LogCluster cluster({.shards = 2});
+  std::map<int, test::ByteVector> copies;
+  record_copies(cluster, copies);
+  for (int node = 0; node < 3; ++node) cluster.add_serf_peer(node, 9);
+  const std::string stamp(event_stamp_bytes_max, 's');
+  cluster.send(0, "p", {.stamp = as_bytes(stamp), .auxiliary = true});
+  cluster.run(500ms);
+  EXPECT_TRUE(copies.empty());
+  cluster.send(0, "p", {.stamp = as_bytes(stamp), .auxiliary = true, .for_serf = true});
+  cluster.run(500ms);
+  EXPECT_EQ(copies.size(), 3u);
+  EXPECT_LT(copies[1].size(), 100u);
+  EXPECT_EQ(cluster.auxiliary(1).size(), 2u);
+  EXPECT_EQ(cluster.accounted(1), 0u);
+}
+
 TEST(SerfCopies, CopyThatOvertakesTheLogIsNotDeliveredButStartsARepair) {
   LogCluster cluster;
   std::map<int, test::ByteVector> copies;

@@ -1,4 +1,4 @@
-// Tests of user event deduplication, stamping and gossip (protocol/serf section 9).
+// Tests of user event deduplication and gossip (protocol/serf section 9).
 #include "core/members/user_events.h"
 
 #include <gtest/gtest.h>

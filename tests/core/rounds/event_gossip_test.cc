@@ -65,14 +65,13 @@ LoneNode node_among(int count) {
   return node;
 }
 
-// Of the events that a node sends with the default rule, only ordered ones are gossiped.
-commands::UserEvent ordered_event(std::string_view name, std::string_view payload = {}) {
-  return {.name = name, .payload = as_bytes(payload), .stamp = as_bytes("stamp")};
+commands::UserEvent gossiped_event(std::string_view name, std::string_view payload = {}) {
+  return {.name = name, .payload = as_bytes(payload), .bypass_log = true};
 }
 
 TEST(EventGossipTest, OriginPushesEventOnceToFullFanout) {
   LoneNode node = node_among(99);
-  node.command({.request_id = 1, .what = ordered_event("deploy")});
+  node.command({.request_id = 1, .what = gossiped_event("deploy")});
   const SentGossip at_once = sent_gossip(node);
   EXPECT_EQ(at_once.events.size(), event_fanout(100));
   node.advance(10s);
@@ -145,7 +144,7 @@ TEST(EventGossipTest, BurstOfEventsIsMostlyAnnouncedById) {
   const std::string payload(20, 'x');
   for (int i = 0; i < 60; ++i) {
     const std::string name = "e" + std::to_string(i);
-    node.command({.request_id = 1, .what = ordered_event(name, payload)});
+    node.command({.request_id = 1, .what = gossiped_event(name, payload)});
   }
   node.advance(500ms);
   const SentGossip gossip = sent_gossip(node);
@@ -289,7 +288,7 @@ TEST(EventGossipTest, RoundReachesMembersOfAllShards) {
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   ShardedNode node(options, 3);
   add_starling_peers(node, 5, [&](const Alive& alive) { node.receive_message(0, alive); });
-  node.command({.request_id = 1, .what = ordered_event("deploy")});
+  node.command({.request_id = 1, .what = gossiped_event("deploy")});
   EXPECT_EQ(sent_gossip(node).events.size(), 5u) << "the fan-out covers this small cluster";
   node.receive(1, user_datagram(UserEvent{.time = LamportTime{9}, .name = "other", .payload = {}}));
   node.advance(1s);

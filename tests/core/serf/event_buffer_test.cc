@@ -299,68 +299,7 @@ TEST(EventBuffer, IdsOfShortNamesDiffer) {
   EXPECT_EQ(ids.size(), 4'000u);
 }
 
-// Two members can send the same name and payload at the same time, each with its own stamp.
-TEST(EventBuffer, SameContentWithDifferentStampsIsNotDuplicate) {
-  SeenEvents buffer({.slots = 8});
-  std::array<std::byte, 16> storage;
-  const auto stamped = [&](std::string_view stamp) {
-    Writer out(storage);
-    put_event_part(EventPart::stamp, as_bytes(stamp), out);
-    return out.written();
-  };
-  const auto take = [&](Bytes parts) {
-    return buffer.events.accept(LamportTime{1}, "a", {}, {.parts = parts});
-  };
-  EXPECT_EQ(take(stamped("one")), EventBuffer::Verdict::fresh);
-  EXPECT_EQ(take(stamped("two")), EventBuffer::Verdict::fresh);
-  EXPECT_EQ(take(stamped("one")), EventBuffer::Verdict::duplicate);
-  EXPECT_EQ(take({}), EventBuffer::Verdict::duplicate) << "an unstamped copy matches either";
-
-  // An event whose stamp arrives after the event was delivered.
-  buffer.events.accept(LamportTime{2}, "a", {});
-  const auto delivered = [&] {
-    std::vector<bool> repeated;
-    buffer.events.deliver(LamportTime{2}, [&](const EventBuffer::Held& event) {
-      repeated.push_back(event.repeated);
-      return true;
-    });
-    return repeated;
-  };
-  EXPECT_EQ(delivered(), (std::vector<bool>{false, false, false}));
-  const EventBuffer::Origin late{.parts = stamped("late")};
-  EXPECT_EQ(buffer.events.accept(LamportTime{2}, "a", {}, late), EventBuffer::Verdict::fresh);
-  EXPECT_EQ(delivered(), std::vector<bool>{true});
-  EXPECT_NE(EventBuffer::id_of(LamportTime{1}, {"a", {}}, stamped("one")),
-            EventBuffer::id_of(LamportTime{1}, {"a", {}}, stamped("two")));
-  EXPECT_TRUE(buffer.events.has_content(LamportTime{1}, {"a", {}}));
-  EXPECT_FALSE(buffer.events.has_content(LamportTime{1}, {"b", {}}));
-}
-
-// Otherwise any sender could make each event cost thousands of comparisons.
-TEST(EventBuffer, SameContentWithManyStampsDoesNotClusterInIndex) {
-  SeenEvents buffer({.slots = 8, .events_max = 8192, .storage_bytes = 1 << 20});
-  const std::string payload = "same";
-  const EventBuffer::Event content{"tick", as_bytes(payload)};
-  std::array<std::byte, 32> storage;
-  const auto take = [&](int number) {
-    Writer out(storage);
-    put_event_part(EventPart::stamp, as_bytes(std::to_string(number)), out);
-    return buffer.events.accept(LamportTime{5}, content.name, content.payload,
-                                {.parts = out.written()});
-  };
-  for (int i = 0; i < 6'000; ++i) ASSERT_EQ(take(i), EventBuffer::Verdict::fresh);
-  std::uint32_t longest = buffer.events.events_read(LamportTime{5}, {"other", {}});
-  for (int i = 0; i < 100; ++i) {
-    const std::string stamp = std::to_string(i);
-    longest =
-        std::max(longest, buffer.events.events_read(LamportTime{5}, content, as_bytes(stamp)));
-  }
-  EXPECT_LT(longest, 200u) << "of 6000";
-  EXPECT_EQ(take(17), EventBuffer::Verdict::duplicate);
-  EXPECT_EQ(buffer.accept(5, "tick", payload), EventVerdict::duplicate) << "an unstamped copy";
-}
-
-// A push/pull carries events without their stamps.
+// A push/pull carries events without their parts.
 TEST(EventBuffer, HoldsProvisionalEventsUntilReplacedOrConfirmed) {
   SeenEvents buffer({.slots = 8});
   const auto take = [&](std::uint64_t time, bool provisional, std::string_view parts = "") {
@@ -388,11 +327,11 @@ TEST(EventBuffer, HoldsProvisionalEventsUntilReplacedOrConfirmed) {
   };
   using Delivered = std::vector<std::pair<std::uint64_t, std::string>>;
   EXPECT_EQ(deliver_all(), (Delivered{{1, ""}}));
-  EXPECT_EQ(take(3, false, "stamp"), EventBuffer::Verdict::fresh);
-  EXPECT_EQ(take(3, false, "stamp"), EventBuffer::Verdict::duplicate);
-  EXPECT_EQ(deliver_all(), (Delivered{{3, "stamp"}}));
+  EXPECT_EQ(take(3, false, "parts"), EventBuffer::Verdict::fresh);
+  EXPECT_EQ(take(3, false, "parts"), EventBuffer::Verdict::duplicate);
+  EXPECT_EQ(deliver_all(), (Delivered{{3, "parts"}}));
   EXPECT_NE(buffer.events.digest(), before);
-  EXPECT_EQ(take(2, false), EventBuffer::Verdict::fresh) << "an unstamped copy replaces it too";
+  EXPECT_EQ(take(2, false), EventBuffer::Verdict::fresh) << "a copy without parts replaces it too";
   EXPECT_EQ(deliver_all(), (Delivered{{2, ""}}));
   buffer.events.confirm_provisional();
   EXPECT_EQ(deliver_all(), (Delivered{{4, ""}}));
@@ -401,7 +340,7 @@ TEST(EventBuffer, HoldsProvisionalEventsUntilReplacedOrConfirmed) {
   // Replaced records do not leak.
   for (std::uint64_t time = 5; time < 40; ++time) {
     EXPECT_EQ(take(time, true), EventBuffer::Verdict::fresh);
-    EXPECT_EQ(take(time, false, "stamp"), EventBuffer::Verdict::fresh);
+    EXPECT_EQ(take(time, false, "parts"), EventBuffer::Verdict::fresh);
   }
   EXPECT_EQ(buffer.events.events(), 8u);
 }

@@ -34,53 +34,6 @@ TEST(SerfTags, SetMetaBroadcastsHigherIncarnation) {
   EXPECT_EQ(finished(node), (std::vector<Done>{{3, CommandResult::ok, ""}}));
 }
 
-struct DeliveredEvent {
-  LamportTime time;
-  std::string payload, stamp;
-};
-std::vector<DeliveredEvent> delivered_user_events(LoneNode& node) {
-  std::vector<DeliveredEvent> delivered;
-  for (const CapturedEvent& kept : node.take_events()) {
-    const auto* const event = kept.as<events::User>();
-    if (event == nullptr) continue;
-    delivered.push_back(
-        {event->time, std::string(as_text(event->payload)), std::string(as_text(event->stamp))});
-  }
-  return delivered;
-}
-void send_ordered(LoneNode& node, std::string_view payload, std::string_view stamp) {
-  node.command({.request_id = 4,
-                .what = commands::UserEvent{
-                    .name = "deploy", .payload = as_bytes(payload), .stamp = as_bytes(stamp)}});
-}
-
-TEST(OrderedEvents, KeepStampsAndShareLamportTime) {
-  LoneNode node = quiet_node();
-  node.advance(1s);
-  send_ordered(node, "1", "a");
-  send_ordered(node, "2", "b");
-  send_ordered(node, "1", "c");  // identical events with the same time would be deduplicated
-  std::vector<DeliveredEvent> delivered = delivered_user_events(node);
-  ASSERT_EQ(delivered.size(), 3u);
-  EXPECT_EQ(delivered[0].stamp + delivered[1].stamp + delivered[2].stamp, "abc");
-  EXPECT_EQ(delivered[0].time, delivered[1].time);
-  EXPECT_LT(delivered[1].time, delivered[2].time);
-  node.advance(1s);
-  send_ordered(node, "3", "d");
-  delivered = delivered_user_events(node);
-  ASSERT_EQ(delivered.size(), 1u);
-  EXPECT_EQ(to_number(delivered[0].time), 3u);
-}
-
-TEST(OrderedEvents, MustFitIntoAPacket) {
-  LoneNode node = quiet_node();
-  send_ordered(node, std::string(400, 'x'), std::string(950, 'y'));
-  const std::vector<Done> done = finished(node);
-  ASSERT_EQ(done.size(), 1u);
-  EXPECT_EQ(done[0].result, CommandResult::too_large);
-  EXPECT_EQ(done[0].text, "an ordered event must fit into a packet");
-}
-
 // Member events fill the event ring, and the application drains it late.
 TEST(Completions, AreNotLostWhileEventRingIsFull) {
   EngineOptions options = LoneNode::options_named("me");

@@ -34,6 +34,38 @@ TEST(UserEventQueue, OversizedNameOrEventIsRejected) {
   EXPECT_EQ(cluster.completions(0)[1].text(), "user event exceeds limit of 20000 bytes");
 }
 
+TEST(UserEventQueue, StampCountsTowardTheLimitUnlessTheEventIsAuxiliary) {
+  LogCluster cluster(
+      {.configure = [](int, EngineOptions& options) { options.events.event_bytes_max = 100; }});
+  cluster.add_serf_peer(0, 9);
+  const std::string stamp(event_stamp_bytes_max + 1, 's');
+  cluster.send(0, "", {.stamp = as_bytes(stamp).first(100)});
+  cluster.send(0, "", {.stamp = as_bytes(stamp), .auxiliary = true});
+  cluster.send(0, std::string(9 << 20, 'x'), {.stamp = as_bytes("s"), .auxiliary = true});
+  ASSERT_TRUE(cluster.run_until([&] { return !cluster.auxiliary(1).empty(); }, 5s));
+  EXPECT_EQ(cluster.completions(0)[0].text(), "user event exceeds limit of 100 bytes");
+  EXPECT_EQ(cluster.completions(0)[1].text(), "user event stamp exceeds limit of 65536 bytes");
+  EXPECT_EQ(cluster.completions(0)[2].number(), 0u);
+  EXPECT_EQ(cluster.auxiliary(1)[0].payload.size(), 9u << 20);
+}
+
+TEST(UserEventQueue, StampedEventIgnoresItsStopRule) {
+  LogCluster cluster;
+  cluster.send(0, "p", {.gossip = {.kind = StopKind::hops}, .stamp = as_bytes("s")});
+  ASSERT_TRUE(cluster.run_until_delivered(1, 5ms));
+  EXPECT_EQ(cluster.delivered(1)[0].stamp, "s");
+}
+
+TEST(UserEventQueue, StampedEventIsRefusedWithoutLogs) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.swim.digests = false;
+    options.swim.streams = true;
+  }});
+  cluster.send(0, "p", {.stamp = as_bytes("s")});
+  cluster.run(1ms);
+  EXPECT_EQ(cluster.completions(0).at(0).result(), CommandResult::refused);
+}
+
 TEST(UserEventQueue, BurstWithAStopRuleIsHeldBackAndLosesNothing) {
   LogCluster cluster;
   for (std::size_t i = 0; i < 1'000; ++i) {

@@ -1,89 +1,88 @@
-// Tests that need no etcd. tests/order/journals/etcd_store_test.cc uses real servers.
 #include "order/journals/etcd_client.h"
 
-#include <gtest/gtest.h>
-
-#include <chrono>
-#include <string>
 #include <thread>
 
-#include <arpa/inet.h>
-#include <sys/socket.h>
-
-#include "io/clock.h"
-#include "io/file.h"
+#include "tests/order/journals/etcd_cluster.h"
 
 namespace starling::order {
 namespace {
 
 using namespace std::chrono_literals;
+using EtcdClients = test::WithEtcd;
 
-// A loopback port that either listens without responding or refuses connections.
-struct SilentTransport {
-  explicit SilentTransport(bool listens)
-      : socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    sockaddr_in address{.sin_family = AF_INET, .sin_addr = {.s_addr = htonl(INADDR_LOOPBACK)}};
-    socklen_t size = sizeof address;
-    auto* const any = reinterpret_cast<sockaddr*>(&address);
-    EXPECT_EQ(bind(socket.descriptor(), any, size), 0);
-    EXPECT_EQ(listens ? listen(socket.descriptor(), 8) : 0, 0);
-    EXPECT_EQ(getsockname(socket.descriptor(), any, &size), 0);
-    url = "http://127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+etcd::Request put_key(std::string_view key = "/starling/key") {
+  return etcd::Transaction().put(key, "value").request();
+}
+
+TEST_F(EtcdClients, AuthenticateByCertificateOrPassword) {
+  for (const auto& options : {cluster().client(), cluster().client_with_password()}) {
+    EtcdClient client(options);
+    const auto stored = client.call(put_key());
+    EXPECT_TRUE(stored) << stored.error().text;
+    const auto denied = client.call(put_key("/other"));
+    ASSERT_FALSE(denied);
+    EXPECT_EQ(denied.error().text, "etcd refused the request: etcdserver: permission denied");
   }
-  io::File socket;
-  std::string url;
-};
+}
 
-TEST(EtcdTexts, AreBase64) {
-  EXPECT_EQ(to_base64(std::string_view("")), "");
-  EXPECT_EQ(to_base64(std::string_view("a")), "YQ==");
-  EXPECT_EQ(to_base64(std::string_view("ab")), "YWI=");
-  EXPECT_EQ(to_base64(std::string_view("abc")), "YWJj");
-  for (std::size_t size = 0; size < 50; ++size) {
-    const std::string text(size, '\xfe');
-    EXPECT_EQ(as_text(from_base64(to_base64(text))), text);
+TEST_F(EtcdClients, ReportWrongPasswordWithoutShowingIt) {
+  const auto result = EtcdClient(cluster().client_with_password("hunter2")).call(put_key());
+  ASSERT_FALSE(result);
+  EXPECT_TRUE(result.error().text.contains("authentication failed")) << result.error().text;
+  EXPECT_FALSE(result.error().text.contains("hunter2"));
+}
+
+// Setting a password invalidates the user's tokens.
+TEST_F(EtcdClients, ReplaceAnInvalidToken) {
+  const std::string invalidate = std::string("user passwd starling --interactive=false <<E\n") +
+                                 test::EtcdCluster::password + "\nE";
+  EtcdClient::Options options = cluster().client_with_password();
+  int logins = 0;
+  options.servers.resize(1);
+  options.password = [&] { return ++logins, test::EtcdCluster::password; };
+  EtcdClient client(options);
+  ASSERT_TRUE(client.call(put_key()));
+  cluster().ctl(invalidate);
+  EXPECT_TRUE(client.call(put_key()));
+  EXPECT_EQ(logins, 2);
+
+  cluster().ctl(invalidate);
+  bool stored = false;
+  for (int probes = 0; probes < 100 && !stored; ++probes) {
+    client.rotate();
+    client.send(put_key(), [&](const etcd::Response&) { stored = true; });
+    std::this_thread::sleep_for(250ms);
+    client.poll();
   }
-  EXPECT_TRUE(from_base64("YQ=").empty());
-  EXPECT_TRUE(from_base64("!!!!").empty());
+  EXPECT_TRUE(stored) << "background requests also replace the token";
+  EXPECT_GT(logins, 2);
 }
 
-TEST(EtcdTexts, AreReadFromJson) {
-  const auto json = nlohmann::json::parse(R"({"a": "12", "b": 7, "c": [1], "d": "x1"})");
-  EXPECT_EQ(number_at(json, "a"), 12u);
-  EXPECT_EQ(number_at(json, "b"), 7u);
-  EXPECT_EQ(number_at(json, "c"), 0u);
-  EXPECT_EQ(number_at(json, "d"), 0u);
-  EXPECT_EQ(text_at(json, "a"), "12");
-  EXPECT_EQ(text_at(json, "b"), "");
-  EXPECT_TRUE(member_at(json, "e").is_null());
-  EXPECT_TRUE(member_at(member_at(json, "b"), "e").is_null());
+TEST_F(EtcdClients, PreferTheRaftLeaderAndLeaveItWhenItHangs) {
+  const std::size_t leader = cluster().leader();
+  EtcdClient::Options options = cluster().client();
+  std::swap(options.servers[leader], options.servers[2]);
+  EtcdClient client(options);
+  for (int probes = 0; probes < 500 && client.preferred() != 2; ++probes) {
+    client.rotate();
+    std::this_thread::sleep_for(10ms);
+    client.poll();
+  }
+  EXPECT_EQ(client.preferred(), 2u);
+  cluster().signal(leader, SIGSTOP);
+  EXPECT_TRUE(client.call(put_key(), {.timeout = 1min}));
+  EXPECT_NE(client.preferred(), 2u);
+  cluster().signal(leader, SIGCONT);
 }
 
-TEST(EtcdClients, ErrorNamesUnreachableServer) {
-  const SilentTransport closed(false);
-  EtcdClient client({closed.url});
-  const auto answer = client.call("/v3/kv/txn", {});
-  ASSERT_FALSE(answer);
-  EXPECT_EQ(answer.error().code, 0);
-  EXPECT_TRUE(answer.error().text.starts_with(closed.url)) << answer.error().text;
-}
-
-TEST(EtcdClients, CallEndsOnTimeoutOrInterrupt) {
-  const SilentTransport silent(true);
-  EtcdClient client({silent.url});
-  Instant start = io::MonotonicClock::now();
-  EXPECT_FALSE(client.call("/v3/kv/txn", {}, 100ms));
-  EXPECT_LT(io::MonotonicClock::now() - start, 30s);
-
-  start = io::MonotonicClock::now();
-  std::thread other([&] {
-    std::this_thread::sleep_for(50ms);
-    client.interrupt();
-  });
-  EXPECT_FALSE(client.call("/v3/kv/txn", {}, 1min));
-  EXPECT_LT(io::MonotonicClock::now() - start, 30s);
-  other.join();
-  EXPECT_TRUE(client.interrupted());
+TEST_F(EtcdClients, NameEachUnreachableServer) {
+  EtcdClient client(
+      {.servers = {{.host = "127.0.0.1", .port = 1}, {.host = "127.0.0.1", .port = 2}}});
+  EXPECT_EQ(client.call(put_key(), {.timeout = 1s}).error().text,
+            "etcd is unavailable: server=127.0.0.1:1 (connection refused) server=127.0.0.1:2 "
+            "(connection refused)");
+  client.set_interrupted(true);
+  EXPECT_FALSE(client.call(put_key(), {.timeout = 1h}));
 }
 
 }  // namespace

@@ -1,299 +1,319 @@
-// Runs against three real etcd servers, started once for the suite.
 #include "order/journals/etcd_store.h"
 
-#include <gtest/gtest.h>
-
-#include <array>
-#include <csignal>
-#include <memory>
-#include <optional>
-#include <string>
 #include <thread>
-#include <vector>
 
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
+#include "order/journals/journal_thread.h"
+#include "tests/order/journals/application_loop.h"
 #include "tests/order/journals/etcd_cluster.h"
-#include "tests/order/journals/slow_way.h"
-#include "tests/order/journals/some_batches.h"
+#include "tests/order/journals/some_records.h"
 
 namespace starling::order {
 namespace {
 
 using namespace std::chrono_literals;
 using Result = Journal::Result;
-using Numbers = std::vector<std::uint64_t>;
-using test::batch_number;
+using test::keyring_of_letters;
+using test::numbers_from;
 using test::numbers_of;
+using test::record_number;
 
-class EtcdStores : public testing::Test {
+class EtcdStores : public test::WithEtcd {
  protected:
-  static void SetUpTestSuite() {
-    if (test::EtcdCluster::installed()) cluster = std::make_unique<test::EtcdCluster>();
-  }
-  static void TearDownTestSuite() { cluster.reset(); }
-
-  void SetUp() override {
-    if (!cluster) GTEST_SKIP() << "etcd is not installed (package etcd-server)";
-    ASSERT_TRUE(cluster->leader()) << "etcd elected no leader";
-  }
-  // Each test uses its own group. Leases must outlast any stall of the test; only a writer that is
-  // to be replaced has a short one.
-  EtcdStore::Options options(std::string writer, std::chrono::seconds lease = 60s) const {
-    return {.servers = cluster->urls(),
-            .group = testing::UnitTest::GetInstance()->current_test_info()->name(),
+  // Each test uses its own group. Leases outlast the test unless it waits for their expiry.
+  static EtcdStore::Options options(std::string writer, std::chrono::seconds lease = 600s) {
+    return {.etcd = cluster().client_with_password(),
+            .group = test_name(),
             .writer = writer,
-            .nonce = ++runs,
-            .lease = lease,
-            .give_up = 5min};
+            .lease = lease};
   }
+  static std::string key(const std::string& name) {
+    return "/starling/default/" + test_name() + "/" + name;
+  }
+  static std::string record_key(int number) {
+    return key("record/000000000000000" + std::to_string(number));
+  }
+  static etcd::Response as_root(etcd::Transaction transaction) {
+    return EtcdClient(cluster().client("root")).call(transaction.request()).value();
+  }
+  static etcd::Response get(const std::string& name) {
+    return as_root(etcd::Transaction().read({name, name + '\0'}));
+  }
+  static void put(const std::string& name, const std::string& value) {
+    as_root(etcd::Transaction().put(name, value));
+  }
+  static void erase(const std::string& name) {
+    as_root(etcd::Transaction().erase({name, name + '\0'}));
+  }
+  static void append(EtcdStore& store, std::uint64_t first, std::uint64_t last) {
+    for (const std::uint64_t number : numbers_from(first, last)) {
+      const Store::Appended appended = store.append(record_number(number), 0);
+      ASSERT_EQ(appended.result, Result::durable) << appended.error;
+    }
+  }
+  // The result of open() in a new process of the member n1.
+  Store::Opened restart() const { return EtcdStore(options("n1"), keys).open({}); }
   template <class Done>
-  static Store::Opened open_until(EtcdStore& store, Done&& done) {
-    const Instant end = io::MonotonicClock::now() + 2min;
-    Store::Opened opened = store.open();
-    while (!done(opened) && io::MonotonicClock::now() < end) {
-      std::this_thread::sleep_for(100ms);
-      opened = store.open();
+  static void wait_until(Done done) {
+    const Instant end = io::MonotonicClock::now() + 30s;
+    while (!done()) {
+      ASSERT_LT(io::MonotonicClock::now(), end);
+      std::this_thread::sleep_for(50ms);
     }
-    return opened;
   }
-  // Waits until the store is the writer.
-  static Store::Opened open(EtcdStore& store) {
-    return open_until(store, [](const Store::Opened& opened) { return opened.open; });
-  }
-  // Retries until a server responds, because a busy one may time out.
-  static Store::Opened open_or_get_writer(EtcdStore& store) {
-    return open_until(
-        store, [](const Store::Opened& opened) { return opened.open || !opened.writer.empty(); });
+  static void maintain_for(EtcdStore& store, Duration time) {
+    const Instant end = io::MonotonicClock::now() + time;
+    wait_until([&] {
+      EXPECT_EQ(store.maintain(), "");
+      return io::MonotonicClock::now() > end;
+    });
   }
 
-  // Sends a request for this test's writer key, retrying until a server responds.
-  nlohmann::json ask_for_writer(const char* path) const {
-    EtcdClient client(cluster->urls());
-    const nlohmann::json key = {{"key", to_base64("/starling/" + options("").group + "/writer")}};
-    for (int tries = 0; tries < 30; ++tries) {
-      if (const auto answer = client.call(path, key)) return *answer;
-    }
-    return {};
-  }
-  nlohmann::json writer() const { return ask_for_writer("/v3/kv/range").at("kvs")[0].at("value"); }
-
-  static inline std::unique_ptr<test::EtcdCluster> cluster;
-  static inline std::uint64_t runs = 0;
+  const Keyring keys = keyring_of_letters("a");
 };
 
-TEST_F(EtcdStores, KeepBatchesForTheNextWriter) {
-  std::optional<EtcdStore> first(std::in_place, options("n1"));
-  ASSERT_TRUE(open(*first).open);
-  for (std::uint64_t i = 1; i <= 40; ++i) {  // more than a page
-    ASSERT_EQ(first->append(batch_number(i)).result, Result::durable);
-  }
-  EtcdStore second(options("n2"));
-  const Store::Opened refused = open_or_get_writer(second);
+TEST_F(EtcdStores, KeepRecordsForTheNextWriter) {
+  EtcdStore first(options("n1"), keys), second(options("n2"), keys);
+  ASSERT_TRUE(first.open({}).open);
+  append(first, 1, 20);  // more than a page
+  const Store::Opened refused = second.open({});
   EXPECT_FALSE(refused.open);
-  EXPECT_EQ(refused.writer, "n1");
-  first.reset();  // releases the journal immediately
-  Store::Opened opened = open_or_get_writer(second);
-  // The release times out in under a second. If the servers were too slow, try again.
-  for (int i = 0; i < 2 && !opened.open; ++i) {
-    first.emplace(options("n1"));
-    ASSERT_TRUE(open(*first).open);
-    first.reset();
-    opened = open_or_get_writer(second);
+  EXPECT_EQ(refused.holder.name, "n1");
+  append(first, 21, 39);
+  ASSERT_EQ(first.append(record_number(40, first.record_bytes_max()), 0).result, Result::durable);
+  first.close();
+  EXPECT_EQ(numbers_of(second.open({}).records), numbers_from(1, 40));
+  append(second, 41, 41);
+  second.close();
+  EXPECT_EQ(numbers_of(first.open({}).records), numbers_from(1, 41));
+  EXPECT_FALSE(get(record_key(1)).values.at(0).value.contains("record"));
+}
+
+TEST_F(EtcdStores, TakeOverOnlyFromTheExpectedVersionAndFenceTheWriter) {
+  EtcdStore first(options("n1"), keys), second(options("n2"), keys);
+  first.set_reach(3);
+  ASSERT_TRUE(first.open({}).open);
+  append(first, 1, 1);
+  const Journal::Holder before = second.open({}).holder;
+  EXPECT_EQ(before.reach, 3u);
+  first.set_reach(1);
+  wait_until([&] { return first.maintain().empty() && second.open({}).holder.reach == 1; });
+  const Store::Opened stale = second.open(before.version);
+  ASSERT_FALSE(stale.open);
+  append(first, 2, 2);
+  EXPECT_EQ(numbers_of(second.open(stale.holder.version).records), numbers_from(1, 2));
+  const Store::Appended fenced = first.append(record_number(3), 0);
+  EXPECT_EQ(fenced.result, Result::failed);
+  EXPECT_EQ(fenced.error, "n2 has taken over");
+  first.close();
+  append(second, 3, 3);
+}
+
+// The earlier process stands for a delayed request of it.
+TEST_F(EtcdStores, RestartedMemberReplacesAndFencesItself) {
+  EtcdStore earlier(options("n1"), keys);
+  ASSERT_TRUE(earlier.open({}).open);
+  ASSERT_TRUE(restart().open);
+  EXPECT_EQ(earlier.append(record_number(1), 0).result, Result::failed);
+  EXPECT_TRUE(get(record_key(1)).values.empty());
+}
+
+TEST_F(EtcdStores, KeepTheLeaseWithoutRevisionsUntilTheWriterStops) {
+  EtcdStore first(options("n1", 3s), keys), second(options("n2"), keys);
+  ASSERT_TRUE(first.open({}).open);
+  const std::int64_t revision = get("any").revision;
+  maintain_for(first, 4s);
+  EXPECT_EQ(second.open({}).holder.name, "n1");
+  EXPECT_EQ(get("any").revision, revision);
+  wait_until([&] { return second.open({}).open; });
+  EXPECT_NE(first.maintain(), "");
+}
+
+TEST_F(EtcdStores, DeleteRecordsThatAreNotNeeded) {
+  EtcdStore store(options("n1"), keys), standby(options("n2"), keys);
+  ASSERT_TRUE(store.open({}).open);
+  append(store, 1, 2);
+  const std::string first = get(record_key(1)).values.at(0).value;
+  ASSERT_FALSE(standby.open({}).open);
+  for (std::uint64_t i = 3; i <= 9; ++i) {
+    ASSERT_EQ(store.append(record_number(i, 70'000), i - 2).result, Result::durable);
   }
-  ASSERT_TRUE(opened.open) << opened.why << opened.writer;
-  Numbers all;
-  for (std::uint64_t i = 1; i <= 40; ++i) all.push_back(i);
-  EXPECT_EQ(numbers_of(opened.kept), all);
+  EXPECT_TRUE(get(record_key(6)).values.empty());
+  put(record_key(1), first);  // a late copy of the first append
+  store.close();
+  EXPECT_EQ(numbers_of(restart().records), numbers_from(7, 9));
+  EXPECT_EQ(numbers_of(standby.open(standby.open({}).holder.version).records), numbers_from(7, 9));
 }
 
-TEST_F(EtcdStores, KeepTheirLeaseWhileTheyRead) {
-  constexpr std::size_t batches = 400;  // four pages
-  {
-    EtcdStore first(options("n1"));
-    ASSERT_TRUE(open(first).open);
-    for (std::uint64_t i = 1; i <= batches; ++i) {
-      ASSERT_EQ(first.append(batch_number(i)).result, Result::durable);
-    }
-  }
-  const test::SlowWay way(cluster->urls()[0], 1'200ms);
-  EtcdStore::Options far = options("n2", 4s);
-  far.servers = {way.url()};
-  EtcdStore second(far);
-  const Store::Opened opened = open(second);
-  ASSERT_TRUE(opened.open) << opened.why;
-  EXPECT_EQ(opened.kept.size(), batches);
-}
-
-// The lease would last a minute, and keep() is still called.
-TEST_F(EtcdStores, ReleaseJournalOnClose) {
-  EtcdStore first(options("n1"));
-  EtcdStore second(options("n2"));
-  const Instant begin = io::MonotonicClock::now();
-  Store::Opened opened;
-  // A busy server may not have responded in time.
-  for (int i = 0; i < 3 && !opened.open; ++i) {
-    ASSERT_TRUE(open(first).open);
-    first.close();
-    first.keep();
-    opened = open_or_get_writer(second);
-  }
-  ASSERT_TRUE(opened.open) << opened.why << opened.writer;
-  EXPECT_LT(io::MonotonicClock::now() - begin, 50s);
-  EXPECT_EQ(second.append(batch_number(1)).result, Result::durable);
-  EXPECT_EQ(open_or_get_writer(first).writer, "n2");
-}
-
-TEST_F(EtcdStores, FenceReplacedWriter) {
-  EtcdStore paused(options("n1", 2s));
-  Result written = Result::not_writer;
-  for (int i = 0; i < 10 && written == Result::not_writer; ++i) {  // the lease may expire first
-    ASSERT_TRUE(open(paused).open);
-    written = paused.append(batch_number(1)).result;
-  }
-  ASSERT_EQ(written, Result::durable);
-  EtcdStore next(options("n2"));  // takes over once the lease expires
-  const Store::Opened opened = open(next);
-  ASSERT_TRUE(opened.open) << opened.why;
-  EXPECT_EQ(numbers_of(opened.kept), (Numbers{1}));
-  const Store::Appended refused = paused.append(batch_number(2));
-  EXPECT_EQ(refused.result, Result::not_writer);
-  EXPECT_EQ(refused.why, "n2 has taken over");
-  EXPECT_EQ(next.append(batch_number(3)).result, Result::durable);
-  EXPECT_EQ(open_or_get_writer(paused).writer, "n2");
-}
-
-// Fencing with a process that is stopped by SIGSTOP and later resumes unaware.
-TEST_F(EtcdStores, TakeOverFromAStoppedProcess) {
-  std::array<int, 2> ends{};
-  ASSERT_EQ(pipe(ends.data()), 0);
-  const EtcdStore::Options its = options("n1", 2s);
-  const pid_t writer = fork();
-  ASSERT_GE(writer, 0);
-  if (writer == 0) {
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    EtcdStore store(its);
-    if (!open(store).open) _exit(1);
-    for (std::uint64_t number = 1;; ++number) {
-      store.keep();
-      const Result result = store.append(batch_number(number)).result;
-      // No other writer exists before the stop, so reopen if the lease expired.
-      if (result != Result::durable && number <= 20) {
-        if (!open(store).open) _exit(1);
-        --number;
-        continue;
-      }
-      if (write(ends[1], &result, sizeof result) != sizeof result) _exit(1);
-      if (result != Result::durable) _exit(0);
-    }
-  }
-  close(ends[1]);
-  std::uint64_t acknowledged = 0;
-  Result result = Result::durable;
-  const auto next_result = [&] { return read(ends[0], &result, sizeof result) == sizeof result; };
-  while (acknowledged < 20 && next_result()) ++acknowledged;
-  ASSERT_EQ(acknowledged, 20u);
-  kill(writer, SIGSTOP);
-
-  const Instant stopped = io::MonotonicClock::now();
-  EtcdStore next(options("n2"));
-  const Store::Opened opened = open(next);
-  ASSERT_TRUE(opened.open) << opened.why;
-  EXPECT_LT(io::MonotonicClock::now() - stopped, 1min);
-  const std::uint64_t last = numbers_of(opened.kept).back();
-  ASSERT_EQ(next.append(batch_number(last + 1'000)).result, Result::durable);
-
-  kill(writer, SIGCONT);
-  while (next_result() && result == Result::durable) ++acknowledged;
-  waitpid(writer, nullptr, 0);
-  close(ends[0]);
-  EXPECT_EQ(result, Result::not_writer);
-  EXPECT_LE(acknowledged, last) << "the successor has every acknowledged batch";
-  const Numbers kept = numbers_of(open(next).kept);
-  EXPECT_EQ(kept.size(), last + 1);
-}
-
-TEST_F(EtcdStores, DropUnneededBatches) {
-  EtcdStore::Options small = options("n1");
-  small.bytes_max = 20'000;
-  EtcdStore store(small);
-  ASSERT_TRUE(open(store).open);
-  for (std::uint64_t i = 1; i <= 60; ++i) {
-    ASSERT_EQ(store.append(batch_number(i, 1'000, i < 40 ? 2 : i - 1)).result, Result::durable);
-  }
-  const Numbers kept = numbers_of(open(store).kept);
-  EXPECT_EQ(kept.back(), 60u);
-  EXPECT_LE(kept.size(), 21u);
-  EXPECT_GE(kept.size(), 17u);
-  EXPECT_EQ(kept.back() - kept.front() + 1, kept.size());
-}
-
-// The append may be pending in a stalled server and must not be applied later.
-TEST_F(EtcdStores, FenceAppendThatTimedOut) {
-  EtcdStore::Options impatient = options("n1");
-  impatient.give_up = 100ms;
-  EtcdStore store(impatient);
-  ASSERT_TRUE(open(store).open);
-  const nlohmann::json before = writer();
-  for (std::size_t server = 0; server < 3; ++server) cluster->kill(server);
-  EXPECT_EQ(store.append(batch_number(1)).result, Result::failed);
-  for (std::size_t server = 0; server < 3; ++server) cluster->start(server);
-  const Store::Opened opened = open_or_get_writer(store);
-  ASSERT_TRUE(opened.open) << opened.writer;
-  EXPECT_NE(writer(), before) << "that append's condition no longer holds";
-}
-
-// A first attempt may hang until the lease expires, and the retry is rejected.
-TEST_F(EtcdStores, FenceAppendThatWasFinallyRejected) {
-  EtcdStore store(options("n1"));
-  ASSERT_TRUE(open(store).open);
-  const nlohmann::json before = writer();
-  ask_for_writer("/v3/kv/deleterange");
-  EXPECT_EQ(store.append(batch_number(1)).result, Result::not_writer);
-  ASSERT_TRUE(open(store).open);
-  EXPECT_NE(writer(), before);
-}
-
-// etcd's leader is killed under load and restarted. No acknowledged batch is lost.
-TEST_F(EtcdStores, SurviveEtcdLeaderFailure) {
-  EtcdStore store(options("n1"));
-  ASSERT_TRUE(open(store).open);
-  Numbers acknowledged;
-  std::uint64_t number = 0;
-  const auto append_some = [&] {
-    for (int i = 0; i < 20; ++i) {
-      store.keep();
-      const Store::Appended appended = store.append(batch_number(++number));
-      if (appended.result == Result::durable) {
-        acknowledged.push_back(number);
-      } else {
-        ASSERT_TRUE(open(store).open);  // the lease may have expired
-      }
-    }
+TEST_F(EtcdStores, RefuseTamperedJournal) {
+  EtcdStore store(options("n1"), keys);
+  ASSERT_TRUE(store.open({}).open);
+  append(store, 1, 3);
+  store.close();
+  const auto error_with = [&](const std::string& name, std::optional<std::string> value) {
+    const std::string original = get(name).values.at(0).value;
+    value ? put(name, *value) : erase(name);
+    const Store::Opened opened = restart();
+    EXPECT_FALSE(opened.open);
+    put(name, original);
+    return opened.error;
   };
-  append_some();
-  const auto leader = cluster->leader();
-  ASSERT_TRUE(leader);
-  cluster->kill(*leader);
-  append_some();
-  cluster->start(*leader);
-  append_some();
-  EXPECT_GE(acknowledged.size(), 55u);
-  const Numbers kept = numbers_of(open(store).kept);
-  for (const std::uint64_t expected : acknowledged) {
-    EXPECT_TRUE(std::ranges::binary_search(kept, expected)) << expected;
+  EXPECT_TRUE(error_with(record_key(2), "pay mallo 99").contains("not authentic: number=2"));
+  EXPECT_TRUE(error_with(record_key(2), get(record_key(3)).values.at(0).value)
+                  .contains("not authentic: number=2"));
+  EXPECT_TRUE(error_with(record_key(2), {}).contains("missing or replaced: number=2"));
+  EXPECT_TRUE(error_with(record_key(1), {}).contains("missing or replaced: number=1"));
+  EXPECT_TRUE(error_with(key("meta/key"), {}).contains("data key is missing"));
+  EXPECT_TRUE(
+      error_with(key("meta/key"), wrap_data_key(new_data_key(), {}, "default/" + test_name()))
+          .contains("other gossip keys"));
+  EXPECT_EQ(numbers_of(restart().records), numbers_from(1, 3));
+}
+
+TEST_F(EtcdStores, StandbyReportsThatTheNewestRecordsVanished) {
+  EtcdStore store(options("n1"), keys), standby(options("n2"), keys);
+  ASSERT_TRUE(store.open({}).open);
+  append(store, 1, 2);
+  const Journal::Holder holder = standby.open({}).holder;
+  erase(record_key(2));
+  EXPECT_TRUE(standby.open(holder.version).error.contains("number=2 have vanished"));
+}
+
+TEST_F(EtcdStores, ClusterWithOtherKeysDoesNotDisturbTheWriter) {
+  EtcdStore store(options("n1"), keys), foreign(options("n1"), keyring_of_letters("x"));
+  ASSERT_TRUE(store.open({}).open);
+  const Store::Opened refused = foreign.open(get(key("meta/writer")).values.at(0).revision);
+  EXPECT_TRUE(refused.error.contains("-journal-cluster-id")) << refused.error;
+  EXPECT_EQ(refused.holder.name, "");
+  EtcdStore::Options apart = options("n1");
+  apart.cluster = "other";
+  EXPECT_TRUE(EtcdStore(apart, keyring_of_letters("x")).open({}).open);
+  append(store, 1, 1);
+}
+
+TEST_F(EtcdStores, SurviveKeyRotation) {
+  EtcdStore store(options("n1"), keys);
+  ASSERT_TRUE(store.open({}).open);
+  append(store, 1, 1);
+  EtcdStore joined_later(options("n2"), keyring_of_letters("b"));
+  store.rekey(keyring_of_letters("b"));
+  wait_until([&] { return store.maintain().empty() && joined_later.open({}).error.empty(); });
+  EXPECT_TRUE(restart().error.contains("other gossip keys")) << "the removed key is useless";
+  store.close();
+  EXPECT_EQ(numbers_of(joined_later.open({}).records), numbers_from(1, 1));
+}
+
+TEST_F(EtcdStores, RefuseEarlierFormat) {
+  put("/starling/" + test_name() + "/batch/0001", "batch");
+  EXPECT_TRUE(restart().error.starts_with("the journal has an earlier format"));
+}
+
+TEST_F(EtcdStores, WorkWithARoleForAnotherPrefix) {
+  cluster().ctl("user add other:secret");
+  cluster().ctl("role add other");
+  cluster().ctl("role grant-permission other --prefix readwrite /apps/other/");
+  cluster().ctl("user grant-role other other");
+  EtcdStore::Options other = options("n1");
+  other.etcd = cluster().client_with_password("secret");
+  other.etcd.user = "other";
+  EXPECT_TRUE(EtcdStore(other, keys).open({}).error.contains("permission denied"));
+  other.prefix = "/apps/other";
+  EXPECT_TRUE(EtcdStore(other, keys).open({}).open);
+}
+
+TEST_F(EtcdStores, CompactOnlyOnRequest) {
+  const auto compaction_succeeds = [](std::int64_t revision) {
+    return EtcdClient(cluster().client("root")).call(etcd::compact(revision)).has_value();
+  };
+  for (const Duration compaction : {0ms, 200ms}) {
+    EtcdStore::Options with = options("n1");
+    with.compaction = compaction;
+    EtcdStore store(with, keys);
+    ASSERT_TRUE(store.open({}).open);
+    maintain_for(store, 1'500ms);
+    EXPECT_EQ(compaction_succeeds(get("any").revision), compaction == 0ms);
   }
 }
 
-TEST_F(EtcdStores, ReportUnreachableServers) {
-  EtcdStore::Options nowhere = options("n1");
-  nowhere.servers = {"http://127.0.0.1:1"};
-  EtcdStore store(nowhere);
-  const Store::Opened opened = store.open();
-  EXPECT_FALSE(opened.open);
-  EXPECT_TRUE(opened.why.starts_with("http://127.0.0.1:1")) << opened.why;
+// This server also has neither TLS nor authentication.
+TEST_F(EtcdStores, ReportFullEtcdExactly) {
+  const test::EtcdCluster small(
+      {.servers = 1, .secure = false, .flags = {"--quota-backend-bytes=1000000"}});
+  EtcdStore::Options with = options("n1");
+  with.etcd = small.client_with_password();
+  EtcdStore store(with, keys);
+  ASSERT_TRUE(store.open({}).open);
+  std::uint64_t next = 1;
+  Store::Appended appended;
+  while ((appended = store.append(record_number(next, 50'000), 0)).result == Result::durable)
+    ++next;
+  EXPECT_EQ(appended.result, Result::full);
+  EXPECT_TRUE(appended.error.starts_with("etcd is full")) << appended.error;
+  const auto stored = EtcdClient(with.etcd).call(
+      etcd::Transaction().read(etcd::keys_under(key("record/"))).request());
+  EXPECT_EQ(stored.value().values.size(), next - 1);
+}
+
+TEST_F(EtcdStores, SurviveEtcdLeaderFailure) {
+  EtcdStore store(options("n1"), keys);
+  ASSERT_TRUE(store.open({}).open);
+  append(store, 1, 20);
+  const std::size_t leader = cluster().leader();
+  cluster().kill(leader);
+  append(store, 21, 40);
+  cluster().start(leader);
+  append(store, 41, 60);
+  EXPECT_EQ(numbers_of(restart().records), numbers_from(1, 60));
+}
+
+// The append is pending in the stopped servers, which resume while the store opens again.
+TEST_F(EtcdStores, AppendThatTimedOutIsNotAppliedAfterOpen) {
+  EtcdStore store(options("n1"), keys);
+  ASSERT_TRUE(store.open({}).open);
+  for (std::size_t server = 0; server < 3; ++server) cluster().signal(server, SIGSTOP);
+  EXPECT_EQ(store.append(record_number(1), 0).result, Result::failed);
+  store.close();
+  for (std::size_t server = 0; server < 3; ++server) cluster().signal(server, SIGCONT);
+  Store::Opened opened;
+  wait_until([&] { return (opened = store.open({})).open; });
+  maintain_for(store, 1s);
+  EXPECT_EQ(restart().records.size(), opened.records.size());
+}
+
+struct EtcdJournalUser final : Journal::User {
+  void on_open(std::vector<Journal::Record> all) override { records = numbers_of(all); }
+  void on_waiting(const Journal::Holder& now, std::string_view) override { holder = now; }
+  void on_appended(Result what, std::string_view) override { result = what; }
+  void on_lost(std::string_view why) override { lost = why; }
+  std::optional<test::RecordNumbers> records;
+  Journal::Holder holder;
+  std::optional<Result> result;
+  std::string lost;
+};
+
+// The leases last ten minutes, so only take_over() can open the second journal.
+TEST_F(EtcdStores, JournalTakesOverWhileEtcdElectsAndTheWriterGetsOnLost) {
+  test::ApplicationLoop loop;
+  const auto run_until = [&](auto done) {
+    while (!done()) ASSERT_TRUE(loop.run_once(30s));
+  };
+  JournalThread first(std::make_unique<EtcdStore>(options("n1"), keys), {.post = loop.handle()});
+  JournalThread second(std::make_unique<EtcdStore>(options("n2"), keys), {.post = loop.handle()});
+  EtcdJournalUser writer, standby;
+  first.open(writer);
+  run_until([&] { return writer.records.has_value(); });
+  first.append(record_number(1), 0);
+  second.open(standby);
+  run_until([&] { return writer.result && standby.holder.name == "n1"; });
+
+  const std::size_t leader = cluster().leader();
+  cluster().signal(leader, SIGSTOP);
+  second.take_over(standby.holder);
+  run_until([&] { return standby.records && !writer.lost.empty(); });
+  cluster().signal(leader, SIGCONT);
+  EXPECT_EQ(standby.records, numbers_from(1, 1));
+  EXPECT_EQ(writer.lost, "n2 has taken over");
+  first.open(writer);
+  run_until([&] { return writer.holder.name == "n2"; });
 }
 
 }  // namespace

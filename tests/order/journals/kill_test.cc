@@ -1,228 +1,178 @@
-// A sequencer with a file journal, in a process that is killed repeatedly under load. Every event
-// must be sequenced once, in one unbroken order, even if the directory is replaced by a stale copy.
+// A sequencer with a file journal, in a process that is killed repeatedly under load. Every
+// acknowledged event must keep its position, and a retried event must be sequenced only once.
 #include <gtest/gtest.h>
 
 #include <array>
 #include <csignal>
-#include <filesystem>
-#include <map>
-#include <string>
 
-#include <poll.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "core/base/hash.h"
 #include "io/clock.h"
 #include "io/file.h"
 #include "order/journals/file_store.h"
 #include "order/journals/journal_thread.h"
-#include "order/publisher.h"
-#include "order/sequencer.h"
+#include "order/ordering.h"
 #include "tests/order/journals/application_loop.h"
 #include "tests/support/sanitized.h"
 #include "tests/support/temporary_directory.h"
+#include "wire/tags.h"
 
 namespace starling::order {
 namespace {
 
 using namespace std::chrono_literals;
 
-using DirectMessageBuffer = std::array<std::byte, direct_message_bytes_max>;
-
-// Returns an empty span on timeout.
-Bytes receive_direct_message(int socket, Duration at_most, DirectMessageBuffer& buffer) {
-  pollfd entry{.fd = socket, .events = POLLIN};
-  if (poll(&entry, 1, static_cast<int>(at_most / 1ms)) <= 0) return {};
-  const ssize_t size = recv(socket, buffer.data(), buffer.size(), MSG_DONTWAIT);
-  return Bytes(buffer).first(size > 0 ? static_cast<std::size_t>(size) : 0);
-}
-void send_direct_message(int socket, Bytes message) {  // best effort
-  static_cast<void>(send(socket, message.data(), message.size(), MSG_DONTWAIT | MSG_NOSIGNAL) > 0);
-}
-
-struct KilledOptions {
-  std::string directory;
-  // Peers queried during recovery. There is one.
-  std::uint32_t asked = 1;
-  // Freezes the clock, so that only the journal and the peer keep ids unique.
-  bool clock_stands = false;
+// The events are numbered from 0. The number is the payload and the client id.
+struct SequencedEvent {
+  std::uint64_t number = 0;
+  Position position;
+  bool operator==(const SequencedEvent&) const = default;
 };
 
-// Runs in the process that is killed.
-class KilledSequencer final : public DirectSender, public Sequencer::Delegate {
+// The only member of a cluster. Runs in the process that is killed, and reports through a pipe.
+class KilledMember final : public Host, public OutcomeListener {
  public:
-  KilledSequencer(const KilledOptions& options, int socket)
-      : options_(options),
-        socket_(socket),
+  KilledMember(const std::string& directory, int pipe)
+      : pipe_(pipe),
         journal_(std::make_unique<FileStore>(FileStore::Options{
-                     .directory = options.directory, .writer = "s", .segment_bytes = 20'000}),
-                 loop_.handle()),
-        sequencer_({.asked = options.asked, .recovering = 1h}, journal_, *this, *this, keys_,
-                   io::MonotonicClock::now()) {}
+                     .directory = directory, .writer = "s", .segment_bytes = 20'000}),
+                 {.post = loop_.handle()}),
+        ordering_({.self = "s", .seed = static_cast<std::uint64_t>(getpid()), .journal = &journal_},
+                  {}, *this, now()) {
+    // Skips the wait for peers.
+    for (; ordering_.sequencer_state() != SequencerState::serving; skipped_ += 250ms) poll();
+  }
 
-  [[noreturn]] void run() {
-    for (;;) {
-      DirectMessageBuffer buffer;
-      const Bytes message = receive_direct_message(socket_, 1ms, buffer);
-      const Instant now = io::MonotonicClock::now();
-      if (!message.empty()) sequencer_.on_direct_message(now, {.proven = true}, message);
-      while (loop_.run_once(0s)) {
+  // Reports the outcomes.
+  [[noreturn]] void publish_from(std::uint64_t next) {
+    const std::shared_ptr<OutcomeListener> listener(this, [](OutcomeListener*) {});
+    for (;; poll()) {
+      for (; pending_ < 20; ++pending_, ++next) {
+        const std::string id = std::to_string(next);
+        const Publication event{.order = Order::total,
+                                .topic = "web",
+                                .name = "go",
+                                .payload = as_bytes(id),
+                                .client_id = id,
+                                .timeout = 10min};
+        CHECK(ordering_.publish(now(), event, listener, next).has_value());
       }
-      const auto clock = static_cast<std::uint64_t>(now.time_since_epoch() / 1us);
-      sequencer_.poll(now, Hlc{options_.clock_stands ? 1 : clock});
+    }
+  }
+  // Reports the journal's events.
+  [[noreturn]] void consume() {
+    const auto consumer = ordering_.subscribe(now(), {.oldest = true}).value();
+    for (;; poll()) {
+      while (const Delivery* const delivery = consumer->next()) {
+        if (delivery->kind == Delivery::Kind::progress) continue;
+        CHECK(delivery->kind == Delivery::Kind::event);
+        report({std::stoull(std::string(as_text(delivery->payload))), delivery->position});
+      }
     }
   }
 
  private:
-  void send(std::string_view, Bytes) override {}
-  void send_to_random_peer(Bytes message) override { send_direct_message(socket_, message); }
-  void reply(const ReplyTo&, Bytes message) override { send_direct_message(socket_, message); }
-  Duration spread_time() override { return 1h; }
-  bool has(std::string_view, Hlc) override { return true; }
-  void gossip(const StampedEvent&) override {}
-  void on_state(Sequencer::State, std::string_view) override {}
+  // The wall clock stands still, so that only the journal keeps positions unique.
+  Now now() const { return {.at = io::MonotonicClock::now() + skipped_, .wall_us = 1'000'000}; }
+  void poll() {
+    ordering_.poll(now());
+    loop_.run_once(1ms);
+  }
+  void report(const SequencedEvent& event) const {
+    CHECK(write(pipe_, &event, sizeof event) == sizeof event);
+  }
 
-  KilledOptions options_;
-  int socket_;
+  void on_outcome(std::uint64_t tag, const Outcome& outcome) override {
+    CHECK(outcome.error.empty());
+    --pending_;
+    report({tag, outcome.position});
+  }
+  void broadcast(const commands::UserEvent& event) override {
+    loop_.handle()([this, name = std::string(event.name), auxiliary = event.auxiliary,
+                    payload = std::string(as_text(event.content())),
+                    stamp = std::string(as_text(event.stamp))] {
+      ordering_.on_event(now().at, {.name = name,
+                                    .payload = as_bytes(payload),
+                                    .stamp = as_bytes(stamp),
+                                    .sender = static_cast<std::uint64_t>(hash_name("s")),
+                                    .auxiliary = auxiliary});
+      ordering_.on_broadcast_done({});
+    });
+  }
+  void advertise(std::string_view topics, std::uint64_t) override {
+    loop_.handle()([this, list = std::string(topics)] {
+      std::array<std::byte, 64> meta;
+      Writer out(meta);
+      encode_meta(std::array{Tag{sequencer_tag, list}}, out);
+      ordering_.on_member(
+          now().at, {.status = MemberStatus::alive, .name = "s", .meta = out.written()}, true);
+    });
+  }
+  void send(std::string_view, Bytes) override {}
+  void reply(const ReplyTo&, Bytes) override {}
+  void send_to_random_peer(Bytes) override {}
+  void request_poll() override {}
+  void deliver(const Delivery&) override {}
+  void on_space() override {}
+  void log(Severity, const char*, std::string_view) override {}
+
+  int pipe_;
+  Duration skipped_{};
+  int pending_ = 0;
   test::ApplicationLoop loop_;
   JournalThread journal_;
-  TokenKeys keys_;
-  Sequencer sequencer_;
+  Ordering ordering_;
 };
 
-class RetryingPublisher final : public DirectSender, public Publisher::Delegate {
- public:
-  void publish() {
-    const auto taken =
-        publisher_.publish(io::MonotonicClock::now(), {.topic = "web",
-                                                       .name = "go",
-                                                       .payload = as_bytes("now"),
-                                                       .hlc = Hlc{clock + ++published},
-                                                       .timeout = 10min});
-    ASSERT_TRUE(taken);
-  }
-  void poll(int with) {
-    socket_ = with;
-    publisher_.poll(io::MonotonicClock::now());
-    DirectMessageBuffer buffer;
-    const Bytes message = receive_direct_message(socket_, 1ms, buffer);
-    if (message.empty() || publisher_.on_direct_message(io::MonotonicClock::now(), message)) return;
-    const auto read = decode_order_message(message);
-    ASSERT_TRUE(read);
-    const auto* const heads_request = std::get_if<HeadsRequest>(&*read);
-    if (heads_request == nullptr) return;
-    std::vector<std::pair<std::string, Hlc>> positions;
-    if (!before.empty()) positions.emplace_back("web", before.rbegin()->first);
-    DirectMessageBuffer answer;
-    Writer out(answer);
-    put_heads(*heads_request, positions, out);
-    send_direct_message(socket_, out.written());
-  }
-
-  std::uint64_t published = 0, sequenced = 0;
-  std::map<Hlc, Hlc> before;  // predecessor of each assigned id
-  int twice = 0;              // ids that were assigned twice
-
- private:
-  void send(std::string_view, Bytes message) override { send_direct_message(socket_, message); }
-  void send_to_random_peer(Bytes) override {}
-  void reply(const ReplyTo&, Bytes) override {}
-  std::string_view sequencer_of(std::string_view, std::uint32_t) override { return "s"; }
-  void on_sequenced(std::uint64_t, const StampedEvent& event) override {
-    ++sequenced;
-    const auto stamp = decode_stamp(event.stamp);
-    if (!before.emplace(stamp->hlc, stamp->before).second) ++twice;
-  }
-  void on_failure(std::uint64_t, Publisher::Failure, std::string_view why) override {
-    ADD_FAILURE() << why;
-  }
-
-  // So far ahead that the sequencer does not follow it.
-  static constexpr std::uint64_t clock = 1'000'000'000'000'000;
-
-  int socket_ = -1;
-  Publisher publisher_{{.self = "me", .repeat = 3ms}, *this, *this};
-};
-
-// Publishes until an event is sequenced and a few milliseconds more, then kills the sequencer. With
-// `last`, runs until all events are sequenced.
-void run_and_kill(const KilledOptions& options, RetryingPublisher& publisher, int polls_left,
-                  bool last = false) {
+// Runs `work` in a new process, and kills it `delay` after its first `count` reports.
+template <class Work>
+std::vector<SequencedEvent> run_and_kill(const std::string& directory, std::size_t count,
+                                         std::chrono::microseconds delay, Work work) {
   std::array<int, 2> ends{};
-  ASSERT_EQ(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()), 0);
+  CHECK(pipe(ends.data()) == 0);
   const io::File ours(ends[0]);
-  io::File its(ends[1]);
-  const pid_t sequencer = fork();
-  ASSERT_GE(sequencer, 0);
-  if (sequencer == 0) {
+  const pid_t child = fork();
+  CHECK(child >= 0);
+  if (child == 0) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    KilledSequencer(options, its.descriptor()).run();
+    alarm(60);
+    KilledMember member(directory, ends[1]);
+    work(member);
   }
-  its.close();
-  const std::uint64_t sequenced = publisher.sequenced;
-  const Instant give_up = io::MonotonicClock::now() + 1min;
-  while (io::MonotonicClock::now() < give_up) {
-    // Bounds the backlog, which the last process could not clear on a busy machine.
-    constexpr std::uint64_t unsequenced_max = 500;
-    if (!last && publisher.published - publisher.sequenced < unsequenced_max) publisher.publish();
-    publisher.poll(ours.descriptor());
-    if (last && publisher.sequenced == publisher.published) break;
-    if (!last && publisher.sequenced > sequenced && polls_left-- <= 0) break;
+  close(ends[1]);
+  std::vector<SequencedEvent> events;
+  for (SequencedEvent event; read(ours.descriptor(), &event, sizeof event) == sizeof event;) {
+    events.push_back(event);
+    if (events.size() != count) continue;
+    usleep(static_cast<useconds_t>(delay.count()));
+    kill(child, SIGKILL);
   }
-  kill(sequencer, SIGKILL);
-  waitpid(sequencer, nullptr, 0);
-}
-
-void expect_one_order(const RetryingPublisher& publisher) {
-  EXPECT_EQ(publisher.twice, 0);
-  EXPECT_EQ(publisher.before.size(), publisher.published);
-  Hlc last{};
-  for (const auto& [hlc, before] : publisher.before) {
-    EXPECT_EQ(before, last) << "each names the one before it";
-    last = hlc;
-  }
+  waitpid(child, nullptr, 0);
+  return events;
 }
 
 TEST(KilledSequencers, KeepOneOrder) {
   constexpr int kills = starling::test::sanitized ? 26 : 200;
   const test::TemporaryDirectory directory;
-  const KilledOptions options{.directory = directory.path("j")};
-  RetryingPublisher publisher;
-  for (int round = 0; round < kills; ++round) run_and_kill(options, publisher, round % 13);
-  run_and_kill(options, publisher, 0, true);
-  expect_one_order(publisher);
-  EXPECT_GT(publisher.published, 2u * kills);
-}
-
-// Every third process finds the directory as it was two processes earlier.
-void run_on_old_copies(const KilledOptions& options, RetryingPublisher& publisher) {
-  const std::string copy = options.directory + ".copy";
-  for (int round = 0; round < 12; ++round) {
-    if (round % 3 == 1) std::filesystem::copy(options.directory, copy);
-    run_and_kill(options, publisher, 5);
-    if (round % 3 != 2) continue;
-    std::filesystem::remove_all(options.directory);
-    std::filesystem::rename(copy, options.directory);
+  std::vector<SequencedEvent> acknowledged;
+  for (int round = 0; round < kills; ++round) {
+    const auto events =
+        run_and_kill(directory.path("j"), 1, round % 13 * 150us,
+                     [&](KilledMember& member) { member.publish_from(acknowledged.size()); });
+    ASSERT_FALSE(events.empty());
+    acknowledged.insert(acknowledged.end(), events.begin(), events.end());
   }
-  run_and_kill(options, publisher, 0, true);
-}
-
-TEST(KilledSequencers, NeverReuseAnIdAfterStaleDisk) {
-  const test::TemporaryDirectory directory;
-  RetryingPublisher publisher;
-  run_on_old_copies({.directory = directory.path("j"), .clock_stands = true}, publisher);
-  expect_one_order(publisher);
-}
-
-// Shows that the previous test can fail.
-TEST(KilledSequencers, ReuseIdsWithoutRecovery) {
-  const test::TemporaryDirectory directory;
-  RetryingPublisher publisher;
-  run_on_old_copies({.directory = directory.path("j"), .asked = 0, .clock_stands = true},
-                    publisher);
-  EXPECT_GT(publisher.twice, 0);
+  auto consumed = run_and_kill(directory.path("j"), acknowledged.size(), 0us,
+                               [](KilledMember& member) { member.consume(); });
+  for (std::size_t i = 0; i < consumed.size(); ++i) {
+    ASSERT_EQ(consumed[i].number, i);
+    ASSERT_TRUE(i == 0 || consumed[i - 1].position < consumed[i].position);
+  }
+  consumed.resize(acknowledged.size());  // the last events may be durable but unacknowledged
+  EXPECT_EQ(consumed, acknowledged);
 }
 
 }  // namespace

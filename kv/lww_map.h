@@ -1,0 +1,228 @@
+// One replica of the KV store: a last-writer-wins (LWW) map CRDT.
+//
+// Of two entries for a key, the one with the higher timestamp wins, then the higher writer name.
+// Replicas that have seen the same entries are therefore equal, regardless of order and duplicates.
+// A write gets a timestamp above every version that its writer has seen, so an entry from a fast
+// clock cannot block later writes. Among concurrent writes, the later wall clock wins.
+//
+// A deleted or expired key leaves a tombstone, so that a returning member does not resurrect it.
+// TTLs and tombstone lifetimes are durations on the monotonic clock, and each entry carries the
+// remainder, so wall clocks do not affect them.
+//
+// Local writes are rejected at the limits and remote entries at twice the limits, so that members
+// with different limits do not diverge. Tombstones have a separate limit and never block a write.
+//
+// Single-threaded. Returned views are valid until the map changes.
+#pragma once
+
+#include <expected>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "core/base/hash.h"
+#include "core/base/time.h"
+#include "wire/base/types.h"
+
+namespace starling::kv {
+
+// A wall clock time in microseconds since 1970.
+enum class Timestamp : std::uint64_t {};
+constexpr std::uint64_t to_number(Timestamp timestamp) {
+  return static_cast<std::uint64_t>(timestamp);
+}
+
+inline constexpr std::size_t map_key_bytes_max = 128;
+inline constexpr std::size_t map_value_bytes_max = 1'000;
+// Key, value and writer together, so that an entry fits in a direct message. A TTL takes 8 bytes.
+inline constexpr std::size_t map_entry_bytes_max = 1'184;
+// The highest valid timestamp: beyond any real clock, but too low to overflow when incremented.
+inline constexpr Timestamp key_versions_max{std::uint64_t{1} << 62};
+// The longest TTL or tombstone lifetime: ten years, far from overflowing an Instant.
+inline constexpr Duration lifetime_max = std::chrono::hours(87'600);
+
+// A failed request. `text` is meant for the user.
+struct Error {
+  enum class Kind : std::uint8_t { invalid, not_found, not_ready, full, busy };
+  Kind kind = Kind::invalid;
+  std::string text;
+};
+Error key_not_found(std::string_view key);
+
+struct MapEntry {
+  std::string_view key;
+  std::string_view value;   // empty when deleted
+  std::string_view writer;  // the member's name
+  Timestamp timestamp{};
+  bool deleted = false;
+  // The time until a value expires or a tombstone is dropped. Zero: the value does not expire, or
+  // the receiver chooses the tombstone's lifetime. It is not part of the entry's identity.
+  Duration lifetime{};
+  friend bool operator==(const MapEntry& a, const MapEntry& b) {
+    return a.key == b.key && a.value == b.value && a.writer == b.writer &&
+           a.timestamp == b.timestamp && a.deleted == b.deleted;
+  }
+};
+// Whether `a` supersedes `b`, which has the same key. Compares timestamps, then writers, then the
+// deleted flag and the value. An expired entry is a tombstone with the same timestamp and writer. A
+// member that lost its map and had its clock set back can reuse a timestamp for another value.
+bool wins(const MapEntry& a, const MapEntry& b);
+
+// The hash that orders keys for anti-entropy. On a collision (about 1 in 10^18), anti-entropy may
+// miss one of the keys; broadcast writes are unaffected.
+enum class KeyNumber : std::uint64_t {};
+constexpr std::uint64_t to_number(KeyNumber number) {
+  return static_cast<std::uint64_t>(number);
+}
+KeyNumber number_of(std::string_view key);
+
+// The summary of an entry.
+struct KeyVersion {
+  KeyNumber number{};
+  Timestamp timestamp{};
+  std::uint32_t print = 0;  // fingerprint of the whole entry
+  friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
+};
+
+// Anti-entropy splits the entries into parts by the top bits of the key hash. Each part has a
+// checksum.
+inline constexpr std::size_t map_parts = 64;
+using MapParts = std::array<std::uint64_t, map_parts>;
+struct KeyRange {
+  KeyNumber from{};
+  KeyNumber to{};  // inclusive
+};
+inline constexpr KeyRange all_keys{KeyNumber{0}, KeyNumber{~std::uint64_t{0}}};
+KeyRange range_of_part(std::size_t part);
+
+class LwwMap {
+ public:
+  struct Limits {
+    std::size_t keys_max = 4096;                   // live keys
+    std::size_t bytes_max = std::size_t{1} << 20;  // live keys, their values and writer names
+    Duration tombstone_lifetime = std::chrono::hours(24);
+    // At this many tombstones, a new one evicts the one with the lowest timestamp. The default
+    // keeps the key versions of one part within the burst size of anti-entropy.
+    std::size_t tombstones_max = 16'384;
+  };
+  explicit LwwMap(Limits limits) : limits_(limits) {}
+  LwwMap(const LwwMap&) = delete;
+  LwwMap& operator=(const LwwMap&) = delete;
+
+  struct Write {
+    std::string_view key;
+    std::string_view value;
+    std::string_view writer;
+    bool deletes = false;  // the value and the TTL are then ignored
+    Duration ttl{};        // zero: the key does not expire
+  };
+  // Applies a local write at wall clock time `clock`, and returns the new entry.
+  std::expected<MapEntry, Error> write(const Write& write, Timestamp clock);
+
+  enum class Merged : std::uint8_t {
+    stored,   // the entry was stored
+    known,    // already present, superseded, or a tombstone that would be evicted first
+    refused,  // the map is full
+  };
+  // Merges a remote entry, which must respect the size limits above.
+  Merged merge(const MapEntry& entry);
+
+  // Sets the time from which lifetimes count. Drops the tombstones that are due, and replaces each
+  // expired value with a tombstone, which it passes to `on_expired`.
+  void advance(Instant now, const std::function<void(const MapEntry&)>& on_expired);
+  Instant now() const { return now_; }
+  Instant next_deadline() const {
+    return by_deadline_.empty() ? Instant::max() : by_deadline_.begin()->first;
+  }
+
+  // Also returns tombstones.
+  std::optional<MapEntry> find(std::string_view key) const;
+  // Visits, in key order, at most `count` live entries whose keys have this prefix and follow
+  // `after`.
+  template <class Visit>
+  void list(std::string_view prefix, Visit visit, std::string_view after = {},
+            std::size_t count = SIZE_MAX) const {
+    auto at = after < prefix ? entries_.lower_bound(prefix) : entries_.upper_bound(after);
+    for (; at != entries_.end() && count > 0 && at->first.starts_with(prefix); ++at) {
+      if (at->second.deleted) continue;
+      visit(view(*at));
+      --count;
+    }
+  }
+  struct Sum {
+    std::int64_t total = 0;   // saturates
+    std::size_t numbers = 0;  // values that are integers
+    std::size_t others = 0;   // values that are not
+    friend bool operator==(const Sum&, const Sum&) = default;
+  };
+  Sum sum(std::string_view prefix) const;
+
+  const Limits& limits() const { return limits_; }
+  std::size_t keys() const { return entries_.size() - tombstones(); }  // live keys
+  std::size_t bytes() const { return bytes_; }                         // see Limits::bytes_max
+  std::size_t tombstones() const { return tombstones_.size(); }
+  std::uint64_t tombstones_evicted() const { return tombstones_evicted_; }
+  // Whether a maximum-size remote entry for a new key would be accepted.
+  bool has_space() const {
+    return keys() < 2 * limits_.keys_max && bytes_ + map_entry_bytes_max <= 2 * limits_.bytes_max;
+  }
+
+  const MapParts& parts() const { return parts_; }
+  // The sum of all parts; zero if the map is empty.
+  std::uint64_t total() const { return total_; }
+  // Visits all entries in the hash range, including tombstones, in hash order.
+  template <class Visit>
+  void visit(KeyRange range, Visit visit) const {
+    for (auto at = by_number_.lower_bound(range.from);
+         at != by_number_.end() && at->first <= range.to; ++at) {
+      visit(short_of(at->first, at->second->second), view(*at->second));
+    }
+  }
+
+ private:
+  struct Stored {
+    std::string value;
+    std::string writer;
+    Timestamp timestamp{};
+    bool deleted = false;
+    std::uint64_t print = 0;
+    Instant deadline = Instant::max();
+  };
+  using Entries = std::map<std::string, Stored, std::less<>>;
+
+  MapEntry view(const Entries::value_type& stored) const {
+    const Instant deadline = stored.second.deadline;
+    return {.key = stored.first,
+            .value = stored.second.value,
+            .writer = stored.second.writer,
+            .timestamp = stored.second.timestamp,
+            .deleted = stored.second.deleted,
+            .lifetime = deadline == Instant::max() ? Duration{} : deadline - now_};
+  }
+  static KeyVersion short_of(KeyNumber number, const Stored& stored) {
+    return {number, stored.timestamp, static_cast<std::uint32_t>(stored.print)};
+  }
+  // Returns why `entry` cannot replace `old` within `factor` times the limits, or "".
+  std::string space_error(Entries::const_iterator old, const MapEntry& entry,
+                          std::size_t factor) const;
+  void erase(std::string_view key);
+  MapEntry put(Entries::iterator old, const MapEntry& entry);
+  void count_in(KeyNumber number, const Entries::value_type& stored);
+  void count_out(KeyNumber number, const Entries::value_type& stored);
+
+  Limits limits_;
+  Entries entries_;
+  std::multimap<KeyNumber, Entries::const_iterator> by_number_;
+  // The views refer to the keys of entries_.
+  std::set<std::pair<Instant, std::string_view>> by_deadline_;
+  std::set<std::pair<Timestamp, std::string_view>> tombstones_;
+  Instant now_{};
+  MapParts parts_{};
+  std::uint64_t total_ = 0;
+  std::size_t bytes_ = 0;
+  std::uint64_t tombstones_evicted_ = 0;
+};
+
+}  // namespace starling::kv

@@ -1,0 +1,71 @@
+#include "order/ordering.h"
+
+#include "order/token.h"
+#include "tests/order/order_cluster.h"
+
+namespace starling::order {
+namespace {
+
+using OrderedMembers = OrderCluster;
+
+TEST_F(OrderedMembers, StatusShowsTheLeaderWhileItIsHeard) {
+  Node &a = add(), &leader = add_sequencer();
+  const auto outcome = a.total("a");
+  run(5s);
+  const OrderStatus status = a.status();
+  EXPECT_EQ(status.groups.at(0).head, outcome->position);
+  EXPECT_EQ(status.topics.at(0).sequencer, leader.name);
+  EXPECT_EQ(status.topics.at(0).last, to_text(Cursor{{GroupId::all, outcome->position}}));
+  crash(leader);
+  run(3s);
+  EXPECT_EQ(a.status().groups.at(0).leader, "");
+}
+
+TEST_F(OrderedMembers, AlteredBatchIsRejectedAndTheOriginalIsFetched) {
+  Node &a = add(), &leader = add_sequencer();
+  a.holds = {leader.number};
+  leader.publish({.order = Order::total, .name = "a", .payload = as_bytes("1")});
+  run(10ms);
+  a.inbox[leader.number].rbegin()[1].payload.back() = '2';  // the last is the Serf copy
+  a.holds = {};
+  run(2s);
+  EXPECT_EQ(a.status().counters.rejected, 1u);
+  EXPECT_EQ(a.got.names, Texts{"a"});
+  EXPECT_EQ(a.got.payload, "1");
+}
+
+TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
+  const SigningKey key = SigningKey::generate();
+  OrderOptions options{.public_keys = {{key.open.begin(), key.open.end()}}};
+  Node &a = add(nullptr, options), &insider = add(&(separate = {}), {.sequencer_topics = "x"});
+  options.signing_key.assign(key.secret.begin(), key.secret.end());
+  add_sequencer(options).total("signed");
+  insider.total("unsigned", "x");
+  run(1s);
+  EXPECT_EQ(insider.got.names, Texts{"unsigned"});
+  EXPECT_EQ(a.got.names, Texts{"signed"});
+  EXPECT_TRUE(a.logged.contains("invalid token"));
+}
+
+TEST_F(OrderedMembers, VerifiedTopicRejectsEventsThatAreNotSequenced) {
+  Node &a = add(nullptr, {.verified_topics = {"t"}}), &leader = add_sequencer();
+  leader.publish({.topic = "t", .name = "fifo"});
+  leader.total("total");
+  run(1s);
+  EXPECT_EQ(a.got.names, Texts{"total"});
+  EXPECT_EQ(a.status().counters.rejected, 1u);
+}
+
+TEST_F(OrderedMembers, GapInASenderLogKeepsItsPlace) {
+  Node& a = add();
+  a.publish({.name = "before"});
+  run(1ms);
+  a.ordering->on_gap(time, {.count = 3, .sender = 1, .name = a.name});
+  a.publish({.name = "after"});
+  run(1ms);
+  ASSERT_EQ(a.got.names, (Texts{"before", "gap", "after"}));
+  EXPECT_EQ(a.got.all[1].missed, 3u);
+}
+
+}  // namespace
+}  // namespace starling::order
