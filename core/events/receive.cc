@@ -57,6 +57,12 @@ bool store_received(LogState& state, Instant now, SenderLog& log, const LogData&
                             .hops = data.hops};
   if (!log.started && header.appended_at < state.since()) {
     state.skip_old(log, header.end(), header.appended_at);
+  } else if (state.shard.pause_guard.input_is_stale(now)) {
+    // The age omits the pause, so a member that has started since would take the packet for a new
+    // one. A repair brings a copy with the true age.
+    ++state.shard.counters.log_packets_stale;
+    state.extend(log, header.end(), header.appended_at);
+    return false;
   } else {
     // A repair belongs in the store of its neighbors, which is that of busy logs if it is far
     // behind.

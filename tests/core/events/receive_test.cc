@@ -23,6 +23,26 @@ TEST(Receive, NewMemberDeliversOnlyTheEventsAfterItsStart) {
   EXPECT_TRUE(cluster.is_in_order(3, 5'000));
 }
 
+TEST(Receive, PacketThatWaitedDuringAPauseIsRequestedAgain) {
+  LogCluster cluster;
+  cluster.burst(0, 1);
+  cluster.pause(2, 3s);
+  EXPECT_TRUE(cluster.run_until_delivered(1, 100ms));
+  EXPECT_EQ(cluster.missed(2), 0u);
+  EXPECT_GT(cluster.counters(2).log_packets_stale, 0u);
+}
+
+TEST(Receive, PausedMemberPassesNoOldEventToARestartedPeer) {
+  LogCluster cluster;
+  cluster.burst(0, 1);
+  cluster.pause(2, 3s);
+  cluster.stop(0);
+  cluster.start(1);
+  cluster.run(20s);
+  for (const test::Delivered& each : cluster.delivered(1)) EXPECT_NE(each.gap, 0u);
+  EXPECT_EQ(cluster.accounted(2), 1u);
+}
+
 TEST(Receive, EvictedLogIsNotDeliveredAgain) {
   LogCluster cluster({.nodes = 1, .configure = [](int, EngineOptions& options) {
                         options.capacity.logs_max = 16;
