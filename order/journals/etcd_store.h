@@ -32,7 +32,7 @@ class EtcdStore final : public Store {
     std::string cluster = "default";  // no slash
     std::string group = "all";        // no slash; sequencers of one group replace each other
     std::string writer;               // this member's name, shown to other sequencers
-    std::chrono::seconds lease{5};    // etcd's minimum is two seconds
+    std::chrono::seconds lease{2};    // etcd's minimum
     Duration compaction{};  // if not zero, the writer compacts all of etcd's older history
   };
   EtcdStore(Options options, const Keyring& keyring);

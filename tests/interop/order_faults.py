@@ -72,9 +72,8 @@ def partitioned_member_gets_each_event_or_a_gap(stage):
         stage.wait(f"the last {order} event or a gap", lambda: ("last" in follower.payloads() or follower.records("gap"), follower.records()), 40)
 
 
-@check(90)
-def standby_replaces_leader_that_reaches_only_etcd(stage):
-    """The leader still renews its lease, but no member can reach it."""
+def replace_leader_after_cut(stage, from_etcd):
+    """Cuts the leader off, either from etcd or from the members, while a member publishes."""
     partitions, members = PartitionedNetwork(stage), Members(stage, new_key())
     a, b = partitions.spaces["a"], partitions.spaces["b"]
     a.ip("addr add 10.77.1.100/16 dev eth0")  # the first address, and so the source of the leader's connections to etcd
@@ -88,6 +87,8 @@ def standby_replaces_leader_that_reaches_only_etcd(stage):
     record = Record(stage)
     record.follow([leader, standby, publisher])
     neighbors = [(a, standby.address), (a, publisher.address), (b, leader.address)]
+    if from_etcd:
+        neighbors = [(a, "10.77.2.100")]
     with record.publishing([publisher]):
         record.expect_progress("events are ordered")
         for space, address in neighbors:  # no interface has this hardware address
@@ -100,6 +101,18 @@ def standby_replaces_leader_that_reaches_only_etcd(stage):
     pause = record.longest_pause()
     expect(pause < PAUSE_SECONDS + SLACK_SECONDS, f"no event was ordered for {pause:.1f} s")
     return f"longest pause {pause:.1f} s"
+
+
+@check(90)
+def standby_replaces_leader_that_reaches_only_etcd(stage):
+    """The leader still renews its lease, but no member can reach it."""
+    return replace_leader_after_cut(stage, from_etcd=False)
+
+
+@check(90)
+def standby_replaces_leader_that_loses_only_etcd(stage):
+    """The leader stays a live member, so only the end of its lease frees the journal."""
+    return replace_leader_after_cut(stage, from_etcd=True)
 
 
 @check(40)
