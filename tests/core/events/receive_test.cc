@@ -27,7 +27,7 @@ TEST(Receive, PacketThatWaitedDuringAPauseIsRequestedAgain) {
   LogCluster cluster;
   cluster.burst(0, 1);
   cluster.pause(2, 3s);
-  EXPECT_TRUE(cluster.run_until_delivered(1, 100ms));
+  EXPECT_TRUE(cluster.run_until_delivered(1, 150ms));  // a log's tail is requested after 100 ms
   EXPECT_EQ(cluster.missed(2), 0u);
   EXPECT_GT(cluster.counters(2).log_packets_stale, 0u);
 }
@@ -38,7 +38,7 @@ TEST(Receive, PausedMemberPassesNoOldEventToARestartedPeer) {
   cluster.pause(2, 3s);
   cluster.stop(0);
   cluster.start(1);
-  cluster.run(20s);
+  cluster.run(70s);  // a member waits a minute for a log's tail
   for (const test::Delivered& each : cluster.delivered(1)) EXPECT_NE(each.gap, 0u);
   EXPECT_EQ(cluster.accounted(2), 1u);
 }
