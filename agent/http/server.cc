@@ -63,6 +63,7 @@ class HttpServer::Inside {
  private:
   struct Connection {
     std::optional<Instant> waits_since;  // set while waiting for a complete request
+    bool uri_has_nul = false;            // the library would cut the decoded text there
   };
   // A request and its response. The library holds a raw pointer until it calls on_completed().
   struct Exchange : std::enable_shared_from_this<Exchange> {
@@ -90,6 +91,7 @@ class HttpServer::Inside {
   // libmicrohttpd callbacks. The void pointers are the ones registered with the library.
   static void on_connection(void* inside, MHD_Connection* connection, void** context,
                             MHD_ConnectionNotificationCode what);
+  static void* on_uri(void* inside, const char* uri, MHD_Connection* connection);
   static MHD_Result on_request(void* inside, MHD_Connection* connection, const char* path,
                                const char* method, const char* version, const char* body,
                                std::size_t* body_bytes, void** context);
@@ -163,6 +165,7 @@ bool HttpServer::Inside::start() {
       MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_memory,
       MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(in_seconds(options_.stall_time_max)),
       MHD_OPTION_NOTIFY_CONNECTION, &on_connection, this,
+      MHD_OPTION_URI_LOG_CALLBACK, &on_uri, this,
       MHD_OPTION_NOTIFY_COMPLETED, &on_completed, this,
       MHD_OPTION_ARRAY, tls_options.data(),
       MHD_OPTION_END);
@@ -269,6 +272,13 @@ void HttpServer::Inside::check_deadlines() {
     check_timer_ = loop_.after(check_interval, [this] { check_deadlines(); });
 }
 
+void* HttpServer::Inside::on_uri(void* inside, const char* uri, MHD_Connection* connection) {
+  if (Connection* const state = static_cast<Inside*>(inside)->connection_of(connection)) {
+    state->uri_has_nul = text_or_empty(uri).contains("%00");
+  }
+  return nullptr;
+}
+
 MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* path,
                                      const char* method, void** context) {
   const auto exchange = std::make_shared<Exchange>(*this, connection);
@@ -295,7 +305,10 @@ MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* pat
     exchange->from = io::to_endpoint(address).address;
   }
   const std::string length(header(*exchange, "Content-Length"));
-  exchange->response = reserve_body(*exchange, std::strtoull(length.c_str(), nullptr, 10));
+  const Connection* const state = connection_of(connection);
+  exchange->response = state != nullptr && state->uri_has_nul
+                           ? http_error(400, "the URL must not contain %00")
+                           : reserve_body(*exchange, std::strtoull(length.c_str(), nullptr, 10));
   return exchange->response ? send(*exchange) : MHD_YES;
 }
 

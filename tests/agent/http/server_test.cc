@@ -204,6 +204,11 @@ TEST(HttpServer, RejectsUnknownPathAndWrongMethod) {
   EXPECT_NE(wrong.find("Allow: POST\r\n"), std::string::npos);
 }
 
+TEST(HttpServer, UrlWithANulIsRefused) {
+  HttpServerFixture f;
+  EXPECT_TRUE(web_fetch(f.endpoint, "/echo%00x").starts_with("HTTP/1.1 400"));
+}
+
 TEST(HttpServer, ActionsRequireTokenAndJsonContentType) {
   HttpServerFixture f;
   const auto post = [&](std::string_view headers) {
