@@ -205,6 +205,8 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
       if (entry.lifetime <= Duration{} && !entry.deleted) {
         entry.value = {};
         entry.deleted = true;
+        // The clock may be ahead, so this version stays live on peers where it has not expired.
+        entry.timestamp = Timestamp{std::max<std::uint64_t>(to_number(entry.timestamp), 2) - 1};
         entry.lifetime += options_.limits.tombstone_lifetime;
       }
       if (entry.lifetime <= Duration{}) return;

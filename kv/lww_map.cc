@@ -88,7 +88,8 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   if (write.deletes && (!is_known || old->second.deleted)) {
     return std::unexpected(key_not_found(write.key));
   }
-  const std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
+  std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
+  if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));
   const MapEntry entry{.key = write.key,
                        .value = write.deletes ? std::string_view() : write.value,
                        .writer = write.writer,
@@ -103,6 +104,15 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
     return std::unexpected(Error{Error::Kind::full, "the KV store is full: " + error});
   }
   return put(old, entry);
+}
+
+// Eviction goes by timestamp, so the tombstone of a slow clock would be the next to go. Above the
+// returned timestamp, it outlasts half of Limits::tombstones_max further deletes.
+Timestamp LwwMap::tombstone_floor(Timestamp clock) const {
+  const auto newest = tombstones_.rbegin();
+  const std::size_t half = limits_.tombstones_max / 2;
+  if (tombstones() <= half || clock > newest->first) return Timestamp{};
+  return std::next(newest, static_cast<std::ptrdiff_t>(half))->first;
 }
 
 LwwMap::Merged LwwMap::merge(const MapEntry& entry) {

@@ -207,6 +207,7 @@ class LwwMap {
   // Returns why `entry` cannot replace `old` within `factor` times the limits, or "".
   std::string space_error(Entries::const_iterator old, const MapEntry& entry,
                           std::size_t factor) const;
+  Timestamp tombstone_floor(Timestamp clock) const;
   void erase(std::string_view key);
   MapEntry put(Entries::iterator old, const MapEntry& entry);
   void count_in(KeyNumber number, const Entries::value_type& stored);

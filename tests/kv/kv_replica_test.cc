@@ -63,6 +63,17 @@ TEST(KvReplica, TtlKeepsCountingWhileMemberIsDown) {
   EXPECT_EQ(cluster.map(0).find("long")->lifetime, seconds(40));
 }
 
+TEST(KvReplica, RestartWithAFastClockDoesNotExpireAKeyOnPeers) {
+  Cluster cluster(1, 3);
+  ASSERT_TRUE(cluster.write(0, "lease", "value", false, std::chrono::minutes(30)));
+  cluster.run(settled);
+  const std::string file = cluster.stop(0);
+  cluster.set_clock(0, static_cast<std::int64_t>(hour_us));
+  cluster.start(0, file);
+  cluster.run(settled);
+  for (std::size_t i = 0; i < 3; ++i) EXPECT_EQ(cluster.map(i).keys(), 1U) << i;
+}
+
 TEST(KvReplica, MergesStaleFilesIntoStoreThatStartedEmpty) {
   Cluster cluster(1, 3);
   for (int i = 0; i < 50; ++i) ASSERT_TRUE(cluster.write(2, std::to_string(i), "value"));

@@ -257,5 +257,16 @@ TEST(LwwMap, ChecksumsDependOnlyOnEntries) {
   EXPECT_EQ(total, map.total());
 }
 
+TEST(LwwMap, TombstoneOfASlowClockOutlastsFurtherDeletes) {
+  LwwMap map({.tombstones_max = 8});
+  const auto set_and_delete = [&](const std::string& key, std::uint64_t clock) {
+    ASSERT_TRUE(map.write({.key = key, .value = "v"}, Timestamp{clock}));
+    ASSERT_TRUE(map.write({.key = key, .deletes = true}, Timestamp{clock}));
+  };
+  for (std::uint64_t i = 0; i < 8; ++i) set_and_delete(std::to_string(i), 1'000 + 10 * i);
+  for (const char* key : {"a", "b", "c"}) set_and_delete(key, 1);
+  for (const char* key : {"a", "b", "c"}) EXPECT_TRUE(map.find(key)) << key;
+}
+
 }  // namespace
 }  // namespace starling::kv
