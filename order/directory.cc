@@ -21,7 +21,6 @@ bool share_topics(const TopicList& one, const TopicList& other) {
 }
 
 TopicList parse_topic_list(std::string_view text) {
-  if (text == "all") return {};
   TopicList topics;
   while (!text.empty()) {
     const std::size_t comma = std::min(text.find(','), text.size());
@@ -30,7 +29,7 @@ TopicList parse_topic_list(std::string_view text) {
   }
   std::ranges::sort(topics);
   topics.erase(std::ranges::unique(topics).begin(), topics.end());
-  return topics;
+  return topics == TopicList{"all"} ? TopicList() : topics;
 }
 
 std::optional<std::size_t> matched_prefix_length(const TopicList& topics, std::string_view topic) {

@@ -69,7 +69,7 @@ void LocalLog::withdraw(std::uint64_t run, std::uint64_t timestamp) {
 
 bool LocalLog::settle(const BatchEntry& entry) {
   Copy& copy = copy_for({entry.run, entry.copy_timestamp});
-  take_tentative(copy);
+  if (const LocalEventPtr tentative = take_tentative(copy)) tentative->confirmed = true;
   copy.sequenced = true;
   return copy.fell_back;
 }

@@ -26,6 +26,7 @@ struct LocalEvent {
   Delivery delivery;
   std::uint64_t arrival = 0;  // set by LocalLog
   std::uint64_t run = 0;      // of the sender
+  bool confirmed = false;     // a tentative event that has been sequenced since
 };
 using LocalEventPtr = std::shared_ptr<LocalEvent>;
 

@@ -114,7 +114,9 @@ void Ordering::Impl::on_batch(const events::User& event) {
     // A repeated batch may be old. The leader's own follows at once.
     if (stamp->repeated) return;
     if (state.groups.size() >= OrderState::groups_max) return reject("too many topic lists");
-    state.groups[id] = {.topics = parse_topic_list(stamp->topics), .first = batch->previous};
+    state.groups[id] = {.topics = parse_topic_list(stamp->topics),
+                        .first = batch->previous,
+                        .first_heard_at = state.now.at};
   }
   Group& group = state.groups.at(id);
   if (stamp->repeated) {

@@ -230,7 +230,7 @@ void Sequencer::on_peer_joined() {
 }
 
 void Sequencer::on_head_notice(const HeadNotice& notice) {
-  if (last_.epoch != 0 && notice.group == group_) witness(notice.head);
+  if (last_.epoch != 0 && notice.group == group_ && has_space()) witness(notice.head);
 }
 
 // ---- requests -----------------------------------------------------------------------------------

@@ -114,7 +114,8 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
       role_(role),
       number_(++owner.last_number_),
       started_at_(state_.now.at),
-      local_index_(subscription_.oldest ? owner.log_.begin() : owner.log_.end()) {
+      local_index_(subscription_.oldest && subscription_.name.empty() ? owner.log_.begin()
+                                                                      : owner.log_.end()) {
   owner_.all_.emplace(number_, this);
   if (subscription_.after && !subscription_.total_only) {
     const auto local = subscription_.after->find(GroupId::local);
@@ -292,7 +293,8 @@ const Delivery* Subscriber::read_local() {
   if (delivery_.kind == Delivery::Kind::gap) delivery_.topic = subscription_.topic;
   const bool wanted =
       delivery_.order == Order::total ? subscription_.optimistic : !subscription_.total_only;
-  if (!wanted || !matches(delivery_.topic)) return nullptr;
+  // The sequenced event may precede the cursor, and nothing would then resolve the tentative one.
+  if (!wanted || !matches(delivery_.topic) || local_event_->confirmed) return nullptr;
   local_in_cursor_ |= delivery_.kind == Delivery::Kind::event;
   const std::pair key(local_event_->run, delivery_.timestamp);
   unresolved_.erase(key);
@@ -319,6 +321,30 @@ const Delivery* Subscriber::void_expired() {
     return &(delivery_ = local_event_->delivery);
   }
   void_at_ = next;
+  return nullptr;
+}
+
+// A group of the cursor is retired if no member advertises its topic list any more. Its journal is
+// then out of reach. A member's view counts as complete some time after it first heard a leader.
+const Delivery* Subscriber::report_retired_group() {
+  if (!subscription_.after || places_.empty()) return nullptr;
+  for (const auto& [id, position] : *subscription_.after) {
+    if (id == GroupId::local || state_.groups.contains(id) || retired_.contains(id)) continue;
+    const Instant heard_at = state_.groups.at(places_.begin()->first).first_heard_at;
+    retired_check_at_ = std::max(retired_check_at_, heard_at + Directory::tag_grace_time);
+    if (state_.now.at < retired_check_at_) break;
+    if (state_.directory.groups(state_.now.at).contains(id)) continue;
+    retired_.insert(id);
+    return &(delivery_ = {.kind = Delivery::Kind::gap,
+                          .order = Order::total,
+                          .topic = subscription_.topic,
+                          .group = id,
+                          .position = position,
+                          .after = position});
+  }
+  if (retired_check_at_ == Instant{}) return nullptr;
+  if (retired_check_at_ <= state_.now.at) retired_check_at_ = state_.now.at + progress_interval;
+  wake_at_ = std::min(wake_at_, retired_check_at_);
   return nullptr;
 }
 
@@ -350,9 +376,12 @@ const Delivery* Subscriber::next() {
   idle_since_.reset();
   wake_at_ = Instant::max();
   if (groups_seen_ != state_.groups.size()) add_places(false);
+  // Otherwise void_expired() could precede the log's own void event.
+  if (now >= void_at_) owner_.log_.expire_copies();
   // A new start is reported before any event, so that the client can store it.
   const bool started = moved_ && progress_at_ == Instant{};
-  const Delivery* delivery = started ? nullptr : read_any();
+  const Delivery* delivery = started ? nullptr : report_retired_group();
+  if (delivery == nullptr && !started) delivery = read_any();
   if (delivery == nullptr && moved_ && (started || now >= progress_at_)) {
     delivery_ = {.kind = Delivery::Kind::progress, .topic = subscription_.topic};
     delivery = &delivery_;
@@ -374,6 +403,9 @@ const Delivery* Subscriber::next() {
 Cursor Subscriber::cursor() const {
   // Keeps the positions in groups that this member has not heard of yet.
   Cursor cursor = subscription_.after.value_or(Cursor());
+  for (const GroupId id : retired_) {
+    if (!places_.contains(id)) cursor.erase(id);
+  }
   for (const auto& [id, place] : places_) {
     if (place.located) cursor[id] = place.position;
   }
@@ -387,6 +419,7 @@ Cursor Subscriber::cursor() const {
 
 bool Subscriber::cursor_is_id() const {
   if (!delivery_.sequenced() || local_in_cursor_ || places_.size() != 1) return false;
+  if (!places_.contains(delivery_.group)) return false;
   const std::optional<Cursor>& after = subscription_.after;
   return !after || after->size() == after->count(delivery_.group);
 }

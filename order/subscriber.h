@@ -6,6 +6,8 @@
 // alone decides that events are gone. Sans-I/O and single-threaded.
 #pragma once
 
+#include <set>
+
 #include "order/client.h"
 #include "order/local_log.h"
 
@@ -79,6 +81,7 @@ class Subscriber final : public Consumer {
   const Delivery* read_local();
   const Delivery* read_any();
   const Delivery* void_expired();
+  const Delivery* report_retired_group();
   bool matches(std::string_view topic) const {
     return subscription_.topic.empty() || topic == subscription_.topic;
   }
@@ -94,6 +97,8 @@ class Subscriber final : public Consumer {
 
   std::map<GroupId, Place> places_;
   std::size_t groups_seen_ = 0;
+  std::set<GroupId> retired_;  // groups of the cursor for which a final gap was delivered
+  Instant retired_check_at_{};
   std::uint64_t local_index_ = 0;
   bool local_in_cursor_ = false;
   bool local_lost_ = false;  // the cursor was from another member's local log, or an earlier run's

@@ -5,6 +5,7 @@
 #include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
 #include "agent/config/journal_options.h"
+#include "order/directory.h"
 #include "order/journals/etcd_store.h"
 #include "order/journals/file_store.h"
 #include "order/journals/journal_thread.h"
@@ -48,8 +49,10 @@ order::EtcdClient::Options etcd_client_options(const Config& config) {
 std::unique_ptr<order::Store> make_journal_store(const Config& config, const Keyring& keyring,
                                                  Log& log) {
   if (etcd_urls(config).empty()) {
-    return std::make_unique<order::FileStore>(
-        order::FileStore::Options{.directory = config.journal, .writer = config.node_name});
+    return std::make_unique<order::FileStore>(order::FileStore::Options{
+        .directory = config.journal,
+        .writer = config.node_name,
+        .topics = order::list_text(order::parse_topic_list(config.sequencer))});
   }
   if (keyring.empty()) {
     log.warn(

@@ -90,6 +90,11 @@ Store::Opened FileStore::open(std::optional<std::uint64_t>) {
     return opened;
   }
   if (!*locked) return opened;
+  if (const Result same = check_topics(); !same) {
+    close();
+    opened.error = same.error();
+    return opened;
+  }
   if (const Result read = read_all(opened); !read) {
     opened.error = failure_ = read.error();
     opened.records.clear();
@@ -135,6 +140,29 @@ std::expected<bool, std::string> FileStore::lock(Opened& opened) {
   }
   lock_ = std::move(file);
   return true;
+}
+
+FileStore::Result FileStore::check_topics() const {
+  const std::string name = path("topics");
+  const io::File file(::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!file.open()) return std::unexpected(journal_error("open", name, errno));
+  const auto bytes = read_file(file.descriptor());
+  if (!bytes) return std::unexpected(journal_error("read", name, bytes.error()));
+  const std::string stored(as_text(*bytes));
+  if (stored == options_.topics) return {};
+  if (!stored.empty()) {
+    return std::unexpected(
+        "the journal belongs to another topic list: directory=" + options_.directory +
+        " topics=" + stored + "; restore that -sequencer value, or use a new directory");
+  }
+  const std::string& topics = options_.topics;
+  if (pwrite(file.descriptor(), topics.data(), topics.size(), 0) != std::ssize(topics) ||
+      fdatasync(file.descriptor()) != 0) {
+    const int error = errno;
+    unlink(name.c_str());
+    return std::unexpected(journal_error("write", name, error));
+  }
+  return {};
 }
 
 FileStore::Result FileStore::read_segment(const std::string& name, bool is_last, Opened& opened) {

@@ -27,6 +27,8 @@ class FileStore final : public Store {
     std::string directory;  // created if missing
     std::string writer;     // this member's name, shown to other would-be writers
     std::uint64_t segment_bytes = 4u << 20;
+    // The sequencer's topic list. Ids depend on it, so a directory opens only with its first one.
+    std::string topics = "all";
   };
   explicit FileStore(Options options) : options_(std::move(options)) {}
 
@@ -48,6 +50,7 @@ class FileStore final : public Store {
   std::string path(const std::string& name) const { return options_.directory + "/" + name; }
   // Returns false if another process holds the lock; `opened` then names it.
   std::expected<bool, std::string> lock(Opened& opened);
+  Result check_topics() const;
   Result read_all(Opened& opened);
   Result read_segment(const std::string& name, bool is_last, Opened& opened);
   // These return an errno, or 0.

@@ -149,5 +149,9 @@ TEST_F(KnownSequencers, FailedSequencerCompetesExceptWithItsJournalSuccessor) {
   EXPECT_EQ(competitor(""), "");
 }
 
+TEST(TopicLists, AllWithACommaStandsForAllTopics) {
+  EXPECT_EQ(parse_topic_list("all,"), TopicList());
+}
+
 }  // namespace
 }  // namespace starling::order

@@ -62,5 +62,44 @@ TEST_F(LocalEvents, CursorResumesOnlyOnItsMemberAndWithinRetention) {
   EXPECT_EQ(forgetful.subscribe({.after = old}).names, (Texts{"gap", "3"}));
 }
 
+TEST_F(LocalEvents, ConfirmedEventIsNotVoidedForAConsumerThatResumesAfterIt) {
+  Node& a = add();
+  add_sequencer();
+  TestReader& first = a.subscribe({.oldest = true, .name = "c", .optimistic = true});
+  run(1s);
+  a.publish({.name = "fifo"});
+  a.publish({.order = Order::total, .name = "a", .optimistic = true});
+  run(100ms);
+  a.commit("c", first.consumer->cursor());
+  run(100ms);
+  TestReader& second = a.subscribe({.oldest = true, .name = "c", .optimistic = true});
+  TestReader& unnamed = a.subscribe({.oldest = true, .optimistic = true});
+  run(61s);
+  EXPECT_EQ(second.names, Texts{});
+  EXPECT_EQ(unnamed.names, (Texts{"fifo", "a"}));
+}
+
+TEST_F(LocalEvents, ConsumerThatReadsBeforeAnOverduePollGetsOneVoid) {
+  Node &a = add(), &b = add();
+  TestReader& reader = b.subscribe({.optimistic = true});
+  a.publish({.order = Order::total, .name = "a", .optimistic = true});
+  crash(a);
+  run(1s);
+  time += 61s;
+  report(b, MemberStatus::alive, b);  // advances the member's time
+  reader.read();
+  run(1s);
+  EXPECT_EQ(reader.names, (Texts{"?a", "!a"}));
+}
+
+TEST_F(LocalEvents, EventThatFellBackIsVoidedForAConsumerOfTotalOrderOnly) {
+  Node &a = add(), &b = add();
+  TestReader& reader = b.subscribe({.optimistic = true, .total_only = true});
+  a.publish(
+      {.order = Order::total, .name = "a", .timeout = 100ms, .fallback = true, .optimistic = true});
+  run(61s);
+  EXPECT_EQ(reader.names, (Texts{"?a", "!a"}));
+}
+
 }  // namespace
 }  // namespace starling::order

@@ -168,5 +168,17 @@ TEST_F(Subscribing, StartIncludesMissedEventsAfterAStepOfTheLeadersClock) {
   EXPECT_EQ(reader.names, (Texts{"t0", "t1"}));
 }
 
+TEST_F(Subscribing, CursorOfARetiredTopicListYieldsOneGap) {
+  Node& a = add();
+  add_sequencer();
+  run(11s);
+  const GroupId retired = group_of("a/");
+  TestReader& reader = a.subscribe({.after = Cursor{{retired, {.epoch = 5, .counter = 1}}}});
+  fill(a, 1, "a/x");
+  run(3s);
+  EXPECT_EQ(reader.names, (Texts{"gap", "a/x0"}));
+  EXPECT_FALSE(reader.consumer->cursor().contains(retired));
+}
+
 }  // namespace
 }  // namespace starling::order

@@ -259,5 +259,15 @@ TEST_F(FileStores, StayOpenOnFullDisk) {
   umount2(directory.path().c_str(), MNT_DETACH);
 }
 
+TEST_F(FileStores, DirectoryOpensOnlyWithItsFirstTopicList) {
+  ASSERT_TRUE(reopen(options()).open);
+  FileStore::Options other = options();
+  other.topics = "a/,b/";
+  const Store::Opened refused = reopen(other);
+  EXPECT_FALSE(refused.open);
+  EXPECT_NE(refused.error.find("topics=all"), std::string::npos) << refused.error;
+  EXPECT_TRUE(reopen(options()).open);
+}
+
 }  // namespace
 }  // namespace starling::order
