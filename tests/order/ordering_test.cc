@@ -67,5 +67,15 @@ TEST_F(OrderedMembers, GapInASenderLogKeepsItsPlace) {
   EXPECT_EQ(a.got.all[1].missed, 3u);
 }
 
+TEST_F(OrderedMembers, StatusKeepsTheMostRecentlyUsedTopics) {
+  Node& a = add();
+  for (int i = 0; i <= 4'096; ++i) a.publish({.topic = std::to_string(i)});
+  run(10ms);
+  const auto topics = a.status().topics;
+  EXPECT_EQ(topics.size(), 4'096u);
+  EXPECT_EQ(std::ranges::count(topics, "0", &OrderStatus::Topic::name), 0);
+  EXPECT_EQ(a.got.names.size(), 4'097u);
+}
+
 }  // namespace
 }  // namespace starling::order

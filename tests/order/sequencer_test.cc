@@ -94,10 +94,11 @@ TEST_F(Sequencing, ReplacedJournalYieldsOneGapEvenIfTheOldClockWasAhead) {
   crash(old);
   report(old, MemberStatus::left);
   shared = {};
-  add_sequencer();
+  const Node& fresh = add_sequencer();
   run(1s);
   const auto after = a.total("after");
   run(1s);
+  EXPECT_TRUE(fresh.logged.contains("use the same journal")) << fresh.logged;
   EXPECT_GT(after->position, before->position);
   EXPECT_EQ(a.got.names, (Texts{"before", "gap", "after"}));
   TestReader& resumed = a.subscribe({.after = Cursor{{GroupId::all, before->position}}});
@@ -126,6 +127,25 @@ TEST_F(Sequencing, RandomFailoversUnderLossKeepOneOrderWithoutLossOrRepetition) 
   EXPECT_EQ(reader.names, sent);
   EXPECT_EQ(a.status().counters.published, sent.size());
   EXPECT_GT(b.got.all.back().position.epoch, b.got.all.front().position.epoch);
+}
+
+TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
+  Node &a = add(), &leader = add_sequencer();
+  ReplyTo from{.proven = true};
+  from.at.port = static_cast<std::uint16_t>(a.number + 1);
+  for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    encode_frame({.connection = id, .opening = true, .data = as_bytes(std::string_view("\0", 1))},
+                 out);
+    leader.ordering->on_direct_message(time, from, out.written());
+  }
+  const auto outcome = a.publish({.order = Order::total, .name = "a", .timeout = 30s});
+  run(2s);
+  EXPECT_FALSE(outcome->done);
+  EXPECT_TRUE(leader.logged.contains("too many connections")) << leader.logged;
+  run(15s);
+  EXPECT_TRUE(outcome->ok());
 }
 
 }  // namespace
