@@ -14,8 +14,8 @@ using namespace std::chrono_literals;
 
 // Bounds the rate of changes to the meta keys, and how late a deposed writer notices.
 constexpr Duration probe_interval = 250ms;
-// Longer than the lease, which etcd extends after an election of its own.
-constexpr Duration renewal_timeout = 5s;
+// The wait for an overdue renewal. It covers an election in etcd, which extends all leases.
+constexpr Duration renewal_timeout = 3s;
 // A standby reads records for about this long before it reads the holder again.
 constexpr Duration read_ahead_time = 100ms;
 // Each attempt to read a damaged journal may transfer all of it.
@@ -293,8 +293,13 @@ std::string EtcdStore::maintain() {
   client_.poll();
   const Instant now = io::MonotonicClock::now();
   if (meta_.writer.lease != tenure_->lease) return why_not_writer(meta_.holder());
-  if (now - tenure_->renewed > renewal_timeout) {
-    return "etcd is unavailable: the lease was not renewed";
+  if (now - tenure_->renewed > options_.lease) {
+    // Only etcd knows whether the lease has expired or was extended.
+    const auto renewal =
+        client_.call(etcd::renew_lease(tenure_->lease), {.timeout = renewal_timeout});
+    if (!renewal) return "etcd is unavailable: the lease was not renewed";
+    if (renewal->lease_seconds <= 0) return "the lease has expired";
+    tenure_->renewed = now;
   }
   if (now >= tenure_->next_probe) probe(now);
   return {};

@@ -39,8 +39,8 @@ class Store {
   virtual Appended append(const Journal::Record& record, std::uint64_t needed) = 0;
   // Releases the journal to another writer until the next open(). Callable at any time.
   virtual void close() = 0;
-  // Maintenance of an open store, about ten times a second. Does not block. Returns why the store
-  // is no longer the writer, or an empty string.
+  // Maintenance of an open store, about ten times a second. Blocks only if a lease is overdue.
+  // Returns why the store is no longer the writer, or an empty string.
   virtual std::string maintain() { return {}; }
   virtual void set_reach(std::uint32_t) {}
   virtual void rekey(const Keyring&) {}
