@@ -114,9 +114,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
     // A repeated batch may be old. The leader's own follows at once.
     if (stamp->repeated) return;
     if (state.groups.size() >= OrderState::groups_max) return reject("too many topic lists");
-    state.groups[id] = {.topics = parse_topic_list(stamp->topics),
-                        .first = batch->previous,
-                        .first_heard_at = state.now.at};
+    state.groups[id] = {.topics = parse_topic_list(stamp->topics), .first = batch->previous};
   }
   Group& group = state.groups.at(id);
   if (stamp->repeated) {
@@ -337,7 +335,7 @@ std::expected<std::unique_ptr<Consumer>, std::string> Ordering::subscribe(
 bool Ordering::skip(std::string_view topic) {
   OrderState& state = impl_->state;
   state.request_poll();
-  bool skipped = false;
+  bool skipped = impl_->subscribers.skip_unknown_groups(topic);
   for (const auto& [id, group] : state.groups) {
     if (state.directory.may_order(group.topics, topic, state.now.at)) {
       skipped |= impl_->subscribers.skip(id);

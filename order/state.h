@@ -23,7 +23,6 @@ struct Group {
   std::string leader;
   Instant heard_at{};  // the leader's last broadcast
   Position first;      // the start of the first batch received
-  Instant first_heard_at{};
   Position head;
   std::map<Position, ReceivedBatch> recent = {};  // by end; may have holes
   std::size_t recent_bytes = 0;

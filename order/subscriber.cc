@@ -95,10 +95,22 @@ bool Subscribers::skip(GroupId id) {
   return skipped;
 }
 
+bool Subscribers::skip_unknown_groups(std::string_view topic) {
+  bool skipped = false;
+  for (const auto& [number, subscriber] : all_) {
+    if (subscriber->unknown_.empty() || !subscriber->matches(topic)) continue;
+    skipped = subscriber->skips_unknown_ = true;
+  }
+  ++state_.arrivals;
+  return skipped;
+}
+
 void Subscribers::add_status(OrderStatus& status) const {
   for (const auto& [number, subscriber] : all_) {
-    status.waiting += std::ranges::any_of(
-        subscriber->places_, [](const auto& place) { return place.second.fetch != 0; });
+    status.waiting += !subscriber->unknown_.empty() ||
+                      std::ranges::any_of(subscriber->places_, [](const auto& place) {
+                        return place.second.fetch != 0;
+                      });
     if (subscriber->role_ == Subscriber::Role::member) continue;
     ++status.consumers;
     status.consumer_lag = std::max(status.consumer_lag, subscriber->lag());
@@ -125,6 +137,8 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
       if (!local_lost_) local_index_ = local->second.counter;
     }
   }
+  unknown_ = subscription_.after.value_or(Cursor());
+  unknown_.erase(GroupId::local);
   add_places(true);
 }
 
@@ -140,6 +154,7 @@ void Subscriber::add_places(bool at_start) {
   groups_seen_ = state_.groups.size();
   const std::string& topic = subscription_.topic;
   for (const auto& [id, group] : state_.groups) {
+    unknown_.erase(id);
     if (places_.contains(id) || (!topic.empty() && !matched_prefix_length(group.topics, topic))) {
       continue;
     }
@@ -324,28 +339,17 @@ const Delivery* Subscriber::void_expired() {
   return nullptr;
 }
 
-// A group of the cursor is retired if no member advertises its topic list any more. Its journal is
-// then out of reach. A member's view counts as complete some time after it first heard a leader.
-const Delivery* Subscriber::report_retired_group() {
-  if (!subscription_.after || places_.empty()) return nullptr;
-  for (const auto& [id, position] : *subscription_.after) {
-    if (id == GroupId::local || state_.groups.contains(id) || retired_.contains(id)) continue;
-    const Instant heard_at = state_.groups.at(places_.begin()->first).first_heard_at;
-    retired_check_at_ = std::max(retired_check_at_, heard_at + Directory::tag_grace_time);
-    if (state_.now.at < retired_check_at_) break;
-    if (state_.directory.groups(state_.now.at).contains(id)) continue;
-    retired_.insert(id);
-    return &(delivery_ = {.kind = Delivery::Kind::gap,
-                          .order = Order::total,
-                          .topic = subscription_.topic,
-                          .group = id,
-                          .position = position,
-                          .after = position});
-  }
-  if (retired_check_at_ == Instant{}) return nullptr;
-  if (retired_check_at_ <= state_.now.at) retired_check_at_ = state_.now.at + progress_interval;
-  wake_at_ = std::min(wake_at_, retired_check_at_);
-  return nullptr;
+// The member cannot distinguish a topic list that is no longer used from one whose sequencers are
+// unreachable. The subscriber therefore keeps its position until the operator skips the group.
+const Delivery* Subscriber::skip_unknown_group() {
+  if (!skips_unknown_ || unknown_.empty()) return nullptr;
+  const auto group = unknown_.extract(unknown_.begin());
+  return &(delivery_ = {.kind = Delivery::Kind::gap,
+                        .order = Order::total,
+                        .topic = subscription_.topic,
+                        .group = group.key(),
+                        .position = group.mapped(),
+                        .after = group.mapped()});
 }
 
 // Reads the logs in order of arrival, so that a tentative event precedes the sequenced one.
@@ -380,7 +384,7 @@ const Delivery* Subscriber::next() {
   if (now >= void_at_) owner_.log_.expire_copies();
   // A new start is reported before any event, so that the client can store it.
   const bool started = moved_ && progress_at_ == Instant{};
-  const Delivery* delivery = started ? nullptr : report_retired_group();
+  const Delivery* delivery = started ? nullptr : skip_unknown_group();
   if (delivery == nullptr && !started) delivery = read_any();
   if (delivery == nullptr && moved_ && (started || now >= progress_at_)) {
     delivery_ = {.kind = Delivery::Kind::progress, .topic = subscription_.topic};
@@ -403,9 +407,10 @@ const Delivery* Subscriber::next() {
 Cursor Subscriber::cursor() const {
   // Keeps the positions in groups that this member has not heard of yet.
   Cursor cursor = subscription_.after.value_or(Cursor());
-  for (const GroupId id : retired_) {
-    if (!places_.contains(id)) cursor.erase(id);
-  }
+  std::erase_if(cursor, [this](const auto& entry) {
+    const GroupId id = entry.first;
+    return id != GroupId::local && !state_.groups.contains(id) && !unknown_.contains(id);
+  });
   for (const auto& [id, place] : places_) {
     if (place.located) cursor[id] = place.position;
   }

@@ -6,8 +6,6 @@
 // alone decides that events are gone. Sans-I/O and single-threaded.
 #pragma once
 
-#include <set>
-
 #include "order/client.h"
 #include "order/local_log.h"
 
@@ -27,6 +25,7 @@ class Subscribers {
   Instant poll();
   // See Ordering::skip.
   bool skip(GroupId group);
+  bool skip_unknown_groups(std::string_view topic);
   void add_status(OrderStatus& status) const;
 
  private:
@@ -81,7 +80,7 @@ class Subscriber final : public Consumer {
   const Delivery* read_local();
   const Delivery* read_any();
   const Delivery* void_expired();
-  const Delivery* report_retired_group();
+  const Delivery* skip_unknown_group();
   bool matches(std::string_view topic) const {
     return subscription_.topic.empty() || topic == subscription_.topic;
   }
@@ -97,8 +96,8 @@ class Subscriber final : public Consumer {
 
   std::map<GroupId, Place> places_;
   std::size_t groups_seen_ = 0;
-  std::set<GroupId> retired_;  // groups of the cursor for which a final gap was delivered
-  Instant retired_check_at_{};
+  Cursor unknown_;  // the starting positions in groups whose leader the member has not heard
+  bool skips_unknown_ = false;
   std::uint64_t local_index_ = 0;
   bool local_in_cursor_ = false;
   bool local_lost_ = false;  // the cursor was from another member's local log, or an earlier run's

@@ -168,15 +168,21 @@ TEST_F(Subscribing, StartIncludesMissedEventsAfterAStepOfTheLeadersClock) {
   EXPECT_EQ(reader.names, (Texts{"t0", "t1"}));
 }
 
-TEST_F(Subscribing, CursorOfARetiredTopicListYieldsOneGap) {
+TEST_F(Subscribing, CursorKeepsAnUnknownGroupUntilItIsSkipped) {
   Node& a = add();
   add_sequencer();
   run(11s);
   const GroupId retired = group_of("a/");
   TestReader& reader = a.subscribe({.after = Cursor{{retired, {.epoch = 5, .counter = 1}}}});
   fill(a, 1, "a/x");
-  run(3s);
-  EXPECT_EQ(reader.names, (Texts{"gap", "a/x0"}));
+  run(30s);
+  EXPECT_EQ(reader.names, Texts{"a/x0"});
+  EXPECT_TRUE(reader.consumer->cursor().contains(retired));
+  EXPECT_EQ(a.status().waiting, 1u);
+  EXPECT_TRUE(a.ordering->skip("a/x"));
+  run(1s);
+  EXPECT_EQ(reader.names, (Texts{"a/x0", "gap"}));
+  EXPECT_EQ(a.status().waiting, 0u);
   EXPECT_FALSE(reader.consumer->cursor().contains(retired));
 }
 
