@@ -1,5 +1,5 @@
 project('starling', ['c', 'cpp'], version: '0.1.0', license: 'Apache-2.0', meson_version: '>=1.0',
-  default_options: ['warning_level=3', 'werror=true', 'buildtype=debugoptimized', 'b_ndebug=if-release'])
+  default_options: ['warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release'])
 
 # Meson 1.0 (Debian 12) does not support cpp_std=c++23.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wshadow',
@@ -35,20 +35,30 @@ endif
 # Simulated clusters dominate the run time of sanitized tests, so the code that they run is optimized in those builds.
 simulated_options = get_option('b_sanitize') in ['none', 'thread'] or get_option('fuzzers') ? [] : ['optimization=1']
 
-# The engine's functions are never interposed at load time. Without this flag, GCC does not inline them in a shared
-# library.
-engine_arguments = ['-fno-semantic-interposition']
+# For all code in libstarling. Its functions are never interposed at load time; without the first flag, GCC does not
+# inline them in a shared library. Separate sections let the linker omit unused code, even from a unity build.
+engine_arguments = ['-fno-semantic-interposition', '-ffunction-sections', '-fdata-sections']
+
+# Meson 1.0 cannot extract the objects of a library whose sources exactly fill its last unity unit. Each part of
+# libstarling then adds this empty source.
+unity_size = get_option('unity_size')
+unity_padding = configure_file(output: 'unity_padding.cc', command: ['true'], capture: true)
 
 root = include_directories('.')
+public_include = include_directories('include')
 fs = import('fs')
 
 # Lowest layer first: a layer must not depend on the layers above it.
 subdir('wire')
 subdir('core')
-subdir('capi')
 subdir('kv')
 subdir('order')
 subdir('io')
+subdir('include/starling')
+subdir('capi')
+if not get_option('agent')
+  subdir_done()
+endif
 subdir('order/journals')
 subdir('sim')
 subdir('agent')

@@ -1,17 +1,32 @@
-# The C library: the core behind starling.h, exporting only the C functions. See docs/guides/embedding.md. The C++
-# headers that core/engine/engine.h needs are installed with it.
-libstarling = both_libraries('starling', files('starling.cc'), version: '0.1.0', soversion: '0',
-  dependencies: [core, xxhash], link_whole: [core_lib, wire_lib],
-  cpp_args: ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],
-  link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'starling.map',
-  link_depends: files('starling.map'), install: true)
-capi = declare_dependency(link_with: libstarling.get_shared_lib(),
-  include_directories: include_directories('.'))
-
+# libstarling. The shared library exports only the C API; the static library also serves the C++ headers. See
+# docs/guides/embedding.md.
+capi_sources = files(
+  'starling.cc',
+)
 install_headers('starling.h')
-foreach header : run_command('public_headers.py', check: true).stdout().strip().split('\n')
-  install_headers('..' / header, subdir: 'starling' / fs.parent(header))
+
+library_parts = [wire_lib, core_lib, kv_lib, order_lib, io_base_lib]
+library_dependencies = [openssl, threads]
+if get_option('accelerated_library')
+  library_parts += backends_lib
+  library_dependencies += [ipsec_mb, isal]
+else
+  library_parts += portable_backends_lib
+endif
+# Linking the parts as libraries would also link the backends that the programs use.
+library_objects = []
+foreach part : library_parts
+  library_objects += part.extract_all_objects(recursive: false)
 endforeach
-import('pkgconfig').generate(libstarling, name: 'starling', subdirs: ['.', 'starling'],
-  libraries_private: ['-lstdc++', '-lm'],
-  description: 'Embeddable library for cluster membership and failure detection')
+
+# Never a unity build: with one object per source, a static link omits the KV store and ordering unless it uses them.
+libstarling = both_libraries('starling', capi_sources, objects: library_objects, version: '1.0.0', soversion: '1',
+  include_directories: [root, public_include], dependencies: [library_dependencies, xxhash],
+  cpp_args: engine_arguments + ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],
+  link_args: ['-Wl,--gc-sections', '-Wl,--version-script=' + meson.current_source_dir() / 'starling.map'],
+  link_depends: files('starling.map'), override_options: ['unity=off'], install: true)
+capi = declare_dependency(link_with: libstarling.get_shared_lib(), include_directories: [public_include, '.'])
+capi_static = declare_dependency(link_with: libstarling.get_static_lib(), link_args: '-Wl,--gc-sections',
+  sources: cpp_headers, include_directories: public_include, dependencies: [library_dependencies, xxhash])
+
+subdir('packaging')

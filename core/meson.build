@@ -13,6 +13,7 @@ subdir('detector')
 subdir('events')
 subdir('shard')
 subdir('engine')
+core_sources += core_sources.length() % unity_size == 0 ? unity_padding : []
 core_lib = static_library('starling_core', core_sources, include_directories: root,
   dependencies: [wire, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
 core = declare_dependency(link_with: core_lib, include_directories: root,

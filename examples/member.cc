@@ -11,10 +11,8 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "core/engine/engine.h"
-#include "io/mapped_memory.h"
-#include "io/open.h"
-#include "io/thread/run_shard.h"
+#include <starling/engine.hpp>
+#include <starling/transport.hpp>
 
 namespace {
 
@@ -50,7 +48,10 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
   options.meta = "\xff\x80";  // no tags
   if (getentropy(options.entropy.data(), options.entropy.size()) != 0) fail("getentropy failed");
 
-  auto transport = io::open_transport({.bind = own, .tx_buffer_bytes = options.tx_buffer_bytes()});
+  const io::TransportOptions network{.bind = own, .tx_buffer_bytes = options.tx_buffer_bytes()};
+  auto sockets = io::bind_sockets(network);
+  if (!sockets) fail(sockets.error());
+  auto transport = io::SocketTransport::create(network, std::move(*sockets));
   if (!transport) fail(transport.error());
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
   if (!memory) fail(memory.error());
@@ -83,7 +84,7 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
     while (engine->events().drain(64, on_event) != 0) {
     }
   };
-  io::run_shard(engine->shard(), *transport->transport, stop, on_events_ready,
+  io::run_shard(engine->shard(), **transport, stop, on_events_ready,
                 {.application_interval = std::chrono::seconds(1)});
 }
 

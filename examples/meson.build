@@ -1,10 +1,10 @@
 # Examples of embedding starling. They also run as tests if tests are enabled.
-member = executable('member', files('member.cc'), dependencies: [core, io])
+member_example = executable('member', files('member.cc'), dependencies: capi_static)
 if get_option('tests')
   # Not parallel: a member starved of CPU is marked failed.
   test('example_member', import('python').find_installation('python3'), suite: 'examples', timeout: 240,
     is_parallel: false,
-    args: [files('member_test.py'), starling_program, member])
+    args: [files('member_test.py'), starling_program, member_example])
 endif
 # Tested in mixed clusters by tests/interop/embedded.py.
 executable('appliance', files('appliance.c'), dependencies: capi)

@@ -1,28 +1,40 @@
-uring = dependency('liburing')
-hwloc = dependency('hwloc')
 threads = dependency('threads')
 
-io_sources = files(
+# The part of io/ that libstarling contains. It needs only the C library.
+io_base_sources = files(
   'address.cc',
   'bind.cc',
   'mapped_memory.cc',
+  'receive_queue.cc',
+  'segmentation.cc',
+  'sockets/datagrams.cc',
+  'sockets/streams.cc',
+  'sockets/transport.cc',
+  'stream_rows.cc',
+  'thread/doorbell.cc',
+  'thread/thread.cc',
+  'transport_options.cc',
+)
+io_base_sources += io_base_sources.length() % unity_size == 0 ? unity_padding : []
+io_base_lib = static_library('starling_io_base', io_base_sources, include_directories: root,
+  dependencies: [core, threads], cpp_args: engine_arguments)
+io_base = declare_dependency(link_with: io_base_lib, include_directories: root, dependencies: [core, threads])
+if not get_option('agent')
+  subdir_done()
+endif
+
+uring = dependency('liburing')
+hwloc = dependency('hwloc')
+
+io_sources = files(
   'memory/datagrams.cc',
   'memory/network.cc',
   'memory/transport.cc',
   'memory/streams.cc',
   'open.cc',
-  'receive_queue.cc',
-  'transport_options.cc',
-  'segmentation.cc',
-  'sockets/datagrams.cc',
-  'sockets/transport.cc',
-  'sockets/streams.cc',
-  'stream_rows.cc',
   'thread/core_map.cc',
-  'thread/doorbell.cc',
   'thread/shard_group.cc',
   'thread/shard_thread.cc',
-  'thread/thread.cc',
   'uring/buffer_ring.cc',
   'uring/datagrams.cc',
   'uring/transport.cc',
@@ -62,10 +74,10 @@ endif
 libdpdk_to_link = libdpdk.partial_dependency(link_args: true, links: true)
 
 io_lib = static_library('starling_io', io_sources, include_directories: root,
-  dependencies: [core, hwloc, threads, uring], cpp_args: io_arguments)
+  dependencies: [io_base, hwloc, uring], cpp_args: io_arguments)
 io = declare_dependency(link_with: [io_lib] + dpdk_loader, include_directories: root,
-  dependencies: [core, hwloc, threads, uring])
+  dependencies: [io_base, hwloc, uring])
 # Like `io`, with DPDK linked in, for tests and benchmarks of the DPDK transport. The whole archive is linked so that
 # its functions override the loader's weak symbols.
 io_with_dpdk = declare_dependency(link_with: io_lib, link_whole: io_libraries, include_directories: root,
-  dependencies: [core, hwloc, threads, uring, libdpdk_to_link])
+  dependencies: [io_base, hwloc, uring, libdpdk_to_link])

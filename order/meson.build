@@ -17,6 +17,7 @@ order_sources = files(
   'subscriber.cc',
   'token.cc',
 )
+order_sources += order_sources.length() % unity_size == 0 ? unity_padding : []
 order_lib = static_library('starling_order', order_sources, include_directories: root,
-  dependencies: [core, openssl], override_options: simulated_options)
+  dependencies: [core, openssl], cpp_args: engine_arguments, override_options: simulated_options)
 order = declare_dependency(link_with: order_lib, include_directories: root, dependencies: [core])

@@ -7,8 +7,10 @@ namespace starling {
 
 inline constexpr std::size_t crc_header_bytes = 5;
 
-// CRC-32 as in zlib and Ethernet. Uses ISA-L if the build found it, and zlib otherwise.
+// CRC-32 as in zlib and Ethernet. Uses ISA-L if the build has it, else crc32_portable().
 std::uint32_t crc32_ieee(Bytes bytes);
+// The same checksum by table slicing (Kounavis and Berry, 2005), 16 bytes per step.
+std::uint32_t crc32_portable(Bytes bytes);
 
 // Verifies the checksum and returns the inner message. `message` must start with type byte 12 and
 // needs at least 5 bytes.

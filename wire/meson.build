@@ -1,11 +1,11 @@
-xxhash = dependency('libxxhash')
+# xxHash is used as a header-only library.
+xxhash = dependency('libxxhash').partial_dependency(compile_args: true, includes: true)
 openssl = dependency('libcrypto')
 
 wire_sources = files(
   'base/check.cc',
   'base/types.cc',
   'compound.cc',
-  'crc.cc',
   'label.cc',
   'lzw.cc',
   'messages.cc',
@@ -14,7 +14,6 @@ wire_sources = files(
   'value_scanner.cc',
 )
 wire_sources += files(
-  'aead.cc',
   'aead_openssl.cc',
   'envelope.cc',
   'keyring.cc',
@@ -35,25 +34,33 @@ wire_sources += files(
   'log_messages.cc',
 )
 
-# Debian's libipsec-mb-dev has no pkg-config file. The library is optional; OpenSSL is the slower fallback.
-ipsec_mb = meson.get_compiler('cpp').find_library('IPSec_MB', required: false,
-  has_headers: 'intel-ipsec-mb.h')
-aead_arguments = []
-if ipsec_mb.found()
-  wire_sources += files('aead_ipsec_mb.cc')
-  aead_arguments = ['-DSTARLING_HAVE_IPSEC_MB']
-endif
-
-# CRC-32: ISA-L is several times faster than zlib and gives the same values.
-isal = dependency('libisal', required: false)
-if isal.found()
-  crc_library = isal
-  crc_arguments = ['-DSTARLING_ISAL']
-else
-  crc_library = dependency('zlib')
-  crc_arguments = []
-endif
+wire_sources += wire_sources.length() % unity_size == 0 ? unity_padding : []
 wire_lib = static_library('starling_wire', wire_sources, include_directories: root,
-  dependencies: [openssl, ipsec_mb, crc_library], cpp_args: engine_arguments + aead_arguments + crc_arguments,
-  override_options: simulated_options)
-wire = declare_dependency(link_with: wire_lib, include_directories: root, dependencies: [openssl])
+  dependencies: [openssl], cpp_args: engine_arguments, override_options: simulated_options)
+
+# The files that select a cipher and a CRC implementation are compiled twice. The programs use ipsec-mb and ISA-L, which
+# are faster. By default libstarling does not, because they add 13 MB to an application.
+backend_sources = files('aead.cc', 'crc.cc')
+portable_backends_lib = static_library('starling_portable_backends', backend_sources, include_directories: root,
+  dependencies: [openssl], cpp_args: engine_arguments, override_options: simulated_options + 'unity=off')
+
+only_portable = not get_option('agent') and not get_option('accelerated_library')
+backend_arguments = []
+# Debian's libipsec-mb-dev has no pkg-config file.
+ipsec_mb = meson.get_compiler('cpp').find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h',
+  required: get_option('ipsec_mb').disable_auto_if(only_portable))
+if ipsec_mb.found()
+  backend_sources += files('aead_ipsec_mb.cc')
+  backend_arguments += '-DSTARLING_HAVE_IPSEC_MB'
+endif
+isal = dependency('libisal', required: get_option('isal').disable_auto_if(only_portable))
+if isal.found()
+  backend_arguments += '-DSTARLING_ISAL'
+endif
+backends_lib = portable_backends_lib
+if backend_arguments.length() > 0
+  backends_lib = static_library('starling_backends', backend_sources, include_directories: root,
+    dependencies: [openssl, ipsec_mb, isal], cpp_args: engine_arguments + backend_arguments,
+    override_options: simulated_options + 'unity=off')
+endif
+wire = declare_dependency(link_with: [wire_lib, backends_lib], include_directories: root, dependencies: [openssl])

@@ -25,6 +25,7 @@ TEST(Crc, MatchesEthernetCrc32) {
   ByteVector bytes;
   for (unsigned i = 0; i < 600; ++i) {
     EXPECT_EQ(crc32_ieee(bytes), slow_crc(bytes)) << i;
+    EXPECT_EQ(crc32_portable(bytes), slow_crc(bytes)) << i;
     bytes.push_back(static_cast<std::byte>(i * 7));
   }
 }

@@ -1,0 +1,7 @@
+// I/O for an engine: the Transport interface, its implementation on kernel sockets, memory
+// mapping, and the run_shard() loop.
+#pragma once
+
+#include "io/mapped_memory.h"
+#include "io/sockets/transport.h"
+#include "io/thread/run_shard.h"
