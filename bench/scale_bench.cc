@@ -15,14 +15,12 @@
 #include "bench/counters.h"
 #include "bench/samples.h"
 #include "core/api/event_reader.h"
-#include "core/detector/detector.h"
 #include "core/engine/memory_budget.h"
-#include "core/members/alive.h"
-#include "core/members/dead.h"
+#include "core/gossip/state.h"
+#include "core/membership/membership.h"
+#include "core/membership/reap.h"
 #include "core/node/shard_state.h"
-#include "core/rounds/gossip.h"
-#include "core/rounds/reap.h"
-#include "core/shard/hosting.h"
+#include "core/shard/components.h"
 #include "core/swim/versions.h"
 #include "io/mapped_memory.h"
 #include "wire/base/check.h"
@@ -78,9 +76,10 @@ class World {
   explicit World(std::uint32_t members_max) : options_(options_for(members_max)) {
     resident_before_ = resident_bytes();
     const std::size_t ring = ring_footprint(options_.capacity.event_ring_bytes);
-    const std::uint32_t timers = Detector::timer_count(options_.capacity);
+    const std::uint32_t timers = Components::timer_count(options_);
     auto memory = io::MappedMemory::map({.bytes = ShardState::footprint(options_, timers) +
-                                                  Detector::footprint(options_) + ring + 4096});
+                                                  Components::footprint(options_) +
+                                                  ring_footprint(4096) + ring + 4096});
     CHECK(memory.has_value());
     memory_ = std::move(*memory);
     arena_.emplace(memory_.bytes());
@@ -88,15 +87,18 @@ class World {
     reader_ = std::make_unique<EventReader>(std::move(reader));
     node_ = std::make_unique<ShardState>(*arena_, options_, now, EventWriter(std::move(writer)),
                                          ShardPlacement{}, timers);
-    detector_ = std::make_unique<Detector>(*arena_, *node_, node_->timers.components);
+    components_ = std::make_unique<Components>(*arena_, *node_, options_, now,
+                                               make_ring(*arena_, 4096).first);
+    node_->log_listener = nullptr;  // the broadcast tree is not measured here
     buffers_.resize(tx_buffers_.size() * options_.tx_buffer_bytes());
     for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
       tx_buffers_[i].buffer = MutableBytes(buffers_).subspan(i * options_.tx_buffer_bytes(),
                                                              options_.tx_buffer_bytes());
     }
-    CHECK(host(*node_, now, {options_.name, options_.advertise, {}}) == HostError::none);
+    CHECK(host(*components_->membership, now, {options_.name, options_.advertise, {}}) ==
+          HostError::none);
   }
-  ShardState& operator*() { return *node_; }
+  Components& components() { return *components_; }
   ShardState* operator->() { return node_.get(); }
 
   // Simulates the start of a poll: tx buffers are available and the event ring has been drained.
@@ -109,7 +111,7 @@ class World {
   void fill(std::uint32_t members) {
     for (std::uint32_t i = 0; i < members; ++i) {
       if (i % 1024 == 0) begin_poll();
-      apply_alive(*node_, now, Member(i).alive(1), {});
+      apply_alive(*components_->membership, now, Member(i).alive(1), {});
     }
     begin_poll();
     CHECK(node_->nodes() == members + 1);
@@ -118,7 +120,7 @@ class World {
     for (std::uint32_t i = 0; i < members; ++i) {
       if (i % 1024 == 0) begin_poll();
       apply_dead(
-          *node_, now,
+          *components_->membership, now,
           {.incarnation = Incarnation{1}, .node = Member(i).name(), .from = "another-member"}, 0);
     }
     begin_poll();
@@ -147,7 +149,7 @@ class World {
   std::optional<Arena> arena_;
   std::unique_ptr<EventReader> reader_;
   std::unique_ptr<ShardState> node_;
-  std::unique_ptr<Detector> detector_;
+  std::unique_ptr<Components> components_;
   std::vector<std::byte> buffers_;
   std::array<TxPacket, 128> tx_buffers_;
 };
@@ -230,7 +232,8 @@ void probe_ticks(benchmark::State& state) {
   for (auto _ : state) {
     const std::int64_t began = cpu_nanoseconds();
     const auto next = world->peers.next(
-        world->rng, [](Slot) { return false; }, [&] { reap_nodes(*world, world.now); });
+        world->rng, [](Slot) { return false; },
+        [&] { reap_nodes(*world.components().membership, world.now); });
     longest = std::max(longest, microseconds(began));
     benchmark::DoNotOptimize(next);
   }
@@ -248,18 +251,18 @@ void reap_all(benchmark::State& state) {
     world.kill(members_of(state));
     world.now += 48h;
     meter.begin();
-    reap_nodes(*world, world.now);
+    reap_nodes(*world.components().membership, world.now);
     while (world->nodes() > 1) {
       world.begin_poll();
       const std::int64_t began = cpu_nanoseconds();
-      reap_more_nodes(*world, world.now);
+      reap_more_nodes(*world.components().membership, world.now);
       longest_node_list = std::max(longest_node_list, microseconds(began));
       if (!world->peers.sweeping()) world->peers.start_sweep();
     }
     while (world->serf.counts().total > 1) {
       world.begin_poll();
       const std::int64_t began = cpu_nanoseconds();
-      reap_tick(*world, world.now);
+      reap_tick(*world.components().membership, world.now);
       longest_serf = std::max(longest_serf, microseconds(began));
     }
     meter.end();
@@ -279,20 +282,21 @@ void churn(benchmark::State& state) {
     Rng rng(5);
     double longest = 0;
     std::uint32_t deepest = 0, incarnation = 2;
-    world->wheel.arm(timer(FixedTimer::gossip), world.now + 200ms);
+    world->wheel.arm(world.components().gossip->timer(GossipTimer::gossip), world.now + 200ms);
     const std::uint64_t bytes_before = world->counters.bytes_out;
     const std::uint64_t dropped_before = world->broadcasts.dropped();
     for (int ms = 0; ms < 60'000; ++ms) {
       world.now += 1ms;
       world.begin_poll();
-      apply_alive(*world, world.now, Member(rng.below(members_of(state))).alive(incarnation++), {});
+      apply_alive(*world.components().membership, world.now,
+                  Member(rng.below(members_of(state))).alive(incarnation++), {});
       const std::int64_t began = cpu_nanoseconds();
       world->wheel.advance(world.now, [&](TimerId id) {
-        if (id == timer(FixedTimer::gossip)) {
+        if (id == world.components().gossip->timer(GossipTimer::gossip)) {
           world->wheel.arm(id, world.now + 200ms);
-          gossip_tick(*world, world.now);
-        } else if (id == timer(FixedTimer::gossip_surplus)) {
-          gossip_surplus_tick(*world, world.now);
+          gossip_tick(*world.components().gossip, world.now);
+        } else if (id == world.components().gossip->timer(GossipTimer::gossip_surplus)) {
+          gossip_surplus_tick(*world.components().gossip, world.now);
         }
         return true;
       });

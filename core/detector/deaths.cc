@@ -4,9 +4,9 @@
 
 #include "core/detector/heartbeat.h"
 #include "core/detector/urgent.h"
+#include "core/gossip/gossip.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
-#include "core/rounds/gossip.h"
 
 namespace starling {
 

@@ -38,8 +38,9 @@ std::size_t Detector::footprint(const EngineOptions& options) {
   return DetectorState::footprint(options);
 }
 
-Detector::Detector(Arena& arena, ShardState& shard, std::uint32_t first_timer)
-    : state_(arena, shard, first_timer) {
+Detector::Detector(Arena& arena, ShardState& shard, const DetectorDependencies& uses,
+                   std::uint32_t first_timer)
+    : state_(arena, shard, uses, first_timer) {
   shard.listener = this;
 }
 
@@ -101,7 +102,7 @@ void Detector::end_poll(Instant now) {
 }
 
 void Detector::on_ping(Instant now, const Ping& ping, const PingOrigin& origin) {
-  apply_ping(state_.shard, now, ping, origin);
+  apply_ping(state_, now, ping, origin);
 }
 
 void Detector::on_indirect_ping(Instant now, const IndirectPing& ping, const PingOrigin& origin) {
@@ -184,8 +185,8 @@ void Detector::on_stream_ping_acked(Instant now, SequenceNumber sequence) {
                 detector_messages::StreamPingAcked{.probe = sequence});
 }
 
-bool Detector::on_liveness_hello(const Session& session) {
-  return accept_liveness(state_, session);
+bool Detector::on_liveness_hello(const LivenessStream& stream) {
+  return accept_liveness(state_, stream);
 }
 
 }  // namespace starling

@@ -10,7 +10,7 @@
 //
 // The detector owns its state (state.h), a range of timers, and its messages between shards
 // (messages.h). Its decisions are the pure functions of rules.h. It reads and changes the member
-// table through core/members, and learns of changes as the shard's ShardListener. Owned by
+// table through core/membership, and learns of changes as the shard's ShardListener. Owned by
 // ShardImpl; every function runs on the shard's thread.
 #pragma once
 
@@ -28,7 +28,8 @@ class Detector final : private ShardListener {
 
   // Becomes the listener of `shard`, which must outlive the detector. Uses timer_count() timer ids
   // from `first_timer` on.
-  Detector(Arena& arena, ShardState& shard, std::uint32_t first_timer);
+  Detector(Arena& arena, ShardState& shard, const DetectorDependencies& uses,
+           std::uint32_t first_timer);
   Detector(const Detector&) = delete;
   Detector& operator=(const Detector&) = delete;
 
@@ -60,7 +61,7 @@ class Detector final : private ShardListener {
   void on_suspicion_end(Instant now, Slot slot) override;
   void on_unhost(Hosted& member) override;
   void on_stream_ping_acked(Instant now, SequenceNumber sequence) override;
-  bool on_liveness_hello(const Session& session) override;
+  bool on_liveness_hello(const LivenessStream& stream) override;
 
   void on_fixed_timer(Instant now, DetectorTimer id);
 

@@ -7,8 +7,7 @@
 #include "core/detector/path.h"
 #include "core/detector/quorum_probe.h"
 #include "core/detector/successors.h"
-#include "core/members/dead.h"
-#include "core/members/suspect.h"
+#include "core/membership/membership.h"
 #include "core/node/overload.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
@@ -223,10 +222,11 @@ void declare_target_dead(DetectorState& detector, Instant now, HeartbeatTarget& 
   ++(exited ? shard.counters.process_exits_detected : shard.counters.heartbeat_failures);
   shard.report.trace(now, exited ? TraceKind::process_ended : TraceKind::heartbeat_failed,
                      {.name = dead.node, .number = outcome.tally.replied}, shard.counters);
-  if (outcome.result != QuorumResult::gone) return apply_unconfirmed_death(shard, now, dead);
+  if (outcome.result != QuorumResult::gone)
+    return apply_unconfirmed_death(detector.membership, now, dead);
   suspect_host(detector, now,
                silence_at(shard, row, exited ? Duration::zero() : step_of(detector, now, row)));
-  apply_dead(shard, now, dead, 0);
+  apply_dead(detector.membership, now, dead, 0);
 }
 
 // The first retry starts at once, because the verdicts of other observers may have removed silent

@@ -5,11 +5,11 @@
 
 #include "core/detector/heartbeat.h"
 #include "core/detector/quorum_probe.h"
-#include "core/exchange/reconnect.h"
-#include "core/members/dead.h"
+#include "core/membership/membership.h"
 #include "core/node/route.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
+#include "core/sync/sync.h"
 
 namespace starling {
 
@@ -54,11 +54,12 @@ void probe_witness(DetectorState& detector, Instant now, HostFailure& failure) {
   send_to_shard(detector, now, shard_zero, request);
 }
 
-void declare_host_failure(ShardState& shard, Instant now, Slot slot) {
+void declare_host_failure(DetectorState& detector, Instant now, Slot slot) {
+  ShardState& shard = detector.shard;
   ++shard.counters.host_failure_members;
   shard.report.trace(now, TraceKind::host_failed, {.name = shard.members.name(slot)},
                      shard.counters);
-  apply_dead(shard, now,
+  apply_dead(detector.membership, now,
              {.incarnation = shard.members.incarnation(slot),
               .node = shard.members.name(slot),
               .from = shard.representative_name()},
@@ -146,7 +147,7 @@ void resync_recovered_host(DetectorState& detector, Instant now, Slot returned) 
     return;
   host_failures.redialed = at;
   host_failures.redialed_at = now;
-  dial_again(shard, now, at);
+  dial_again(detector.sync, now, at);
 }
 
 void host_failure_due(DetectorState& detector, Instant now) {
@@ -175,7 +176,7 @@ void host_failure_due(DetectorState& detector, Instant now) {
       }
       if (failure.phase != Phase::gone || timeout > failure.timeout) continue;
       ++deaths;
-      declare_host_failure(shard, now, slot);
+      declare_host_failure(detector, now, slot);
       break;
     }
   }

@@ -16,13 +16,13 @@ void close_liveness(ShardState& shard, InboundLiveness& liveness) {
 
 }  // namespace
 
-bool accept_liveness(DetectorState& detector, const Session& session) {
+bool accept_liveness(DetectorState& detector, const LivenessStream& stream) {
   ShardState& shard = detector.shard;
   const InboundLiveness incoming{.used = true,
-                                 .stream = session.id,
-                                 .target = NameHash{session.liveness.target},
-                                 .from = NameHash{session.liveness.from},
-                                 .source = source_of(session.peer.address)};
+                                 .stream = stream.id,
+                                 .target = NameHash{stream.hello.target},
+                                 .from = NameHash{stream.hello.from},
+                                 .source = source_of(stream.peer.address)};
   std::uint32_t of_source = 0;
   for (InboundLiveness& each : detector.liveness.inbound) {
     if (!each.used || each.source != incoming.source) continue;
@@ -34,7 +34,7 @@ bool accept_liveness(DetectorState& detector, const Session& session) {
   if (of_source >= LivenessConnections::source_max || free == detector.liveness.inbound.end())
     return false;
   *free = incoming;
-  shard.out.stream({.kind = StreamOp::Kind::keep, .stream = session.id, .to = {}, .bytes = {}});
+  shard.out.stream({.kind = StreamOp::Kind::keep, .stream = stream.id, .to = {}, .bytes = {}});
   return true;
 }
 

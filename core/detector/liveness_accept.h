@@ -12,7 +12,7 @@
 namespace starling {
 
 // Takes over the stream of a session that received a LivenessHello. Returns false at a limit.
-bool accept_liveness(DetectorState& detector, const Session& session);
+bool accept_liveness(DetectorState& detector, const LivenessStream& stream);
 // Returns false if the stream is not an inbound liveness connection.
 bool apply_inbound_liveness_event(DetectorState& detector, const StreamEvent& event);
 

@@ -54,13 +54,13 @@ void arm_liveness(DetectorState& detector) {
   next == Instant::max() ? shard.wheel.cancel(id) : shard.wheel.arm(id, next);
 }
 
-void dial_liveness(ShardState& shard, Instant now, OutboundLiveness& liveness) {
+void dial_liveness(DetectorState& detector, Instant now, OutboundLiveness& liveness) {
   liveness.stage = Stage::connecting;
-  liveness.stream = shard.sessions.next_dial_id();
+  liveness.stream = next_dial_id(detector.sync);
   liveness.dialed = now;
   liveness.due = now + liveness_dial_timeout;
-  ++shard.counters.streams_dialled;
-  shard.out.stream(
+  ++detector.shard.counters.streams_dialled;
+  detector.shard.out.stream(
       {.kind = StreamOp::Kind::connect, .stream = liveness.stream, .to = liveness.at, .bytes = {}});
 }
 
@@ -104,7 +104,6 @@ void refused(DetectorState& detector, Instant now, OutboundLiveness& liveness) {
 // Handles a closed connection or a connect timeout. `orderly` is true if the peer sent a FIN.
 void on_liveness_lost(DetectorState& detector, Instant now, OutboundLiveness& liveness,
                       bool orderly) {
-  ShardState& shard = detector.shard;
   const bool held = liveness.stage == Stage::connected;
   if (held && now - liveness.held_since >= stable_after) {
     liveness.failed_attempts = 0;
@@ -116,7 +115,7 @@ void on_liveness_lost(DetectorState& detector, Instant now, OutboundLiveness& li
     return pause_liveness(liveness, now + (held ? after_refusal : after_silence));
   }
   const Duration wait = redial_delays[liveness.failed_attempts++];
-  if (wait == Duration::zero()) return dial_liveness(shard, now, liveness);
+  if (wait == Duration::zero()) return dial_liveness(detector, now, liveness);
   liveness.stage = Stage::waiting;
   liveness.due = now + wait;
 }
@@ -219,7 +218,7 @@ void liveness_due(DetectorState& detector, Instant now) {
   for (OutboundLiveness& each : detector.liveness.outbound) {
     if (each.due > now) continue;
     if (each.stage == Stage::waiting) {
-      dial_liveness(shard, now, each);
+      dial_liveness(detector, now, each);
     } else if (each.stage == Stage::connecting) {
       close_outbound_liveness(shard, each);
       each.closed_by_peer = false;  // the machine has stopped responding since the FIN

@@ -1,7 +1,7 @@
 // State of liveness connections: idle TCP connections whose close signals that a process exited.
 //
 // detector/liveness_dial.h handles outbound connections, and detector/liveness_accept.h handles
-// inbound ones. They do not use sessions (node/session_pool.h), because sessions are large, have
+// inbound ones. They do not use sessions (sync/session_pool.h), because sessions are large, have
 // deadlines, and can be exhausted by untrusted senders. Single-threaded; shard 0 holds the
 // connections.
 #pragma once

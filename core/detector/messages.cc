@@ -10,8 +10,8 @@
 #include "core/detector/suspicion_timeout.h"
 #include "core/detector/urgent.h"
 #include "core/detector/voters.h"
-#include "core/exchange/stream_sessions.h"
 #include "core/node/route.h"
+#include "core/sync/sync.h"
 
 namespace starling {
 
@@ -63,7 +63,7 @@ struct DetectorMessageVisitor {
   }
   void operator()(const detector_messages::RelaySent& sent) { relay_sent(detector, sent); }
   void operator()(const detector_messages::StreamPing& ping) {
-    dial_ping(detector.shard, now, ping.to, {ping.probe, ping.until, ping.ping});
+    dial_ping(detector.sync, now, ping.to, {ping.probe, ping.until, ping.ping});
   }
   void operator()(const detector_messages::StreamPingAcked& acked) {
     stream_ping_acked(detector, acked.probe);

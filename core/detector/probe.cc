@@ -1,17 +1,15 @@
 #include "core/detector/probe.h"
 
+#include "core/coordinates/coordinates.h"
 #include "core/detector/probe_index.h"
 #include "core/detector/suspicion_timeout.h"
-#include "core/exchange/digest_sync.h"
-#include "core/exchange/event_fetch.h"
-#include "core/members/alive.h"
-#include "core/members/suspect.h"
-#include "core/node/coordinate_update.h"
+#include "core/event_gossip/event_gossip.h"
+#include "core/membership/membership.h"
 #include "core/node/local_health.h"
 #include "core/node/overload.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
-#include "core/rounds/reap.h"
+#include "core/sync/sync.h"
 
 namespace starling {
 
@@ -65,7 +63,7 @@ void start(DetectorState& detector, Instant now, Hosted& member, Slot target) {
 
 void start_next(DetectorState& detector, Instant now, Hosted& member) {
   ShardState& shard = detector.shard;
-  const auto on_wrap = [&] { reap_nodes(shard, now); };
+  const auto on_wrap = [&] { reap_nodes(detector.membership, now); };
   const auto skip = [&](Slot slot) {
     const MemberState state = shard.members.state(slot);
     return shard.is_self(slot) || state == MemberState::dead || state == MemberState::left;
@@ -257,7 +255,7 @@ Endpoint reply_endpoint(const Source& source, const Endpoint& from) {
 
 void probe_ticks(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
-  reap_more_nodes(shard, now);
+  reap_more_nodes(detector.membership, now);
   record_delay(shard, now, detector.probing.tick_due);
   const Duration spacing = shard.probe_spacing();
   // After a pause, catch up on at most one interval of ticks.
@@ -267,7 +265,7 @@ void probe_ticks(DetectorState& detector, Instant now) {
   if (!shard.alone() && shard.live_others == 0 && detector.probing.tick_due <= now) {
     // This shard has no member to probe, so each tick counts as a complete probe round.
     detector.probing.tick_due = now + spacing;
-    if (!shard.peers.sweeping()) reap_nodes(shard, now);
+    if (!shard.peers.sweeping()) reap_nodes(detector.membership, now);
   }
   for (std::uint32_t ticks = 0; ticks < ticks_max && detector.probing.tick_due <= now; ++ticks) {
     if (shard.out.packets_left() < probe_packets_max(shard)) break;  // resumes in the next poll
@@ -290,7 +288,8 @@ void probe_stage_due(DetectorState& detector, Instant now, Hosted& member) {
   fail(detector, now, member);
 }
 
-void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrigin& origin) {
+void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const PingOrigin& origin) {
+  ShardState& shard = detector.shard;
   if (!ping.node.empty() && shard.hosted.find(ping.node) == nullptr) {
     shard.report.trace(now, TraceKind::message_dropped,
                        {.name = ping.node,
@@ -324,10 +323,10 @@ void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrig
   if (listed && theirs->events != recent_events_sum(shard)) gossip -= event_list_bytes_max;
   send_message(shard, to,
                Ack{.sequence = ping.sequence,
-                   .payload = own_coordinate_payload(shard),
+                   .payload = own_coordinate_payload(detector.coordinates),
                    .digest_summary = ours},
                gossip, theirs.has_value());
-  if (listed) on_peer_event_checksum(shard, now, to, theirs->events);
+  if (listed) on_peer_event_checksum(detector.event_gossip, now, to, theirs->events);
 }
 
 void apply_indirect_ping(DetectorState& detector, Instant now, const IndirectPing& ping,
@@ -379,11 +378,11 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
         if (abilities == ability_extensions && shard.log_listener != nullptr) {
           shard.log_listener->on_abilities_unknown(member->probe.target);
         }
-        on_probe_summary(shard, now, member->probe.target, *theirs);
+        on_probe_summary(detector.sync, now, member->probe.target, *theirs);
       }
       // Only a direct ack measures the round-trip time to the target.
       if (member->probe.stage == Probe::Stage::direct) {
-        record_measurement(shard, now,
+        record_measurement(detector.coordinates, now,
                            {.name = shard.members.name(member->probe.target),
                             .payload = ack.payload,
                             .round_trip = now - member->probe.started});
@@ -392,7 +391,7 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
     change_health(shard, now, *member, -1);
     return finish(detector, now, *member);
   }
-  if (apply_sync_ack(shard, now, ack)) {
+  if (apply_sync_ack(detector.sync, now, ack)) {
     ++shard.counters.acks_received;
     return;
   }

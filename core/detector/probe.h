@@ -21,7 +21,7 @@ struct PingOrigin {
   Endpoint from;
   std::size_t bytes = 0;
 };
-void apply_ping(ShardState& shard, Instant now, const Ping& ping, const PingOrigin& origin);
+void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const PingOrigin& origin);
 void apply_indirect_ping(DetectorState& detector, Instant now, const IndirectPing& ping,
                          const PingOrigin& origin);
 void apply_ack(DetectorState& detector, Instant now, const Ack& ack);

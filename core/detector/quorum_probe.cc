@@ -162,8 +162,7 @@ void start_tcp_ping(DetectorState& detector, Instant now, QuorumProbe& probe) {
   if (probe.rounds == 0 || !needs_tcp_ping(shard, probe)) return;
   const std::uint32_t share =
       (probe.key.reason == QuorumReason::suspicion ? 8 : 4) * (probe.tcp_round != 0 ? 2 : 1);
-  const auto open =
-      std::ranges::count(shard.sessions.constructed(), Session::Kind::ping, &Session::kind);
+  const std::uint32_t open = open_stream_pings(detector.sync);
   if (open >= std::max(1u, shard.options.capacity.streams_max / share)) return;
   const bool sent = send_quorum_stream_ping(detector, now, probe, now + tcp_rounds * probe.step);
   if (sent && probe.tcp_round == 0) probe.tcp_round = probe.rounds;

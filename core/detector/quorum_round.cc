@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "core/detector/quorum_probe.h"
-#include "core/exchange/stream_sessions.h"
 #include "core/node/send.h"
+#include "core/sync/sync.h"
 
 namespace starling {
 
@@ -157,7 +157,7 @@ bool send_quorum_stream_ping(DetectorState& detector, Instant now, const QuorumP
   Writer out(buffer);
   encode(ping, out);
   return out.ok() &&
-         dial_ping(detector.shard, now, probe.target.at, {ping.sequence, deadline, out.written()});
+         dial_ping(detector.sync, now, probe.target.at, {ping.sequence, deadline, out.written()});
 }
 
 }  // namespace starling

@@ -37,8 +37,14 @@ std::size_t DetectorState::footprint(const EngineOptions& options) {
   return need.total();
 }
 
-DetectorState::DetectorState(Arena& arena, ShardState& its_shard, std::uint32_t first_timer)
+DetectorState::DetectorState(Arena& arena, ShardState& its_shard, const DetectorDependencies& uses,
+                             std::uint32_t first_timer)
     : shard(its_shard),
+      coordinates(uses.coordinates),
+      gossip(uses.gossip),
+      membership(uses.membership),
+      event_gossip(uses.event_gossip),
+      sync(uses.sync),
       timers(shard.options.capacity, first_timer),
       record_scratch(arena.bytes(detector_record_bytes(shard.options))),
       probing{.prober_of = arena.make<std::uint32_t>(prober_index_size(shard.options.capacity)),

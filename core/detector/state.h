@@ -8,12 +8,17 @@
 #include <cstdint>
 #include <span>
 
+#include "core/coordinates/coordinates.h"
 #include "core/detector/heartbeat_table.h"
 #include "core/detector/liveness_state.h"
 #include "core/detector/messages.h"
 #include "core/detector/rate_window.h"
 #include "core/detector/voter_table.h"
+#include "core/event_gossip/event_gossip.h"
+#include "core/gossip/gossip.h"
+#include "core/membership/membership.h"
 #include "core/node/shard_state.h"
+#include "core/sync/sync.h"
 
 namespace starling {
 
@@ -207,8 +212,18 @@ struct DetectorTimers {
         end(suspicions + capacity.members_max) {}
 };
 
+// The components that the detector calls. They must outlive it.
+struct DetectorDependencies {
+  CoordinateState& coordinates;
+  GossipState& gossip;
+  MembershipState& membership;
+  EventGossipState& event_gossip;
+  SyncState& sync;
+};
+
 struct DetectorState {
-  DetectorState(Arena& arena, ShardState& its_shard, std::uint32_t first_timer);
+  DetectorState(Arena& arena, ShardState& its_shard, const DetectorDependencies& uses,
+                std::uint32_t first_timer);
   // Returns the number of bytes that one DetectorState allocates from its arena.
   static std::size_t footprint(const EngineOptions& options);
 
@@ -226,6 +241,11 @@ struct DetectorState {
   TimerId suspicion_timer(Slot slot) const { return TimerId{timers.suspicions + to_number(slot)}; }
 
   ShardState& shard;
+  CoordinateState& coordinates;
+  GossipState& gossip;
+  MembershipState& membership;
+  EventGossipState& event_gossip;
+  SyncState& sync;
   const DetectorTimers timers;
   MutableBytes record_scratch;  // for one message to another shard; empty with a single shard
 

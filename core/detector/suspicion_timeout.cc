@@ -5,12 +5,11 @@
 
 #include "core/detector/deaths.h"
 #include "core/detector/quorum_probe.h"
-#include "core/exchange/reconnect.h"
-#include "core/members/dead.h"
-#include "core/members/suspect.h"
+#include "core/membership/membership.h"
 #include "core/node/overload.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
+#include "core/sync/sync.h"
 
 namespace starling {
 
@@ -43,7 +42,8 @@ QuorumKey suspicion_key(const ShardState& shard, Slot slot, Instant requested) {
   return {shard.members.hash(slot), QuorumReason::suspicion, requested};
 }
 
-void declare_suspect_dead(ShardState& shard, Instant now, Slot slot, bool confirmed) {
+void declare_suspect_dead(DetectorState& detector, Instant now, Slot slot, bool confirmed) {
+  ShardState& shard = detector.shard;
   ++shard.counters.suspicions_timed_out;
   shard.counters.suspicions_unconfirmed +=
       shard.suspicions.confirmations(slot) < shard.suspicions.confirmations_needed(slot);
@@ -54,7 +54,8 @@ void declare_suspect_dead(ShardState& shard, Instant now, Slot slot, bool confir
   const Dead dead{.incarnation = shard.members.incarnation(slot),
                   .node = shard.members.name(slot),
                   .from = shard.representative_name()};
-  confirmed ? apply_dead(shard, now, dead, 0) : apply_unconfirmed_death(shard, now, dead);
+  confirmed ? apply_dead(detector.membership, now, dead, 0)
+            : apply_unconfirmed_death(detector.membership, now, dead);
 }
 
 // Sends a ping and the suspect message, so that the ack can carry the refutation.
@@ -98,7 +99,7 @@ void restart_suspicion(DetectorState& detector, Instant now, Slot slot, std::uin
   schedule_suspicion(detector, now, slot, shard.suspicions.ends(slot));
   // The member has acked twice and received the suspect message, but sends no refutation. It must
   // have refuted earlier, and this node missed that. A push/pull fetches the newer incarnation.
-  if (before.reached && notified) dial_again(shard, now, shard.members.endpoint(slot));
+  if (before.reached && notified) dial_again(detector.sync, now, shard.members.endpoint(slot));
 }
 
 AwaitedAck& awaited_entry(DetectorState& detector, SequenceNumber sequence) {
@@ -130,7 +131,8 @@ void cancel_suspicion(DetectorState& detector, Instant now, Slot slot) {
 void suspicion_due(DetectorState& detector, Instant now, Slot slot) {
   ShardState& shard = detector.shard;
   if (!shard.suspicions.running(slot) || shard.members.state(slot) != MemberState::suspect) return;
-  if (!shard.options.swim.confirm_suspicions) return declare_suspect_dead(shard, now, slot, true);
+  if (!shard.options.swim.confirm_suspicions)
+    return declare_suspect_dead(detector, now, slot, true);
   // A probe that is still recorded has lost its outcome.
   cancel_suspicion(detector, now, slot);
   const TimerId timer = detector.suspicion_timer(slot);
@@ -139,7 +141,7 @@ void suspicion_due(DetectorState& detector, Instant now, Slot slot) {
     expiry.no_majority = false;
     return shard.wheel.arm(timer, now + suspicion_probe_duration(shard));
   }
-  if (expiry.no_majority) return declare_suspect_dead(shard, now, slot, false);
+  if (expiry.no_majority) return declare_suspect_dead(detector, now, slot, false);
   if (expiry.notified == Instant{}) {
     expiry.notified = now;
     notify_suspect(detector, now, slot);
@@ -167,7 +169,7 @@ void apply_suspicion_outcome(DetectorState& detector, Instant now,
   if (outcome.result == QuorumResult::deferred || !is_keeping_up(shard, now))
     return shard.wheel.arm(timer, now + suspicion_probe_duration(shard));
   trace_suspicion_result(shard, now, *slot, outcome.result, outcome.tally.replied);
-  if (outcome.result == QuorumResult::gone) return declare_suspect_dead(shard, now, *slot, true);
+  if (outcome.result == QuorumResult::gone) return declare_suspect_dead(detector, now, *slot, true);
   ++shard.counters.quorum_probes_inconclusive;
   // The result may have come without a probe, so the suspect still gets time to ack.
   expiry.no_majority = true;

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/gossip/gossip.h"
 #include "core/node/broadcast.h"
 #include "core/node/member_announce.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
-#include "core/rounds/gossip.h"
 #include "core/swim/rules.h"
 
 namespace starling {
@@ -112,7 +112,7 @@ void notify_lone_successors(DetectorState& detector, Instant now) {
     if (!may_send_more(shard, now) || shard.out.packets_left() <= gossip_packets_max(shard)) return;
     // Run a gossip round first. The packet below counts as a transmission of every update in it,
     // which could use up the retransmissions before the gateways receive a copy.
-    gossip_round(shard, now);
+    gossip_round(detector.gossip, now);
     const detector_messages::Urgent message{.lone = true, .body = gossip_body(shard, false)};
     if (message.body.empty()) return;
     if (!shard.alone()) send_to_other_shards(detector, message);
@@ -148,7 +148,8 @@ void urgent_due(DetectorState& detector, Instant now) {
   const SwimOptions& swim = shard.options.swim;
   const bool counted =
       swim.gossip_bytes_per_second_max > 0 && swim.gossip_interval > Duration::zero();
-  if (!shard.is_overloaded() && (!counted || may_send_more(shard, now))) gossip_round(shard, now);
+  if (!shard.is_overloaded() && (!counted || may_send_more(shard, now)))
+    gossip_round(detector.gossip, now);
   shard.wheel.arm(detector.timer(DetectorTimer::urgent), now + urgent_round_interval);
 }
 

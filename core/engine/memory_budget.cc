@@ -1,9 +1,8 @@
 #include "core/engine/memory_budget.h"
 
-#include "core/detector/detector.h"
 #include "core/engine/engine.h"
-#include "core/events/sender_logs.h"
 #include "core/node/shard_state.h"
+#include "core/shard/components.h"
 
 namespace starling {
 
@@ -45,12 +44,9 @@ MemoryBudget budget_of(const EngineOptions& options) {
       {"probe order", PeerList::footprint(members), sizeof(Slot)},
       {"Serf member state", SerfMembers::footprint(members), SerfMembers::alive_row_bytes},
       {"suspicions", Suspicions::footprint(members), 0},
-      {"timers",
-       TimerWheel::footprint(TimerRanges(capacity).components + Detector::timer_count(capacity) +
-                             SenderLogs::timer_count(capacity)),
-       0},
+      {"timers", TimerWheel::footprint(TimerLayout(options).end), 0},
       {"pending member events", reports.total(), 0},
-      {"stream sessions", Sessions::footprint(options), 0},
+      {"stream sessions", sessions_footprint(options), 0},
       {"rings",
        ring_footprint(capacity.event_ring_bytes) + ring_footprint(capacity.log_ring_bytes) +
            2 * ring_footprint(capacity.command_ring_bytes),

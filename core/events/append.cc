@@ -42,7 +42,7 @@ SenderLog& own_log(LogState& state, Instant now) {
     const std::uint64_t epoch = std::max(own.epoch_min, to_number(state.shard.events.time()));
     own.log = &find_or_add_log(state, now, state.own_id, epoch);
     own.log->started = true;
-    own.began_alone = state.shard.events_joined_at == LamportTime{};
+    own.began_alone = event_clock_at_join(state.event_gossip) == LamportTime{};
   }
   return *own.log;
 }

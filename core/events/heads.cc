@@ -2,7 +2,7 @@
 
 #include "core/events/messages.h"
 #include "core/events/receive.h"
-#include "core/members/alive.h"
+#include "core/membership/membership.h"
 #include "core/node/cookie.h"
 #include "core/node/send.h"
 #include "core/swim/versions.h"

@@ -54,9 +54,9 @@ std::size_t SenderLogs::footprint(const EngineOptions& options) {
   return LogState::footprint(options);
 }
 
-SenderLogs::SenderLogs(Arena& arena, ShardState& shard, RingWriter log_ring,
-                       std::uint32_t first_timer, Instant start)
-    : state_(arena, shard, std::move(log_ring), first_timer, start) {
+SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_gossip,
+                       RingWriter log_ring, std::uint32_t first_timer, Instant start)
+    : state_(arena, shard, event_gossip, std::move(log_ring), first_timer, start) {
   if (!enabled()) return;
   shard.log_listener = this;
   on_join(start);

@@ -27,13 +27,13 @@ class SenderLogs final : private LogListener {
 
   // Becomes the log listener of `shard`, which must outlive this object. Delivers through
   // `log_ring`, and uses timer_count() timer ids from `first_timer` on.
-  SenderLogs(Arena& arena, ShardState& shard, RingWriter log_ring, std::uint32_t first_timer,
-             Instant start);
+  SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_gossip, RingWriter log_ring,
+             std::uint32_t first_timer, Instant start);
   SenderLogs(const SenderLogs&) = delete;
   SenderLogs& operator=(const SenderLogs&) = delete;
 
   // False if digests are disabled. The node is then a Serf peer to all others.
-  bool enabled() const { return state_.shard.sync.has_value(); }
+  bool enabled() const { return state_.shard.digests.has_value(); }
 
   // Appends an event whose size has been checked, and completes its command. Returns false if a
   // limit or the size of a batch was reached; the caller must then pass the same command first in
@@ -52,7 +52,6 @@ class SenderLogs final : private LogListener {
   void on_message(Instant now, Bytes message, const Endpoint& from);
   // Handles the record of a shard_messages::Logs.
   void on_shard_message(Instant now, ShardId from, Bytes record);
-  bool owns_timer(TimerId id) const { return static_cast<std::uint32_t>(id) >= state_.first_timer; }
   void on_timer(Instant now, TimerId id);
 
   struct PollEnd {

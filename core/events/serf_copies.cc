@@ -1,6 +1,6 @@
 #include "core/events/serf_copies.h"
 
-#include "core/members/user_events.h"
+#include "core/event_gossip/event_gossip.h"
 #include "core/node/broadcast.h"
 #include "core/node/route.h"
 #include "core/serf/event_limits.h"
@@ -105,7 +105,7 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
   const EventSource source = copy.head.log == state.own_id ? EventSource::local
                              : copy.hops == 0              ? EventSource::repaired
                                                            : EventSource::tree;
-  if (!store_log_event(shard, now, event, source, copy.hops)) return;
+  if (!store_log_event(state.event_gossip, now, event, source, copy.hops)) return;
   if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
   Writer out(shard.packet_scratch);
   encode(event, out);

@@ -38,9 +38,10 @@ bool is_encrypting(const ShardState& shard) {
 
 }  // namespace
 
-LogState::LogState(Arena& arena, ShardState& its_shard, RingWriter log_ring,
-                   std::uint32_t first_timer_id, Instant start)
+LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_event_gossip,
+                   RingWriter log_ring, std::uint32_t first_timer_id, Instant start)
     : shard(its_shard),
+      event_gossip(its_event_gossip),
       first_timer(first_timer_id),
       own_id{.sender = to_number(hash_name(shard.options.name)),
              .run = static_cast<std::uint32_t>(run_secret(shard, start))},

@@ -4,6 +4,7 @@
 #include <bitset>
 
 #include "core/api/log_reader.h"
+#include "core/event_gossip/event_gossip.h"
 #include "core/events/congestion.h"
 #include "core/events/flow_control.h"
 #include "core/events/log_table.h"
@@ -95,8 +96,8 @@ struct HeadComparison {
 enum class LogTimer : std::uint32_t { comparison, count };
 
 struct LogState {
-  LogState(Arena& arena, ShardState& its_shard, RingWriter log_ring, std::uint32_t first_timer_id,
-           Instant start);
+  LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_event_gossip,
+           RingWriter log_ring, std::uint32_t first_timer_id, Instant start);
   static std::size_t footprint(const EngineOptions& options);
 
   TimerId timer(LogTimer id) const { return TimerId{first_timer + static_cast<std::uint32_t>(id)}; }
@@ -138,6 +139,7 @@ struct LogState {
   void send(const Endpoint& to, const LogMessage& message);
 
   ShardState& shard;
+  EventGossipState& event_gossip;
   const std::uint32_t first_timer;
   const LogId own_id;
   const std::size_t packet_bytes_max;  // stream bytes in a packet of this node's log

@@ -8,6 +8,9 @@
 
 namespace starling {
 
+// Identifies a command that waits for a broadcast to be sent; 0 if there is none.
+using Ticket = std::uint32_t;
+
 // Returns the key under which updates about a member are queued. As in memberlist, a newer update
 // replaces an older one with the same subject. Refutations use a separate subject (section 10.5).
 constexpr Subject subject_of(Slot slot) {
@@ -30,7 +33,7 @@ enum class SerfQueue : std::uint8_t { intents, queries };
 void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ticket = 0);
 
 // Selects the peers that receive a user event through the broadcast queue. Starling peers get most
-// events through rounds/event_gossip.h instead, so packets to them omit events marked `serf_peers`.
+// events through event_gossip/rounds.h instead, so packets to them omit events marked `serf_peers`.
 // Such a packet still counts toward the event's transmit limit, so a Serf peer gets as many copies
 // as in a pure Serf cluster.
 enum class Recipients : std::uint8_t { all, serf_peers };

@@ -5,14 +5,22 @@
 // stream event; tx buffers may not be available.
 #pragma once
 
+#include "core/api/streams.h"
 #include "core/base/time.h"
 #include "core/swim/slot.h"
 #include "wire/base/types.h"
+#include "wire/liveness.h"
 
 namespace starling {
 
 struct Hosted;
-struct Session;
+
+// An accepted stream whose first message is a LivenessHello.
+struct LivenessStream {
+  StreamId id{};
+  Endpoint peer;
+  LivenessHello hello;
+};
 
 // What an accepted alive message changed, besides possibly the member's tags.
 struct AliveChange {
@@ -35,7 +43,7 @@ class ShardListener {
   // A TCP ping from dial_ping() was acked.
   virtual void on_stream_ping_acked(Instant now, SequenceNumber sequence) = 0;
   // A session has received a LivenessHello. Returns true if the listener takes over the stream.
-  virtual bool on_liveness_hello(const Session& session) = 0;
+  virtual bool on_liveness_hello(const LivenessStream& stream) = 0;
 
  protected:
   ~ShardListener() = default;

@@ -24,7 +24,7 @@ bool cluster_has_serf_peers(const ShardState& shard) {
 void announce_by_id(ShardState& shard, Subject subject) {
   const MutableBytes queued = shard.broadcasts.about(subject);
   // Without digests, this node does not use extension messages and could not serve an IWANT.
-  if (!shard.sync || queued.empty()) return;
+  if (!shard.digests || queued.empty()) return;
   queued.front() = by_id_tag;
   shard.announcements_queued = starling_peers_estimate(shard) > 0;
 }

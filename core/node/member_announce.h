@@ -3,7 +3,7 @@
 // memberlist sends each alive message 16 to 28 times, and all but one of the copies that a member
 // receives are redundant. starling keeps the same queue, targets and transmit count. However, a
 // packet to a starling peer carries only the name hash and incarnation: 9 bytes instead of about
-// 100. A peer that lacks the update requests it (exchange/member_fetch.h). The transmit count is
+// 100. A peer that lacks the update requests it (membership/member_fetch.h). The transmit count is
 // unchanged, so the chance of missing a peer is unchanged too. To offset the extra round trip, new
 // announcements start an immediate gossip round, at most once per gossip interval. Serf peers
 // always receive full messages.

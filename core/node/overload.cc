@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/node/broadcast.h"
+#include "core/node/shard_state.h"
 #include "core/swim/scaling.h"
 
 namespace starling {

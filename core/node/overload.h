@@ -11,9 +11,21 @@
 // longer than a suspicion timeout to drain. Members that have really failed are detected later.
 #pragma once
 
-#include "core/node/shard_state.h"
+#include <cstdint>
+
+#include "core/base/time.h"
 
 namespace starling {
+
+struct ShardState;
+
+// Overload detection.
+struct OverloadState {
+  Instant poll_start{};               // start of the current poll
+  Instant poll_due = Instant::max();  // the deadline that the previous poll returned
+  Instant overloaded_until{};
+  std::uint32_t full_polls = 0;  // consecutive polls that received a full burst of packets
+};
 
 // Call at the start of each poll, before any other work.
 void record_poll_start(ShardState& shard, Instant now);

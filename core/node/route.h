@@ -6,6 +6,9 @@
 // queries. A node with one shard skips routing.
 #pragma once
 
+#include <bit>
+#include <concepts>
+
 #include "core/node/shard_state.h"
 
 namespace starling {
@@ -25,7 +28,7 @@ Route route_of(ShardState& shard, Bytes message);
 // invalid.
 ShardId owner_of(const ShardState& shard, SequenceNumber sequence);
 
-// Sends a message from namespace shard_messages. If the ring is full, counts a drop and returns
+// Sends a shard message of any channel. If the ring is full, counts a drop and returns
 // false.
 template <class Kind>
 bool post(ShardState& shard, ShardId to, const Kind& shard_message) {
@@ -42,6 +45,23 @@ void post_all(ShardState& shard, const Kind& shard_message) {
   for (std::uint32_t shard_id = 0; shard_id < shard.shards; ++shard_id) {
     const ShardId to{static_cast<std::uint8_t>(shard_id)};
     if (to != shard.id) post(shard, to, shard_message);
+  }
+}
+
+constexpr std::uint32_t bit_of(ShardId shard_id) {
+  return 1u << static_cast<unsigned>(shard_id);
+}
+
+// Returns a bit mask of all shards except this one.
+constexpr std::uint32_t other_shards(const ShardState& shard) {
+  const std::uint32_t all = shard.shards == 32 ? ~0u : (1u << shard.shards) - 1;
+  return all & ~bit_of(shard.id);
+}
+
+template <std::invocable<ShardId> Fn>
+void for_each_shard(std::uint32_t shards, Fn&& fn) {
+  for (; shards != 0; shards &= shards - 1) {
+    fn(ShardId{static_cast<std::uint8_t>(std::countr_zero(shards))});
   }
 }
 

@@ -1,19 +1,20 @@
 #include "core/node/row_digest.h"
 
-#include "core/node/coded_symbols.h"
-
 namespace starling {
 
 namespace {
 
+// Minimum number of changes before unread symbols are dropped. One poll can rebuild this many rows.
+constexpr std::uint32_t unread_changes_min = 4'096;
+
 bool counts(const ShardState& shard, Slot slot) {
   const MemberTable& members = shard.members;
-  if (static_cast<std::uint32_t>(slot) >= shard.sync->digested_end) return false;
+  if (static_cast<std::uint32_t>(slot) >= shard.digests->digested_end) return false;
   return members.occupied(slot) && members.listed(slot) && is_digested(members.state(slot));
 }
 
 DigestTerm term_with(const ShardState& shard, Slot slot, const TextHashes& texts) {
-  return digest_term_of(shard.sync->digest.key(), texts,
+  return digest_term_of(shard.digests->digest.key(), texts,
                         {.incarnation = shard.members.incarnation(slot),
                          .status_time = shard.serf.status_time(slot),
                          .endpoint = shard.members.endpoint(slot),
@@ -26,15 +27,15 @@ DigestTerm term_with(const ShardState& shard, Slot slot, const TextHashes& texts
     : shard_(shard),
       slot_(slot),
       hash_(hash),
-      outermost_(shard.sync && shard.sync->guarded_row != slot),
-      outer_(outermost_ ? std::exchange(shard.sync->guarded_row, slot) : no_slot),
+      outermost_(shard.digests && shard.digests->guarded_row != slot),
+      outer_(outermost_ ? std::exchange(shard.digests->guarded_row, slot) : no_slot),
       before_(outermost_ ? current_term() : DigestTerm{}) {}
 
 DigestTerm RowDigest::current_term() {
   if (!counts(shard_, slot_)) return {};
   const std::uint32_t as_of = shard_.members.text_changes();
   if (!texts_ || texts_as_of_ != as_of) {
-    texts_.emplace(shard_.sync->digest.key(), hash_, shard_.members.name(slot_),
+    texts_.emplace(shard_.digests->digest.key(), hash_, shard_.members.name(slot_),
                    shard_.members.meta(slot_));
   }
   texts_as_of_ = as_of;
@@ -43,12 +44,12 @@ DigestTerm RowDigest::current_term() {
 
 [[gnu::flatten]] RowDigest::~RowDigest() {
   if (!outermost_) return;
-  shard_.sync->guarded_row = outer_;
+  shard_.digests->guarded_row = outer_;
   const DigestTerm after = current_term();
   if (before_ == after) return;
-  DigestTable& digest = shard_.sync->digest;
+  DigestTable& digest = shard_.digests->digest;
   const auto coded_symbols =
-      DigestTable::InCodedSymbols{to_number(slot_) < shard_.sync->encoded_end};
+      DigestTable::InCodedSymbols{to_number(slot_) < shard_.digests->encoded_end};
   if (before_ == DigestTerm{}) {
     digest.add(after, coded_symbols);
   } else if (after == DigestTerm{}) {
@@ -61,7 +62,7 @@ DigestTerm RowDigest::current_term() {
 
 DigestTerm term_of_row(const ShardState& shard, Slot slot) {
   if (!counts(shard, slot)) return {};
-  return digest_term_of(shard.sync->digest.key(), record_of(shard, slot));
+  return digest_term_of(shard.digests->digest.key(), record_of(shard, slot));
 }
 
 MemberRecord record_of(const ShardState& shard, Slot slot) {
@@ -74,6 +75,18 @@ MemberRecord record_of(const ShardState& shard, Slot slot) {
           .meta = members.meta(slot),
           .status_time = shard.serf.status_time(slot),
           .state = members.state(slot)};
+}
+
+void count_digest_change(ShardState& shard) {
+  DigestState& digests = *shard.digests;
+  if (digests.encoded_end == 0) return;
+  if (++digests.changes_since_read <= std::max(unread_changes_min, digests.digest.count() / 4))
+    return;
+  digests.changes_since_read = 0;
+  const std::uint32_t reads = shard.view->coded_symbol_reads();
+  if (std::exchange(digests.coded_symbol_reads, reads) != reads) return;
+  digests.encoded_end = 0;
+  digests.digest.drop_coded_symbols();
 }
 
 }  // namespace starling

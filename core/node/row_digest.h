@@ -38,4 +38,7 @@ DigestTerm term_of_row(const ShardState& shard, Slot slot);
 // Returns the row as a record for anti-entropy.
 MemberRecord record_of(const ShardState& shard, Slot slot);
 
+// Counts a row change, and drops the coded symbols if they are no longer worth maintaining.
+void count_digest_change(ShardState& shard);
+
 }  // namespace starling

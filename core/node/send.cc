@@ -49,13 +49,14 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
 bool should_piggyback(ShardState& shard, const Endpoint& to) {
   constexpr Duration burst_window = std::chrono::milliseconds(5);
   constexpr std::uint32_t times_max = 2;
-  Gossiping& gossiping = shard.gossiping;
+  GossipLimits& gossip_limits = shard.gossip_limits;
   const Instant now = shard.overload.poll_start;
   auto& piggybacked =
-      gossiping.piggybacked[hash_bytes(to.address.bytes(), to.port) % gossiping.piggybacked.size()];
+      gossip_limits
+          .piggybacked[hash_bytes(to.address.bytes(), to.port) % gossip_limits.piggybacked.size()];
   if (piggybacked.at != to || now - piggybacked.since >= burst_window)
     piggybacked = {.at = to, .since = now};
-  const std::uint64_t before = std::exchange(gossiping.refutations, shard.counters.refutations);
+  const std::uint64_t before = std::exchange(gossip_limits.refutations, shard.counters.refutations);
   return ++piggybacked.times <= times_max || before != shard.counters.refutations;
 }
 
@@ -130,7 +131,7 @@ void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
 }
 
 void spend_on_gossip(ShardState& shard, std::uint64_t bytes) {
-  shard.gossiping.allowance.spend(bytes);
+  shard.gossip_limits.allowance.spend(bytes);
 }
 
 std::size_t packet_payload_bytes(const ShardState& shard) {
@@ -175,6 +176,18 @@ void send_user_message(ShardState& shard, const Endpoint& to, Bytes message) {
   out.u8(static_cast<std::uint8_t>(MessageType::user));
   out.put(message);
   if (out.ok()) send_datagram(shard, to, out.written(), false);
+}
+
+void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
+                 const ClockSync& message) {
+  std::array<std::byte, 32> buffer;
+  Writer out(buffer);
+  encode(cookie, message, out);
+  send_uncompressed(shard, to, out.written());
+}
+
+void request_clocks(ShardState& shard, const Endpoint& peer) {
+  send_clocks(shard, peer, cookie_for(shard, peer.address), {.is_request = true});
 }
 
 }  // namespace starling

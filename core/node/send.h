@@ -6,6 +6,7 @@
 
 #include "core/node/shard_state.h"
 #include "wire/compound.h"
+#include "wire/extension.h"
 
 namespace starling {
 
@@ -84,5 +85,10 @@ class PacketBatcher {
 
 // Returns the Source fields for a hosted member's pings: its name and advertised address.
 Source own_source(const ShardState& shard, const Hosted& member);
+
+// Send a ClockSync message, or a request for one; see sync/clock_sync.h.
+void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
+                 const ClockSync& message);
+void request_clocks(ShardState& shard, const Endpoint& peer);
 
 }  // namespace starling

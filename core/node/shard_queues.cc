@@ -52,13 +52,13 @@ bool ShardQueues::send_batch(ShardId to, const Endpoint& from,
                              std::span<const RoutedMessage> routed_messages) {
   std::size_t content = routed_messages.size() * sizeof(RoutingLabel);
   for (const RoutedMessage& routed : routed_messages) content += routed.message.size();
-  const std::size_t bytes = ShardMessageRecords::bytes(shard_messages::MessageBatch{}) + content;
+  const std::size_t bytes = shard_messages::Codec::bytes(shard_messages::MessageBatch{}) + content;
   if (!has_space(to, bytes, true)) return false;
   MutableBytes buffer = ring_to(to).claim(bytes);
   if (buffer.empty()) return false;
   const shard_messages::MessageBatch batch{
       .from = from, .routed_messages = buffer.last(content)};  // the content is written below
-  buffer = buffer.subspan(ShardMessageRecords::write_struct(buffer, {}, batch));
+  buffer = buffer.subspan(shard_messages::Codec::write_struct(buffer, Channel::shard, batch));
   const auto append = [&buffer](Bytes part) {
     if (!part.empty()) std::memcpy(buffer.data(), part.data(), part.size());
     buffer = buffer.subspan(part.size());

@@ -1,5 +1,7 @@
 #include "core/node/shard_requests.h"
 
+#include "core/node/route.h"
+
 namespace starling {
 
 namespace {
@@ -8,7 +10,7 @@ namespace {
 constexpr Duration resend_interval = std::chrono::milliseconds(20);
 
 void schedule_resend(ShardState& shard, Instant now) {
-  const TimerId again = timer(FixedTimer::requests);
+  const TimerId again = requests_timer;
   if (!shard.wheel.armed(again)) shard.wheel.arm(again, now + resend_interval);
 }
 

@@ -10,27 +10,35 @@
 // do not use it either: a probe needs them within half a second and tolerates a missing one.
 #pragma once
 
-#include <bit>
-#include <concepts>
+#include <cstdint>
+#include <functional>
 
-#include "core/node/shard_state.h"
+#include "core/base/time.h"
+#include "core/node/bucket_map.h"
 
 namespace starling {
 
-constexpr std::uint32_t bit_of(ShardId shard_id) {
-  return 1u << static_cast<unsigned>(shard_id);
-}
-// Returns a bit mask of all shards except this one.
-constexpr std::uint32_t other_shards(const ShardState& shard) {
-  const std::uint32_t all = shard.shards == 32 ? ~0u : (1u << shard.shards) - 1;
-  return all & ~bit_of(shard.id);
-}
-template <std::invocable<ShardId> Fn>
-void for_each_shard(std::uint32_t shards, Fn&& fn) {
-  for (; shards != 0; shards &= shards - 1) {
-    fn(ShardId{static_cast<std::uint8_t>(std::countr_zero(shards))});
-  }
-}
+struct ShardState;
+
+// The kinds of request that a shard sends to the other shards.
+enum class Purpose : std::uint8_t {
+  local_state,
+  stats,
+  keys,
+  leave,
+  push_pull_peer,
+  repair_peer,
+  count
+};
+
+struct Request {
+  // Sends the request to one shard. It may capture one reference; more could allocate.
+  using Ask = std::function<void(ShardState& shard, ShardId shard_id, std::uint64_t number)>;
+  Ask ask = nullptr;
+  std::uint64_t number = 0;
+  std::uint32_t missing = 0;  // bit mask of the shards that have not responded
+  Instant until{};            // the request is abandoned at this time
+};
 
 // Sends a request to the shards in the mask `shards`, and resends it until they respond or
 // `timeout` expires. Abandons any pending request with the same purpose. Returns the request

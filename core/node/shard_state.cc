@@ -4,8 +4,6 @@
 #include <bit>
 #include <cstring>
 
-#include "core/api/commands.h"
-
 namespace starling {
 
 namespace {
@@ -76,21 +74,12 @@ QueryBufferLimits query_limits(const EngineOptions& options) {
   return {.slots = static_cast<std::uint32_t>(options.serf.query_slots), .ids_per_slot_max = 64};
 }
 
-OpenQueryLimits open_query_limits(const CapacityOptions& capacity) {
-  return {.queries_max = capacity.open_queries_max, .answers_max = capacity.answers_max()};
-}
-
-AnswerableQueryLimits answerable_limits(const CapacityOptions& capacity) {
-  return {.queries_max = capacity.answerable_queries_max,
-          .name_bytes_max = static_cast<std::uint32_t>(capacity.name_bytes_max)};
-}
-
 // Sizes the reporter for all responses that can be pending at once: commands waiting for a
 // broadcast, a stream, a query or a trace, and commands already forwarded by shard 0.
 Reporter::Limits report_limits(const CapacityOptions& capacity, std::uint32_t shard = 0,
                                std::uint32_t shards = 1) {
   return {.members_max = capacity.members_max,
-          .answers_max = Waiters::waiters_max + capacity.streams_max + capacity.open_queries_max +
+          .answers_max = broadcast_waiters_max + capacity.streams_max + capacity.open_queries_max +
                          CommandFlow::ahead_max + 1,
           .shard = shard,
           .shards = shards};
@@ -114,7 +103,7 @@ std::size_t stream_ops_max(const CapacityOptions& capacity) {
 EngineOptions runtime_options(const EngineOptions& given) {
   EngineOptions options = given;
   options.versions.abilities =
-      SyncState::possible(given)
+      DigestState::possible(given)
           ? ability_extensions | ability_heartbeats | ability_logs | ability_log_relay
           : std::uint8_t{0};
   if (given.ungrouped) options.versions.abilities |= ability_ungrouped;
@@ -177,11 +166,19 @@ HashKey known_alives_key(const EngineOptions& given) {
   return derive_hash_key(given, purpose_known);
 }
 
+HashKey table_hash_key(const EngineOptions& given, ShardId id) {
+  return derive_hash_key(given, purpose_hash_keys, id);
+}
+
+HashKey coordinate_hash_key(const EngineOptions& given) {
+  return derive_hash_key(given, purpose_coordinates);
+}
+
 std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t component_timers) {
   const CapacityOptions& capacity = options.capacity;
   const std::uint32_t members = capacity.members_max;
   Footprint need;
-  need.add(TimerWheel::footprint(TimerRanges(capacity).components + component_timers));
+  need.add(TimerWheel::footprint(first_component_timer + component_timers));
   need.make<StreamOp>(stream_ops_max(capacity));
   need.add(Reporter::footprint(report_limits(capacity)));
   need.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits));
@@ -197,24 +194,12 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(SerfMembers::footprint(members));
   need.add(RecentIntents::footprint(recent_intents_max));
   need.add(EventBuffer::footprint(event_limits(options)));
-  need.make<EventId>(EventGossipState::events_max);
-  need.make<RoundItem>(EventGossipState::events_max);
-  for (int kind = 0; kind < 2; ++kind) need.add(WantList::footprint());
-  need.make<std::uint32_t>(EventLists::tried_max);
-  need.make<EventTracing::Asked>(commands::delivery_reports_max);
   need.add(QueryBuffer::footprint(query_limits(options)));
-  need.add(OpenQueries::footprint(open_query_limits(capacity)));
-  need.add(AnswerableQueries::footprint(answerable_limits(capacity)));
   for (const std::size_t prefix : {0u, 1u, 0u}) {
     need.add(Dissemination::footprint(serf_limits(options, prefix)));
   }
-  need.add(Sessions::footprint(options));
-  if (SyncState::possible(options)) need.add(SyncState::footprint(options));
-  if (options.serf.coordinates) need.add(CoordinateCache::footprint(options.coordinates_max()));
-  need.make<std::uint32_t>(members);  // merging.left
-  if (options.shards > 1) {
-    need.bytes(Sessions::local_state_bytes_max(options));
-  } else {
+  if (DigestState::possible(options)) need.add(DigestState::footprint(options));
+  if (options.shards == 1) {
     need.add(NodeView::footprint(1, capacity.hosted_max));
     need.add(KnownAlives::footprint(members));
   }
@@ -226,14 +211,13 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
                        std::uint32_t component_timers)
     : options(runtime_options(given)),
       policy(policy_of(options)),
-      timers(options.capacity),
       id(placement.id),
       shards(placement.shards),
       rng(seed_of(options, placement.id)),
       nonces(given.entropy, purpose_nonces, static_cast<std::uint32_t>(placement.id)),
       cookie_key(cookie_key_of(given)),
       buckets(buckets_of(options, placement.shards, rng)),
-      wheel(arena, timers.components + component_timers, start),
+      wheel(arena, first_component_timer + component_timers, start),
       pause_guard(start),
       out(arena, stream_ops_max(options.capacity)),
       view(view_of(arena, given, placement.view, own_view)),
@@ -242,53 +226,34 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
              report_limits(options.capacity, static_cast<std::uint32_t>(placement.id),
                            placement.shards),
              std::move(event_writer)),
-      keyring(given.keyring),
-      cipher(keyring),
+      cipher(given.keyring),
       envelope_decoder(options.envelope_limits,
                        arena.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits))),
       parts(arena.make<Bytes>(parts_per_poll)),
       packet_scratch(arena.bytes(scratch_bytes)),
       user_scratch(arena.bytes(scratch_bytes)),
       members(arena, options.capacity.members_max, options.capacity.slab_bytes(),
-              derive_hash_key(given, purpose_hash_keys, placement.id)),
+              table_hash_key(given, placement.id)),
       peers(arena, options.capacity.members_max),
       suspicions(arena, options.capacity.members_max),
       urgency{.updates = arena.make_zeroed<Subject>(Urgency::urgent_updates_max)},
       hosted(arena, options.capacity.hosted_max, options.capacity.members_max),
       broadcasts(arena, membership_limits(given)),
-      gossiping{.allowance = TokenBucket(gossip_rate(options.swim), start)},
+      gossip_limits{.allowance = TokenBucket(gossip_rate(options.swim), start)},
       admission(allow_list_of(options)),
       serf(arena, options.capacity.members_max, options.serf.flap_timeout),
-      recent_intents(arena, recent_intents_max,
-                     derive_hash_key(given, purpose_hash_keys, placement.id)),
-      events(arena, event_limits(options), derive_hash_key(given, purpose_hash_keys, placement.id)),
-      event_gossip{.events = arena.make<EventId>(EventGossipState::events_max),
-                   .items = arena.make_zeroed<RoundItem>(EventGossipState::events_max)},
-      event_wants(arena),
-      member_wants(arena),
-      event_lists{.tried = arena.make<std::uint32_t>(EventLists::tried_max)},
-      event_tracing{.asked =
-                        arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)},
+      recent_intents(arena, recent_intents_max, table_hash_key(given, placement.id)),
+      events(arena, event_limits(options), table_hash_key(given, placement.id)),
       queries(arena, query_limits(options)),
-      open_queries(arena, open_query_limits(options.capacity),
-                   derive_hash_key(given, purpose_hash_keys, placement.id)),
-      answerable(arena, answerable_limits(options.capacity)),
       intent_queue(arena, serf_limits(given, 0)),
       event_queue(arena, serf_limits(given, 1)),
-      query_queue(arena, serf_limits(given, 0)),
-      sessions(arena, options, policy, cipher),
-      merging{.left = arena.make<std::uint32_t>(options.capacity.members_max)} {
-  if (placement.shards > 1)
-    local_state_gather.part_buffer = arena.bytes(Sessions::local_state_bytes_max(options));
+      query_queue(arena, serf_limits(given, 0)) {
   // As in Serf, a node that starts without keys cannot be given any later.
   if (cipher.enabled()) cipher.reserve(Keyring::keys_max);
-  if (options.serf.coordinates && placement.id == ShardId{0}) {
-    coordinates.emplace(arena, options, derive_hash_key(given, purpose_coordinates));
-  }
-  if (SyncState::possible(options)) {
-    sync.emplace(arena, given, start);
+  if (DigestState::possible(options)) {
+    digests.emplace(arena, given);
     // Pairs with the acquire loads in NodeView.
-    view->shard(id).digest.store(&sync->digest, std::memory_order_release);
+    view->shard(id).digest.store(&digests->digest, std::memory_order_release);
   }
   report.set_trace_mask(options.traces);
   // Each Lamport clock starts at 1 and advances past the time saved by the previous run.
@@ -343,7 +308,7 @@ void ShardState::publish() {
   mine.live_starling_peers.store(live_starling_peers, std::memory_order_relaxed);
   mine.live_log_peers.store(live_log_peers, std::memory_order_relaxed);
   mine.live_peers_without_logs.store(live_others - live_log_peers, std::memory_order_relaxed);
-  mine.gossip_targets.store(live_others + gossiping.dead_targets, std::memory_order_relaxed);
+  mine.gossip_targets.store(live_others + dead_gossip_targets, std::memory_order_relaxed);
   mine.serf_total.store(serf.counts().total, std::memory_order_relaxed);
   mine.member_time.store(to_number(member_clock.time()), std::memory_order_relaxed);
   mine.events.store(events.digest(), std::memory_order_relaxed);

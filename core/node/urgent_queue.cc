@@ -1,6 +1,7 @@
 #include "core/node/urgent_queue.h"
 
 #include "core/node/broadcast.h"
+#include "core/node/shard_state.h"
 
 namespace starling {
 

@@ -3,8 +3,8 @@
 // After receiving an unknown id, a node requests the event from the announcer. If no response
 // arrives, it retries with the most recent announcer. It gives up after a few requests and starts
 // again only on the next announcement, so bogus ids cost their sender more than this node. Member
-// updates are fetched in the same way (exchange/member_fetch.h). There, an id identifies a member,
-// and `version` is the announced incarnation. Owned by one shard and called on its thread.
+// updates are fetched in the same way (membership/member_fetch.h). There, an id identifies a
+// member, and `version` is the announced incarnation. Owned by one shard and called on its thread.
 //
 // Bounds: `events_max` entries and `requests_max` requests per entry, with all memory from the
 // arena. Each call is O(entries).

@@ -4,14 +4,11 @@
 #include <bit>
 #include <utility>
 
-#include "core/exchange/digest_sync.h"
-#include "core/exchange/event_fetch.h"
-#include "core/members/alive.h"
-#include "core/members/dead.h"
-#include "core/members/suspect.h"
+#include "core/direct/direct_messages.h"
 #include "core/node/broadcast.h"
 #include "core/node/route.h"
 #include "core/shard/user_messages.h"
+#include "wire/sync.h"
 
 namespace starling {
 
@@ -53,8 +50,8 @@ void apply_decoded(ShardState& shard, Instant now, const Endpoint& from,
 }
 
 // The hot path: most gossip consists of alive messages.
-void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& routed,
-                         const Endpoint& from) {
+void apply_alive_message(ShardState& shard, Components& components, Instant now,
+                         const RoutedMessage& routed, const Endpoint& from) {
   const Bytes body = routed.message.subspan(1);
   Alive canonical_alive;
   const AliveOrigin origin{.sender = &from,
@@ -62,7 +59,7 @@ void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& ro
                            .message = routed.message,
                            .sum = routed.sum,
                            .subject = routed.subject};
-  if (origin.canonical) return apply_alive(shard, now, canonical_alive, origin);
+  if (origin.canonical) return apply_alive(*components.membership, now, canonical_alive, origin);
   apply_decoded(shard, now, from, decode_alive(body, shard.decode_scratch),
                 [&](const Alive& alive) {
                   // A message may repeat the name field. Routing used the first value and decoding
@@ -71,20 +68,61 @@ void apply_alive_message(ShardState& shard, Instant now, const RoutedMessage& ro
                     ++shard.counters.messages_dropped;
                     return;
                   }
-                  apply_alive(shard, now, alive,
+                  apply_alive(*components.membership, now, alive,
                               {.sender = &from, .message = routed.message, .sum = routed.sum});
                 });
 }
 
+// Visitor that passes each extension message to its component.
+struct ExtensionVisitor {
+  ShardState& shard;
+  Components& components;
+  Instant now;
+  const Endpoint& from;
+  SyncCookie cookie;
+  std::size_t bytes;
+
+  void operator()(const DirectMessageFrame& message) {
+    apply_direct_message(shard, now, from, cookie, message);
+  }
+  void operator()(const MemberIHave& message) {
+    apply_member_ihave(*components.membership, now, {from, cookie}, message);
+  }
+  void operator()(const MemberIWant& message) {
+    serve_member_iwant(shard, {from, cookie}, message);
+  }
+  void operator()(const ClockSync& message) {
+    apply_clock_sync(*components.sync, now, from, cookie, message);
+  }
+  void operator()(const auto& message) {
+    apply_event_message(*components.event_gossip, now, from, cookie, message, bytes);
+  }
+};
+
+void apply_extension(ShardState& shard, Components& components, Instant now, Bytes message,
+                     const Endpoint& from) {
+  const Decoded<ExtensionMessage> decoded = decode_extension(message.subspan(1));
+  if (!decoded || !shard.digests) {
+    ++shard.counters.messages_dropped;
+    if (decoded) return;
+    shard.report.trace(now, TraceKind::message_dropped,
+                       {.endpoint = from, .error = decoded.error()}, shard.counters);
+    return;
+  }
+  std::visit(ExtensionVisitor{shard, components, now, from, decoded->cookie, message.size()},
+             decoded->body);
+}
+
 }  // namespace
 
-void apply_message(ShardState& shard, Components components, Instant now,
+void apply_message(ShardState& shard, Components& components, Instant now,
                    const RoutedMessage& routed, const Endpoint& from) {
   const Bytes message = routed.message;
   if (message.empty()) return;
-  if (message.front() == std::byte{sync_message_type}) return apply_sync(shard, now, message, from);
+  if (message.front() == std::byte{sync_message_type})
+    return apply_sync(*components.sync, now, message, from);
   if (message.front() == std::byte{extension_message_type}) {
-    return apply_extension(shard, now, message, from);
+    return apply_extension(shard, components, now, message, from);
   }
   const Bytes body = message.subspan(1);
   Scratch& scratch = shard.decode_scratch;
@@ -109,12 +147,13 @@ void apply_message(ShardState& shard, Components components, Instant now,
       return apply_decoded(shard, now, from, decode_suspect(body, scratch),
                            [&](const Suspect& suspect) { apply_suspect(shard, now, suspect); });
     case MessageType::alive:
-      return apply_alive_message(shard, now, routed, from);
+      return apply_alive_message(shard, components, now, routed, from);
     case MessageType::dead:
-      return apply_decoded(shard, now, from, decode_dead(body, scratch),
-                           [&](const Dead& dead) { apply_dead(shard, now, dead, 0); });
+      return apply_decoded(shard, now, from, decode_dead(body, scratch), [&](const Dead& dead) {
+        apply_dead(*components.membership, now, dead, 0);
+      });
     case MessageType::user:
-      return apply_user_message(shard, now, body, from);
+      return apply_user_message(shard, components, now, body, from);
     case MessageType::push_pull:
     case MessageType::compound:
     case MessageType::compress:
@@ -172,7 +211,7 @@ void prefetch_rows(const ShardState& shard, std::span<const RoutedMessage> route
     if (routed.subject == NameHash{}) continue;
     const Slot row = shard.members.prefetch_row(routed.subject);
     if (row != no_slot) shard.broadcasts.prefetch(subject_of(row));
-    if (shard.sync) shard.sync->digest.prefetch(routed.subject);
+    if (shard.digests) shard.digests->digest.prefetch(routed.subject);
     if (shared && routed.sum != KnownAlives::Sum::none) {
       shard.view->known->prefetch_to_record(routed.subject);
     }
@@ -225,7 +264,7 @@ void route_ping_with_accusation(ShardState& shard, std::span<const RoutedMessage
 
 // Applies each message that this shard owns, and forwards the others to their owners in batches.
 // Order is preserved per shard, but not across shards.
-void route_to_owners(ShardState& shard, Components components, Instant now,
+void route_to_owners(ShardState& shard, Components& components, Instant now,
                      std::span<const RoutedMessage> messages, const Endpoint& from) {
   std::array<Route, prefetch_batch_size> routes;
   std::uint32_t owners = 0;
@@ -253,7 +292,7 @@ void route_to_owners(ShardState& shard, Components components, Instant now,
   }
 }
 
-void dispatch_messages(ShardState& shard, Components components, Instant now,
+void dispatch_messages(ShardState& shard, Components& components, Instant now,
                        std::span<RoutedMessage> messages, const Endpoint& from) {
   if (shard.alone()) return apply_routed_messages(shard, components, now, from, messages);
   route_to_owners(shard, components, now, messages, from);
@@ -301,7 +340,7 @@ void prefetch_datagram(Bytes datagram) {
 }
 
 // Returns true if the datagram was a message of the sender logs.
-bool apply_packet(ShardState& shard, Components components, Instant now, const RxPacket& packet,
+bool apply_packet(ShardState& shard, Components& components, Instant now, const RxPacket& packet,
                   bool updates_likely) {
   ++shard.counters.packets_in;
   shard.counters.bytes_in += packet.bytes.size();
@@ -348,7 +387,7 @@ bool apply_packet(ShardState& shard, Components components, Instant now, const R
 
 }  // namespace
 
-void apply_routed_messages(ShardState& shard, Components components, Instant now,
+void apply_routed_messages(ShardState& shard, Components& components, Instant now,
                            const Endpoint& from, std::span<RoutedMessage> routed_messages) {
   prefetch_rows(shard, routed_messages);
   order_queries(shard, routed_messages);
@@ -356,7 +395,7 @@ void apply_routed_messages(ShardState& shard, Components components, Instant now
     apply_message(shard, components, now, routed, from);
 }
 
-PacketsTaken apply_packets(ShardState& shard, Components components, Instant now,
+PacketsTaken apply_packets(ShardState& shard, Components& components, Instant now,
                            std::span<const RxPacket> packets, const Budget& budget) {
   PacketsTaken taken;
   std::uint64_t applied = shard.counters.alive_messages_applied;

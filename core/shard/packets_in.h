@@ -13,12 +13,12 @@ namespace starling {
 
 // Applies one message that this shard owns. The message starts with its type byte, and `from` is
 // the datagram's source.
-void apply_message(ShardState& shard, Components components, Instant now,
+void apply_message(ShardState& shard, Components& components, Instant now,
                    const RoutedMessage& routed, const Endpoint& from);
 
 // Applies the messages of one datagram that this shard owns, whichever shard received it. Reorders
 // the queries in `routed_messages`.
-void apply_routed_messages(ShardState& shard, Components components, Instant now,
+void apply_routed_messages(ShardState& shard, Components& components, Instant now,
                            const Endpoint& from, std::span<RoutedMessage> routed_messages);
 
 struct PacketsTaken {
@@ -27,7 +27,7 @@ struct PacketsTaken {
 };
 // Processes packets from the front of `packets` while tx buffers remain for replies and `budget` is
 // not spent.
-PacketsTaken apply_packets(ShardState& shard, Components components, Instant now,
+PacketsTaken apply_packets(ShardState& shard, Components& components, Instant now,
                            std::span<const RxPacket> packets, const Budget& budget);
 
 }  // namespace starling

@@ -1,29 +1,11 @@
 #include "core/shard/shard_impl.h"
 
-#include "core/exchange/digest_sync.h"
-#include "core/exchange/event_fetch.h"
-#include "core/exchange/event_repair.h"
-#include "core/exchange/event_trace.h"
-#include "core/exchange/member_fetch.h"
-#include "core/exchange/reconnect.h"
-#include "core/exchange/stream_sessions.h"
-#include "core/members/lamport_order.h"
 #include "core/node/broadcast.h"
-#include "core/node/coordinate_update.h"
 #include "core/node/overload.h"
-#include "core/node/remove.h"
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
-#include "core/rounds/event_gossip.h"
-#include "core/rounds/gossip.h"
-#include "core/rounds/reap.h"
-#include "core/shard/hosting.h"
-#include "core/shard/leave.h"
 #include "core/shard/packets_in.h"
-#include "core/shard/queries.h"
-#include "core/shard/rekey.h"
 #include "core/shard/shard_messages_in.h"
-#include "core/shard/stats.h"
 
 namespace starling {
 
@@ -47,52 +29,37 @@ void set_queue_times(ShardState& shard, Instant now) {
   }
 }
 
-std::uint32_t component_timers(const CapacityOptions& capacity) {
-  return Detector::timer_count(capacity) + SenderLogs::timer_count(capacity);
-}
-
 }  // namespace
 
 std::size_t ShardImpl::footprint(const EngineOptions& options) {
-  return ShardState::footprint(options, component_timers(options.capacity)) +
-         Detector::footprint(options) + SenderLogs::footprint(options);
+  return ShardState::footprint(options, Components::timer_count(options)) +
+         Components::footprint(options);
 }
 
 ShardImpl::ShardImpl(Arena& arena, const EngineOptions& options, Instant start_at, ShardRings rings,
                      ShardPlacement placement)
     : shard_(arena, options, start_at, std::move(rings.events), std::move(placement),
-             component_timers(options.capacity)),
-      detector_(arena, shard_, shard_.timers.components),
-      logs_(arena, shard_, std::move(rings.logs),
-            shard_.timers.components + Detector::timer_count(options.capacity), start_at),
-      user_events_(shard_, logs_, std::move(rings.user_events)),
+             Components::timer_count(options)),
+      components_(arena, shard_, options, start_at, std::move(rings.logs)),
+      user_events_(shard_, components_.logs, *components_.event_gossip,
+                   std::move(rings.user_events)),
       commands_(std::move(rings.commands)) {
   start(start_at);
 }
 
 void ShardImpl::start(Instant now) {
-  const SwimOptions& swim = shard_.options.swim;
-  const SerfOptions& serf = shard_.options.serf;
   const EngineOptions& options = shard_.options;
   set_queue_times(shard_, now);
-  start_coordinates(shard_);
-  host(shard_, now, {options.name, options.advertise, as_bytes(options.meta)});
-  for (const HostedMember& member : options.hosted) host(shard_, now, HostedView(member));
+  start_coordinates(*components_.coordinates);
+  host(*components_.membership, now, {options.name, options.advertise, as_bytes(options.meta)});
+  for (const HostedMember& member : options.hosted)
+    host(*components_.membership, now, HostedView(member));
 
-  const auto arm = [&](FixedTimer id, Duration after) {
-    if (after.count() > 0) shard_.wheel.arm(timer(id), now + after);
-  };
-  gossip_tick_ = now;
-  detector_.start(now);
-  if (swim.push_pull_interval.count() > 0 && shard_.id == shard_zero) {
-    // A random offset keeps nodes that started together from synchronizing their push/pulls.
-    const auto spread = static_cast<std::uint64_t>(swim.push_pull_interval.count());
-    arm(FixedTimer::push_pull,
-        Duration(static_cast<std::int64_t>(shard_.rng.below(spread))) + swim.push_pull_interval);
-  }
-  arm(FixedTimer::reap, serf.reap_interval);
-  arm(FixedTimer::reconnect, serf.reconnect_interval);
-  arm(FixedTimer::queue_check, serf.queue_check_interval);
+  components_.detector.start(now);
+  start_push_pulls(*components_.sync, now);
+  start_reaper(*components_.membership, now);
+  start_reconnects(*components_.sync, now);
+  start_gossip(*components_.gossip, now);
   shard_.publish();
 }
 
@@ -108,14 +75,14 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   shard_.out.lend(tx);
   shard_.out.drop_taken_ops();
   shard_.report.flush(now, shard_.members, shard_.serf,
-                      [&](Slot slot) { release_row(shard_, slot); });
+                      [&](Slot slot) { release_row(*components_.membership, slot); });
   set_queue_times(shard_, now);
 
   UserEventQueue::Taken user_events = user_events_.take(now, budget);
   const Commands commands = take_commands(now, budget);
   shard_.overload.full_polls = rx.size() >= rx_burst_size ? shard_.overload.full_polls + 1 : 0;
-  const bool more_shard_messages = apply_shard_messages(shard_, components(), now, budget);
-  const auto [taken, log_messages] = apply_packets(shard_, components(), now, rx, budget);
+  const bool more_shard_messages = apply_shard_messages(shard_, components_, now, budget);
+  const auto [taken, log_messages] = apply_packets(shard_, components_, now, rx, budget);
   // Flow control bounds the backlog of the sender logs, so it must not suspend failure detection.
   if (log_messages > 0 && taken - log_messages < rx_burst_size) shard_.overload.full_polls = 0;
   if (user_events.count == 0 && user_events.next_due > now &&
@@ -131,13 +98,13 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
                          shard_.wheel.next_due() > now - timer_yield_max;
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
-  event_gossip_tick(shard_, now);
-  detector_.end_poll(now);
-  const SenderLogs::PollEnd logs = logs_.end_poll(now);
-  deliver_user_events(shard_, now);
-  finish_broadcasts(shard_, now);
-  report_pending_stats(shard_, now);
-  arm_gossip(now);
+  event_gossip_tick(*components_.event_gossip, now);
+  components_.detector.end_poll(now);
+  const SenderLogs::PollEnd logs = components_.logs.end_poll(now);
+  deliver_user_events(*components_.event_gossip, now);
+  finish_broadcasts(*components_.membership, now);
+  report_pending_stats(*components_.stats, now);
+  arm_gossip(*components_.gossip, now);
   shard_.publish();
   if (rx.empty() && !shard_.alone()) {
     // Pairs with the acquire load in NodeView::drained_since().
@@ -170,9 +137,9 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
 // may be accepted after that.
 ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) {
   Commands commands;
-  const auto take = [&](Bytes record) { route_command(shard_, components(), now, record); };
+  const auto take = [&](Bytes record) { route_command(shard_, components_, now, record); };
   while (!commands.more) {
-    if (!accepts_commands(shard_)) {
+    if (!accepts_commands(shard_, components_)) {
       commands.waiting = !commands_.empty();
       break;
     }
@@ -185,27 +152,9 @@ ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) 
 bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
   shard_.out.drop_taken_ops();
   if (!shard_.out.accepts_stream_events()) return false;
-  if (!detector_.on_stream(now, event)) apply_stream_event(shard_, now, event);
+  if (!components_.detector.on_stream(now, event))
+    apply_stream_event(*components_.sync, now, event);
   return true;
-}
-
-// An idle single-shard node is not woken for gossip ticks. With several shards the tick always
-// runs, because it also counts the gossip targets for the other shards.
-void ShardImpl::arm_gossip(Instant now) {
-  const Duration interval = shard_.options.swim.gossip_interval;
-  const TimerId tick = timer(FixedTimer::gossip);
-  if (interval <= Duration::zero()) return;
-  // A peer that receives an id must request the update, which adds latency at each hop.
-  // Announcements therefore get an immediate extra round, at most once per interval. Regular ticks
-  // keep their phase: if they followed the updates, all nodes would gossip at the same instants,
-  // and an update would advance only one hop per interval.
-  const TimerId surplus = timer(FixedTimer::gossip_surplus);
-  if (shard_.announcements_queued && !shard_.is_overloaded() && !shard_.wheel.armed(surplus)) {
-    shard_.wheel.arm(surplus, std::max(now, last_announce_round_ + interval));
-  }
-  if (shard_.wheel.armed(tick)) return;
-  if (shard_.alone() && !has_queued_gossip(shard_)) return;
-  shard_.wheel.arm(tick, gossip_tick_ + ((now - gossip_tick_) / interval + 1) * interval);
 }
 
 bool ShardImpl::fire_timers(Instant now, const Budget& budget) {
@@ -216,83 +165,16 @@ bool ShardImpl::fire_timers(Instant now, const Budget& budget) {
 
 bool ShardImpl::fire(Instant now, TimerId id) {
   if (shard_.out.packets_left() <
-      std::max(gossip_packets_max(shard_), detector_.packets_per_timer())) {
+      std::max(gossip_packets_max(shard_), components_.detector.packets_per_timer())) {
     shard_.wheel.arm(id, now);
     return false;
   }
-  const TimerRanges& ranges = shard_.timers;
-  const auto number = static_cast<std::uint32_t>(id);
-  if (number < ranges.waiters) {
-    fire_fixed(now, static_cast<FixedTimer>(number));
-  } else if (number < ranges.prunes) {
-    wait_due(shard_, now, number - ranges.waiters);
-  } else if (number < ranges.sessions) {
-    prune_due(shard_, now, number - ranges.prunes);
-  } else if (number < ranges.queries) {
-    session_due(shard_, now, number - ranges.sessions);
-  } else if (number < ranges.leaves) {
-    query_due(shard_, now, number - ranges.queries);
-  } else if (number < ranges.components) {
-    leave_due(shard_, now, shard_.hosted.at(number - ranges.leaves));
-  } else if (logs_.owns_timer(id)) {
-    logs_.on_timer(now, id);
+  if (id == requests_timer) {
+    resend_requests(shard_, now);
   } else {
-    detector_.on_timer(now, id);
+    components_.fire(now, id);
   }
   return true;
-}
-
-void ShardImpl::fire_fixed(Instant now, FixedTimer id) {
-  switch (id) {
-    case FixedTimer::gossip:
-      gossip_tick_ = now;
-      shard_.announcements_queued = false;
-      return gossip_tick(shard_, now);
-    case FixedTimer::push_pull:
-      return shard_.sync ? sync_tick(shard_, now) : push_pull_tick(shard_, now);
-    case FixedTimer::sync:
-      return sync_due(shard_, now);
-    case FixedTimer::sync_request:
-      return sync_request_due(shard_, now);
-    case FixedTimer::reap:
-      return reap_tick(shard_, now);
-    case FixedTimer::reconnect:
-      return reconnect_tick(shard_, now);
-    case FixedTimer::queue_check:
-      return queue_check_tick(shard_, now);
-    case FixedTimer::gossip_surplus:
-      if (!shard_.announcements_queued ||
-          now < last_announce_round_ + shard_.options.swim.gossip_interval) {
-        return gossip_surplus_tick(shard_, now);
-      }
-      shard_.announcements_queued = false;
-      last_announce_round_ = now;
-      return gossip_tick(shard_, now);
-    case FixedTimer::requests:
-      return resend_requests(shard_, now);
-    case FixedTimer::leave_more:
-      return leave_more(shard_, now);
-    case FixedTimer::event_repair:
-      return event_repair_due(shard_, now);
-    case FixedTimer::event_order:
-      return event_order_due(shard_, now);
-    case FixedTimer::event_gossip:
-      return event_gossip_due(shard_, now);
-    case FixedTimer::event_wants:
-      return request_events(shard_, now);
-    case FixedTimer::member_wants:
-      return request_member_updates(shard_, now);
-    case FixedTimer::provisional_events:
-      return shard_.events.confirm_provisional();
-    case FixedTimer::event_trace:
-      return event_trace_due(shard_, now);
-    case FixedTimer::digest_rekey:
-      return rekey_digest_more(shard_, now);
-    case FixedTimer::coded_symbols:
-      return coded_symbols_due(shard_, now);
-    case FixedTimer::count:
-      return;
-  }
 }
 
 }  // namespace starling

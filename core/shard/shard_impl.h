@@ -4,7 +4,7 @@
 // pause, the shard therefore reads all pending input before it declares any member failed (see
 // PauseGuard). Each kind of work is bounded per poll, so a ping never waits behind 100,000 timers.
 // The class uses no clock, thread or system call, and does not allocate after construction. It only
-// composes the handlers in the neighboring files.
+// dispatches to the components.
 #pragma once
 
 #include "core/api/budget.h"
@@ -36,10 +36,9 @@ class ShardImpl {
   bool has_shard_messages() const { return shard_.queues.waiting(); }
   std::span<const StreamOp> take_stream_ops() { return shard_.out.take_stream_ops(); }
   // See Shard::take_idle_memory.
-  MutableBytes take_idle_memory() { return shard_.sessions.take_idle_memory(); }
+  MutableBytes take_idle_memory() { return take_idle_stream_memory(*components_.sync); }
 
  private:
-  Components components() { return {detector_, logs_}; }
   void start(Instant now);
   struct Commands {
     std::size_t taken = 0;
@@ -51,17 +50,11 @@ class ShardImpl {
   bool fire_timers(Instant now, const Budget& budget);
   // Fires one timer. If too few tx buffers remain, rearms it for the next poll and returns false.
   bool fire(Instant now, TimerId id);
-  void fire_fixed(Instant now, FixedTimer id);
-  // Arms the gossip timer if there is anything to gossip.
-  void arm_gossip(Instant now);
 
   ShardState shard_;
-  Detector detector_;
-  SenderLogs logs_;
+  Components components_;
   UserEventQueue user_events_;
   RingReader commands_;
-  Instant gossip_tick_{};          // last tick, or the start; later ticks follow at whole intervals
-  Instant last_announce_round_{};  // last extra round for announcements by id
 };
 
 }  // namespace starling

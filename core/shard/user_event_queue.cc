@@ -2,8 +2,7 @@
 
 #include <charconv>
 
-#include "core/members/user_events.h"
-#include "core/rounds/event_gossip.h"
+#include "core/event_gossip/event_gossip.h"
 #include "core/serf/event_limits.h"
 
 namespace starling {
@@ -60,22 +59,6 @@ std::optional<LimitText> exceeded_log_limit(const ShardState& shard,
   if (command.stamp.size() + command.name.size() + command.content().size() <= limit)
     return std::nullopt;
   return LimitText{"user event exceeds limit of ", limit, " bytes"};
-}
-
-void gossip_user_event(ShardState& shard, Instant now, std::uint64_t request_id,
-                       const commands::UserEvent& command) {
-  GossipPartBuffer gossip;
-  const UserEvent event{.time = shard.events.time(),
-                        .name = command.name,
-                        .payload = command.content(),
-                        .coalesce = command.coalesce,
-                        .parts = gossip_part(command.gossip, gossip)};
-  Writer out(shard.packet_scratch);
-  encode(event, out);
-  CHECK(out.ok());  // check_size has bounded it
-  apply_user_event(shard, now, event, EventSource::local);
-  spread_event(shard, now, event, out.written(), true);
-  shard.report.done(now, request_id, CommandResult::ok);
 }
 
 }  // namespace
@@ -140,7 +123,7 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
   // A node without logs behaves as Serf does.
   if (logs_.enabled() && !may_gossip(now)) return false;
   ++shard_.counters.commands;
-  gossip_user_event(shard_, now, request_id, command);
+  gossip_user_event(event_gossip_, now, request_id, command);
   return true;
 }
 

@@ -19,9 +19,10 @@ class UserEventQueue {
   static constexpr std::uint32_t gossip_burst = 128;
   static constexpr Duration gossip_interval = std::chrono::milliseconds(4);
 
-  // `shard` and `logs` must outlive the queue.
-  UserEventQueue(ShardState& shard, SenderLogs& logs, RingReader ring)
-      : shard_(shard), logs_(logs), ring_(std::move(ring)) {}
+  // The shard and the components must outlive the queue.
+  UserEventQueue(ShardState& shard, SenderLogs& logs, EventGossipState& event_gossip,
+                 RingReader ring)
+      : shard_(shard), logs_(logs), event_gossip_(event_gossip), ring_(std::move(ring)) {}
 
   struct Taken {
     std::size_t count = 0;
@@ -36,6 +37,7 @@ class UserEventQueue {
 
   ShardState& shard_;
   SenderLogs& logs_;
+  EventGossipState& event_gossip_;
   RingReader ring_;
   bool appending_ = false;  // the first command has passed its checks, and may be partly in the log
   Instant gossip_spent_until_ = Instant::min();

@@ -1,10 +1,6 @@
 #include "core/shard/user_messages.h"
 
-#include "core/members/status.h"
-#include "core/members/user_events.h"
 #include "core/node/broadcast.h"
-#include "core/rounds/event_gossip.h"
-#include "core/shard/queries.h"
 
 namespace starling {
 
@@ -18,7 +14,8 @@ void report_fault(ShardState& shard, Instant now, const WireError& error, const 
 
 }  // namespace
 
-void apply_user_message(ShardState& shard, Instant now, Bytes message, const Endpoint& from) {
+void apply_user_message(ShardState& shard, Components& components, Instant now, Bytes message,
+                        const Endpoint& from) {
   if (message.empty()) {
     return report_fault(shard, now, {.layer = "user message", .fault = WireFault::truncated}, from);
   }
@@ -30,26 +27,26 @@ void apply_user_message(ShardState& shard, Instant now, Bytes message, const End
     case SerfType::leave: {
       const Decoded<LeaveIntent> intent = decode_leave_intent(body);
       if (!intent) return report_fault(shard, now, intent.error(), from);
-      if (!apply_leave_intent(shard, now, *intent)) return;
+      if (!apply_leave_intent(*components.membership, now, *intent)) return;
       return broadcast_serf(shard, SerfQueue::intents, message);
     }
     case SerfType::join: {
       const Decoded<JoinIntent> intent = decode_join_intent(body);
       if (!intent) return report_fault(shard, now, intent.error(), from);
-      if (!apply_join_intent(shard, now, *intent)) return;
+      if (!apply_join_intent(*components.membership, now, *intent)) return;
       return broadcast_serf(shard, SerfQueue::intents, message);
     }
     case SerfType::user_event: {
       const Decoded<UserEvent> event = decode_user_event(body, shard.decode_scratch);
       if (!event) return report_fault(shard, now, event.error(), from);
-      if (!apply_user_event(shard, now, *event, EventSource::gossip)) return;
+      if (!apply_user_event(*components.event_gossip, now, *event, EventSource::gossip)) return;
       if (is_serf_copy(shard, *event)) return broadcast_serf_copy(shard, message);
-      return spread_event(shard, now, *event, message, false);
+      return spread_event(*components.event_gossip, now, *event, message, false);
     }
     case SerfType::query: {
       const Decoded<Query> query = decode_query(body, shard.decode_scratch);
       if (!query) return report_fault(shard, now, query.error(), from);
-      if (!apply_query(shard, now, *query)) return;
+      if (!apply_query(*components.query, now, *query)) return;
       return broadcast_serf(shard, SerfQueue::queries, message);
     }
     case SerfType::relay: {
@@ -60,7 +57,7 @@ void apply_user_message(ShardState& shard, Instant now, Bytes message, const End
     case SerfType::query_response: {
       const Decoded<QueryResponse> response = decode_query_response(body, shard.decode_scratch);
       if (!response) return report_fault(shard, now, response.error(), from);
-      return apply_query_response(shard, now, *response);
+      return apply_query_response(*components.query, now, *response);
     }
     case SerfType::push_pull:
     case SerfType::conflict_response:

@@ -4,10 +4,12 @@
 #pragma once
 
 #include "core/node/shard_state.h"
+#include "core/shard/components.h"
 
 namespace starling {
 
 // Applies `message`, which excludes memberlist's type byte. `from` is the datagram's source.
-void apply_user_message(ShardState& shard, Instant now, Bytes message, const Endpoint& from);
+void apply_user_message(ShardState& shard, Components& components, Instant now, Bytes message,
+                        const Endpoint& from);
 
 }  // namespace starling

@@ -3,7 +3,7 @@
 
 A file belongs to the layer whose directory is the longest prefix of its path. It may include files of its own layer and of
 layers earlier in LAYERS. It may include a sibling layer, one on the same line, only if the pair is in SIBLINGS_ALLOWED.
-Of a layer in PUBLIC_HEADERS, other layers may include only the listed header. Tests may include any header.
+Of a layer in PUBLIC_HEADERS, other layers may include only the listed header. Tests and benchmarks may include any header.
 
     scripts/checks/layers.py [ROOT]     prints one line per violation and exits with status 1
 """
@@ -19,10 +19,10 @@ LAYERS = [
     "core/swim core/digest core/stream core/serf",
     "core/api",
     "core/node",
-    "core/members",
-    "core/exchange",
-    "core/rounds",
-    "core/detector core/events",
+    "core/coordinates core/gossip",
+    "core/membership core/event_gossip",
+    "core/sync",
+    "core/detector core/events core/direct core/keys core/query core/stats",
     "core/shard",
     "core core/engine",
     "kv order",
@@ -68,7 +68,19 @@ UPWARD_INCLUDES_ALLOWED = {
     ("io/open.cc", "io/memory"): "selects the transport to open",
 }
 # Layers whose other headers are private.
-PUBLIC_HEADERS = {"core/detector": "core/detector/detector.h", "core/events": "core/events/sender_logs.h"}
+PUBLIC_HEADERS = {
+    "core/coordinates": "core/coordinates/coordinates.h",
+    "core/detector": "core/detector/detector.h",
+    "core/direct": "core/direct/direct_messages.h",
+    "core/event_gossip": "core/event_gossip/event_gossip.h",
+    "core/events": "core/events/sender_logs.h",
+    "core/gossip": "core/gossip/gossip.h",
+    "core/keys": "core/keys/keys.h",
+    "core/membership": "core/membership/membership.h",
+    "core/query": "core/query/query.h",
+    "core/stats": "core/stats/stats.h",
+    "core/sync": "core/sync/sync.h",
+}
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
 
@@ -105,7 +117,7 @@ def violations(root):
                       and (here, there) not in SIBLINGS_ALLOWED
                       and RANK[here] != len(LAYERS) - 1):
                     yield name, number, f"{here} must not include {target}: it is in a sibling layer"
-                elif here not in (there, "tests") and target != PUBLIC_HEADERS.get(there, target):
+                elif here not in (there, "tests", "bench") and target != PUBLIC_HEADERS.get(there, target):
                     yield name, number, f"{here} must not include {target}: it is private; include {PUBLIC_HEADERS[there]}"
 
 

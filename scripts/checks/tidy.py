@@ -38,34 +38,6 @@ UNTESTED = {
     "agent/render/no_template.cc": "only returns an error, in builds without mustache",
 }
 
-
-# Fields of ShardState that only the listed files, and ShardState itself, may access.
-PRIVATE_FIELDS = {
-    "gossiping": ["core/node/send", "core/rounds/gossip"],
-    "overload": ["core/node/overload", "core/node/send", "core/detector/probe", "core/shard/shard_impl"],
-    "reaping": ["core/node/remove", "core/rounds/reap"],
-    "merging": ["core/exchange/merge"],
-    "local_state_gather": ["core/exchange/local_state_gather", "core/exchange/local_state"],
-    "event_gossip": ["core/exchange/event_fetch", "core/rounds/event_gossip"],
-    "provisional_since": ["core/members/user_events"],
-    "event_round": ["core/rounds/event_gossip"],
-    "event_lists": ["core/exchange/event_fetch"],
-    "event_tracing": ["core/exchange/event_trace"],
-    "event_repair": ["core/exchange/event_repair", "core/members/user_events"],
-    "event_order": ["core/members/lamport_order"],
-    "leaving": ["core/shard/leave"],
-    "key_change": ["core/shard/rekey"],
-    "stats": ["core/shard/stats"],
-    "commands": ["core/shard/commands_in", "core/shard/shard_messages_in"],
-    "keyring": ["core/shard/rekey"],
-    "event_wants": ["core/exchange/event_fetch", "core/members/user_events"],
-    "member_wants": ["core/exchange/member_fetch", "core/members/alive"],
-    "open_queries": ["core/shard/queries"],
-    "answerable": ["core/shard/queries"],
-    "waiters": ["core/shard/commands_in", "core/shard/leave"],
-    "coordinates": ["core/node/coordinate_update"],
-    "coordinate_payload": ["core/node/coordinate_update"],
-}
 SOURCE_LINES_MAX = 500
 # Files that may exceed the limit, with the reason.
 LONG = {"agent/config/options.h": "a table with a row for each option",
@@ -179,24 +151,6 @@ def short_shard(root):
             yield f"core/shard/shard_impl.cc: {lines} lines; composition stays under {SHARD_LINES_MAX}"
 
 
-def private_fields(root):
-    """Only the files listed in PRIVATE_FIELDS may access a field."""
-    header = root / "core/node/shard_state.h"
-    if header.exists():
-        declared = set(re.findall(r"(\w+)(?:\{\})?;", code_only(header.read_text())))
-        for field in sorted(set(PRIVATE_FIELDS) - declared):
-            yield f"core/node/shard_state.h: no field {field}; update PRIVATE_FIELDS"
-    member = re.compile(r"\bshard_?\.(" + "|".join(PRIVATE_FIELDS) + r")\b")
-    for name, path in sources(root, ["core"], {".h", ".cc"}):
-        if name.startswith("core/node/shard_state."):
-            continue
-        code = code_only(path.read_text(errors="replace"))
-        for match in member.finditer(code):
-            if name.rsplit(".", 1)[0] not in PRIVATE_FIELDS[match[1]]:
-                line = code.count("\n", 0, match.start()) + 1
-                yield f"{name}:{line}: shard.{match[1]} belongs to {' and '.join(PRIVATE_FIELDS[match[1]])}"
-
-
 def short_sources(root):
     for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".h", ".cc", ".py"}):
         lines = path.read_text(errors="replace").count("\n")
@@ -208,7 +162,7 @@ def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2]).resolve()
     bad = 0
     for rule in (banned_words, tests_beside_sources, built_sources, clean_text, one_title, short_shard,
-                 private_fields, short_sources):
+                 short_sources):
         for violation in rule(root):
             print(violation)
             bad += 1

@@ -4,7 +4,7 @@
 #include <array>
 #include <vector>
 
-#include "core/rounds/event_gossip.h"
+#include "core/event_gossip/event_gossip.h"
 #include "wire/extension.h"
 #include "wire/log_event.h"
 #include "wire/log_messages.h"

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/events/trace_log.h"
-#include "core/exchange/event_fetch.h"
+#include "core/event_gossip/event_fetch.h"
 #include "core/serf/event_buffer.h"
 #include "core/serf/want_list.h"
 #include "tests/agent/hostile_peers/messages.h"

@@ -129,14 +129,6 @@ class Tidy(unittest.TestCase):
         self.check({"tests/core/long.h": "\n" * 501}, "tests/core/long.h: 501 lines")
         self.check({"bench/long.h": "\n" * 501}, "bench/long.h: 501 lines")
 
-    def test_private_shard_state_field_is_reported_outside_its_owners(self):
-        self.check({"core/rounds/gossip.h": "int f(ShardState& shard) { return shard.gossiping.rounds; }\n"}, "")
-        self.check({"core/rounds/reap.h": "int f(ShardState& shard) { return shard.gossiping.rounds; }\n"},
-                   "core/rounds/reap.h:1: shard.gossiping belongs to core/node/send and core/rounds/gossip")
-
-    def test_private_field_that_no_longer_exists_is_reported(self):
-        self.check({"core/node/shard_state.h": "struct ShardState { int overload; };\n"}, "no field gossiping")
-
 
 class Headers(unittest.TestCase):
     def test_results_are_cached_until_a_header_changes(self):

@@ -1,5 +1,5 @@
 // Nodes without streams join and exchange member tables by datagrams alone
-// (core/exchange/digest_sync.h).
+// (core/sync/digest_sync.h).
 #include <gtest/gtest.h>
 
 #include "sim/convergence.h"

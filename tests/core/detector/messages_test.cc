@@ -17,11 +17,13 @@ struct InspectedShard {
   InspectedShard(const EngineOptions& options, ShardPlacement placement)
       : bare(options, std::move(placement)),
         memory(DetectorState::footprint(options)),
-        detector(memory.arena(), bare.state(), bare.state().timers.components) {}
+        detector(memory.arena(), bare.state(), bare.components().detector_dependencies(),
+                 bare.components().timers.detector) {}
 
   // Applies the queued messages.
   void drain(Instant now) {
-    bare.state().queues.drain(SIZE_MAX, [&](ShardId from, const ShardMessage& message) {
+    bare.state().queues.drain(SIZE_MAX, [&](ShardId from, Bytes record) {
+      const shard_messages::Any message = shard_messages::Codec::read(record);
       const auto* const bulk = std::get_if<shard_messages::DetectorBulk>(&message);
       apply_detector_record(
           detector, now, from,

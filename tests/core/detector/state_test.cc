@@ -17,7 +17,8 @@ TEST(DetectorState, FootprintMatchesArenaUsage) {
     options.capacity.members_max = options.capacity.heartbeat_targets_max = members;
     BareShard shard(options);
     ArenaBlock memory(DetectorState::footprint(options) + (1 << 20));
-    const DetectorState detector(memory.arena(), shard.state(), 0);
+    const DetectorState detector(memory.arena(), shard.state(),
+                                 shard.components().detector_dependencies(), 0);
     EXPECT_LE(memory.arena().used(), DetectorState::footprint(options)) << members;
     EXPECT_GE(memory.arena().used() + 4'096, DetectorState::footprint(options)) << members;
   }
@@ -29,7 +30,8 @@ TEST(DetectorState, TimerIdsAreDistinctAndFillTheirRange) {
   const CapacityOptions& capacity = options.capacity;
   BareShard shard(options);
   ArenaBlock memory(DetectorState::footprint(options));
-  const DetectorState detector(memory.arena(), shard.state(), 100);
+  const DetectorState detector(memory.arena(), shard.state(),
+                               shard.components().detector_dependencies(), 100);
   std::vector<TimerId> ids;
   for (std::uint32_t i = 0; i < static_cast<std::uint32_t>(DetectorTimer::count); ++i)
     ids.push_back(detector.timer(static_cast<DetectorTimer>(i)));

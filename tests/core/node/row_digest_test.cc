@@ -5,12 +5,11 @@
 
 #include "core/base/rng.h"
 #include "core/detector/suspicion_timeout.h"
-#include "core/members/alive.h"
-#include "core/members/dead.h"
-#include "core/members/status.h"
-#include "core/members/suspect.h"
-#include "core/rounds/reap.h"
-#include "core/shard/hosting.h"
+#include "core/membership/alive.h"
+#include "core/membership/hosting.h"
+#include "core/membership/membership.h"
+#include "core/membership/reap.h"
+#include "core/membership/status.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
@@ -22,7 +21,8 @@ class RowDigestTest : public testing::Test {
  protected:
   RowDigestTest()
       : options_(LoneNode::options_named("me")), shard_(options_), node_(shard_.state()) {
-    EXPECT_EQ(host(node_, Instant{}, {"me", options_.advertise, {}}), HostError::none);
+    EXPECT_EQ(host(shard_.membership(), Instant{}, {"me", options_.advertise, {}}),
+              HostError::none);
   }
   void expect_digest_correct(const std::string& after) {
     Root root;
@@ -30,10 +30,10 @@ class RowDigestTest : public testing::Test {
       const Slot slot{i};
       if (!node_.members.occupied(slot) || !node_.members.listed(slot)) continue;
       if (!is_digested(node_.members.state(slot))) continue;
-      root.sum += digest_term_of(node_.sync->digest.key(), record_of(node_, slot)).weight;
+      root.sum += digest_term_of(node_.digests->digest.key(), record_of(node_, slot)).weight;
       ++root.count;
     }
-    ASSERT_EQ(node_.sync->digest.root(), root) << after;
+    ASSERT_EQ(node_.digests->digest.root(), root) << after;
   }
 
   EngineOptions options_;
@@ -55,40 +55,42 @@ TEST_F(RowDigestTest, MatchesRecomputedDigestAfterRandomUpdates) {
     switch (what) {
       case 0:
       case 1:
-        apply_alive(node_, now, peer.alive(incarnation, as_bytes(meta)), {});
+        apply_alive(shard_.membership(), now, peer.alive(incarnation, as_bytes(meta)), {});
         break;
       case 2:
         apply_suspect(node_, now, suspect(name, incarnation, "peer1"));
         break;
       case 3:
-        apply_dead(node_, now, dead(name, incarnation, rng.below(2) == 0 ? name : "peer1"), 0);
+        apply_dead(shard_.membership(), now,
+                   dead(name, incarnation, rng.below(2) == 0 ? name : "peer1"), 0);
         break;
       case 4:
-        apply_join_intent(node_, now, {.time = time, .node = name});
+        apply_join_intent(shard_.membership(), now, {.time = time, .node = name});
         break;
       case 5:
-        apply_leave_intent(node_, now, {.time = time, .node = name, .prune = rng.below(4) == 0});
+        apply_leave_intent(shard_.membership(), now,
+                           {.time = time, .node = name, .prune = rng.below(4) == 0});
         break;
       case 6:
-        reap_nodes(node_, now);
+        reap_nodes(shard_.membership(), now);
         break;
       default:
-        apply_unconfirmed_death(node_, now, dead(name, incarnation, "me"));
+        apply_unconfirmed_death(shard_.membership(), now, dead(name, incarnation, "me"));
         break;
     }
     expect_digest_correct("step " + std::to_string(step) + ", kind " + std::to_string(what));
     if (HasFatalFailure()) return;
   }
-  EXPECT_GT(node_.sync->digest.count(), 1u);
+  EXPECT_GT(node_.digests->digest.count(), 1u);
 }
 
 TEST_F(RowDigestTest, SuspicionKeepsDigestAndDeathRemovesRow) {
-  apply_alive(node_, Instant{}, Peer{.name = "a"}.alive(1), {});
-  const Root alive = node_.sync->digest.root();
+  apply_alive(shard_.membership(), Instant{}, Peer{.name = "a"}.alive(1), {});
+  const Root alive = node_.digests->digest.root();
   apply_suspect(node_, Instant{}, suspect("a", 1, "x"));
-  EXPECT_EQ(node_.sync->digest.root(), alive);
-  apply_dead(node_, Instant{}, dead("a", 1, "x"), 0);
-  EXPECT_EQ(node_.sync->digest.count(), 1u) << "only the local member remains";
+  EXPECT_EQ(node_.digests->digest.root(), alive);
+  apply_dead(shard_.membership(), Instant{}, dead("a", 1, "x"), 0);
+  EXPECT_EQ(node_.digests->digest.count(), 1u) << "only the local member remains";
 }
 
 }  // namespace

@@ -1,0 +1,4 @@
+core_sources += files(
+  'coordinate_cache.cc',
+  'coordinates.cc',
+)

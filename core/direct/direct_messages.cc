@@ -1,0 +1,63 @@
+#include "core/direct/direct_messages.h"
+
+#include "core/node/cookie.h"
+#include "core/node/send.h"
+#include "core/swim/rules.h"
+#include "core/swim/versions.h"
+
+namespace starling {
+
+namespace {
+
+bool accepts_direct_messages(const ShardState& shard, Slot slot) {
+  return is_exposed(shard.members.state(slot)) && speaks_extensions(shard.members.versions(slot));
+}
+
+std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMessage& command) {
+  if (!command.to.empty()) {
+    const auto slot = shard.members.find(hash_name(command.to), command.to);
+    if (!slot || !accepts_direct_messages(shard, *slot)) return std::nullopt;
+    return shard.members.endpoint(*slot);
+  }
+  if (command.at.port != 0) return command.at;
+  std::array<Slot, 1> sampled;
+  const auto no_recipient = [&](Slot slot) {
+    return shard.is_self(slot) || !accepts_direct_messages(shard, slot);
+  };
+  if (shard.peers.sample(shard.rng, sampled, no_recipient) == 0) return std::nullopt;
+  return shard.members.endpoint(sampled[0]);
+}
+
+}  // namespace
+
+void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
+                         const commands::DirectMessage& command) {
+  const auto to = shard.digests ? address_for(shard, command) : std::nullopt;
+  if (!to) return shard.report.done(now, request_id, CommandResult::no_recipient);
+  if (command.content.size() > direct_message_bytes_max) {
+    return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
+  }
+  std::array<std::byte, extension_header_bytes + sizeof(SyncCookie) + direct_message_bytes_max>
+      buffer;
+  Writer out(buffer);
+  encode(cookie_for(shard, to->address),
+         DirectMessageFrame{.echoed_cookie = command.echoed_cookie, .content = command.content},
+         out);
+  // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
+  send_uncompressed(shard, *to, out.written());
+  ++shard.counters.direct_messages_sent;
+  shard.report.done(now, request_id, CommandResult::ok);
+}
+
+void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
+                          const DirectMessageFrame& frame) {
+  const events::DirectMessage report{
+      .at = from,
+      .cookie = cookie,
+      .proven = frame.echoed_cookie == cookie_for(shard, from.address),
+      .content = frame.content};
+  ++(shard.report.send(now, report) ? shard.counters.direct_messages_received
+                                    : shard.counters.direct_messages_dropped);
+}
+
+}  // namespace starling

@@ -1,0 +1,204 @@
+#include "core/keys/keys.h"
+
+#include <algorithm>
+
+#include "core/keys/state.h"
+#include "core/node/route.h"
+#include "core/node/row_digest.h"
+#include "core/node/shard_requests.h"
+#include "core/sync/sync.h"
+
+namespace starling {
+
+namespace {
+
+// Rows added to the new digest per poll. Each takes a few hundred nanoseconds.
+constexpr std::uint32_t rekey_rows_per_poll = 4'096;
+constexpr Duration rekey_batch_interval = std::chrono::milliseconds(1);
+
+// Size of a keyring in a shard message, where each key is prefixed by its length.
+constexpr std::size_t keyring_bytes_max = Keyring::keys_max * (1 + AesKey::bytes_max);
+
+Bytes write_keyring(const Keyring& keyring, std::span<std::byte, keyring_bytes_max> buffer) {
+  std::size_t at = 0;
+  for (const AesKey& key : keyring.keys()) {
+    buffer[at++] = static_cast<std::byte>(key.bytes().size());
+    std::ranges::copy(key.bytes(), buffer.begin() + static_cast<std::ptrdiff_t>(at));
+    at += key.bytes().size();
+  }
+  return Bytes(buffer).first(at);
+}
+
+Keyring read_keyring(Bytes bytes) {
+  Keyring keyring;
+  while (!bytes.empty()) {
+    const std::size_t size = std::to_integer<std::size_t>(bytes.front());
+    CHECK(size < bytes.size());
+    const auto key = AesKey::from(bytes.subspan(1, size));
+    CHECK(key.has_value());
+    CHECK(keyring.add(*key).has_value());
+    bytes = bytes.subspan(1 + size);
+  }
+  return keyring;
+}
+
+// Returns Serf's message for `error`.
+std::string_view keyring_error_text(KeyringError error) {
+  switch (error) {
+    case KeyringError::full:
+      return to_text(error);
+    case KeyringError::not_found:
+      return "Requested key is not in the keyring";
+    case KeyringError::is_primary:
+      return "Removing the primary key is not allowed";
+  }
+  return {};
+}
+
+void install_keyring(KeyState& keys, const Keyring& keyring) {
+  keys.keyring = keyring;
+  keys.shard.cipher.rekey(keys.keyring);
+}
+
+// Publishes to the other shards whether this shard's digest is complete.
+void publish_digest_epoch(KeyState& keys) {
+  ShardState& shard = keys.shard;
+  if (shard.alone()) return;
+  const std::uint32_t under = static_cast<std::uint32_t>(keys.change.number) * 2;
+  shard.view->shard(shard.id).digest_epoch.store(shard.digests->complete() ? under : under + 1,
+                                                 std::memory_order_relaxed);
+}
+
+void begin_new_digest(KeyState& keys, Instant now) {
+  if (!keys.shard.digests) return;
+  DigestState& digests = *keys.shard.digests;
+  digests.digested_end = 0;
+  publish_digest_epoch(keys);
+  digests.digest.rekey(DigestKey(keys.keyring.primary().bytes()));
+  digests.digest.drop_coded_symbols();
+  digests.encoded_end = 0;
+  suspend_exchanges(keys.sync, now);
+  rekey_digest_more(keys, now);
+}
+
+// Sends the current keyring, which on a retry may be newer than the request.
+void send_keys(KeyState& keys, ShardId shard_id, std::uint64_t request) {
+  std::array<std::byte, keyring_bytes_max> buffer;
+  post(keys.shard, shard_id,
+       key_messages::Keys{.request = request,
+                          .number = keys.change.number,
+                          .keyring = write_keyring(keys.keyring, buffer)});
+  wipe(buffer);
+}
+
+}  // namespace
+
+void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,
+                 const commands::ChangeKeys& command) {
+  ShardState& shard = keys.shard;
+  const auto refuse = [&](std::string_view why) {
+    shard.report.done(now, request_id, CommandResult::key_refused, 0, why);
+  };
+  if (keys.keyring.empty()) return refuse("No keyring to modify (encryption not enabled)");
+  const std::optional<AesKey> key = AesKey::from(command.key);
+  if (!key) return refuse("key size must be 16, 24 or 32 bytes");
+  if (request_pending(shard, Purpose::keys)) {
+    return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
+                             "another key change is in progress");
+  }
+  Keyring keyring = keys.keyring;
+  using Change = commands::ChangeKeys::Change;
+  const auto changed = command.change == Change::install ? keyring.add(*key)
+                       : command.change == Change::use   ? keyring.use(*key)
+                                                         : keyring.remove(*key);
+  if (!changed) return refuse(keyring_error_text(changed.error()));
+  const bool another_primary = !(keyring.primary() == keys.keyring.primary());
+  ++keys.change.number;
+  install_keyring(keys, keyring);
+  if (another_primary) begin_new_digest(keys, now);
+  if (shard.digests) publish_digest_epoch(keys);
+  if (shard.alone()) return shard.report.done(now, request_id, CommandResult::ok);
+  keys.change.request_id = request_id;
+  request_from_shards(
+      shard, now, Purpose::keys, other_shards(shard),
+      [&keys](ShardState&, ShardId to, std::uint64_t number) { send_keys(keys, to, number); });
+}
+
+void install_shard_keys(KeyState& keys, Instant now, ShardId from,
+                        const key_messages::Keys& message) {
+  // A keyring may arrive twice, but an older one never follows a newer one.
+  if (keys.change.number != message.number) {
+    keys.change.number = message.number;
+    const Keyring keyring = read_keyring(message.keyring);
+    const bool another_primary = !(keyring.primary() == keys.keyring.primary());
+    install_keyring(keys, keyring);
+    if (another_primary) begin_new_digest(keys, now);
+    if (keys.shard.digests) publish_digest_epoch(keys);
+  }
+  post(keys.shard, from, key_messages::KeysApplied{.request = message.request});
+}
+
+void on_shard_keys_installed(KeyState& keys, Instant now, ShardId from,
+                             const key_messages::KeysApplied& message) {
+  if (!record_shard_response(keys.shard, Purpose::keys, from, message.request)) return;
+  keys.shard.report.done(now, std::exchange(keys.change.request_id, 0), CommandResult::ok);
+}
+
+void rekey_digest_more(KeyState& keys, Instant now) {
+  ShardState& shard = keys.shard;
+  DigestState& digests = *shard.digests;
+  const auto slots = static_cast<std::uint32_t>(shard.members.slots_end());
+  const std::uint32_t end = std::min(slots, digests.digested_end + rekey_rows_per_poll);
+  for (std::uint32_t i = std::exchange(digests.digested_end, end); i < end; ++i) {
+    const DigestTerm term = term_of_row(shard, Slot{i});
+    if (term != DigestTerm{}) digests.digest.add(term, DigestTable::InCodedSymbols::no);
+  }
+  if (end == slots) {
+    digests.digested_end = UINT32_MAX;
+    return publish_digest_epoch(keys);
+  }
+  shard.wheel.arm(keys.timer(KeyTimer::digest_rekey), now + rekey_batch_interval);
+}
+
+namespace {
+
+struct KeyMessageVisitor {
+  KeyState& keys;
+  Instant now;
+  ShardId from;
+
+  void operator()(const key_messages::Keys& incoming) {
+    install_shard_keys(keys, now, from, incoming);
+  }
+  void operator()(const key_messages::KeysApplied& incoming) {
+    on_shard_keys_installed(keys, now, from, incoming);
+  }
+};
+
+}  // namespace
+
+KeyState::KeyState(const ComponentSetup& setup, SyncState& its_sync)
+    : shard(setup.shard), sync(its_sync), timer{setup.first_timer}, keyring(setup.given.keyring) {}
+
+ComponentNeeds keys_needs(const EngineOptions&) {
+  return {.timers = ComponentTimers<KeyTimer>::fixed_count};
+}
+
+Component<KeyState> make_keys(const ComponentSetup& setup, SyncState& sync) {
+  return own_component(std::make_unique<KeyState>(setup, sync));
+}
+
+void on_shard_message(KeyState& keys, Instant now, ShardId from, Bytes record) {
+  std::visit(KeyMessageVisitor{keys, now, from}, key_messages::Codec::read(record));
+}
+
+void on_timer(KeyState& keys, Instant now, TimerId id) {
+  switch (keys.timer.kind_of(id)) {
+    case KeyTimer::digest_rekey:
+      return rekey_digest_more(keys, now);
+    case KeyTimer::count:
+      break;
+  }
+}
+
+}  // namespace starling

@@ -1,0 +1,33 @@
+// Keyring changes at run time.
+//
+// See protocol/serf section 11 and protocol/memberlist section 18. Shard 0 validates a change and
+// sends its whole keyring to the other shards, so a lost shard message only needs a retry. The
+// command completes when every shard uses the new keys. A packet is decrypted with the keys in use
+// when it is processed, and a stream frame with those in use when it is complete, so a change loses
+// neither. Key schedules are preallocated.
+//
+// A new primary key also changes the digest (core/digest/symbol.h), which is rebuilt in batches of
+// rows. Until the rebuild ends, the node exchanges full states. It also starts no digest exchange
+// for one push/pull interval, because its peers change their keys at about the same time.
+//
+// This is the only header that other directories use; see node/component.h.
+#pragma once
+
+#include "core/api/commands.h"
+#include "core/node/component.h"
+
+namespace starling {
+
+struct SyncState;
+struct KeyState;
+
+ComponentNeeds keys_needs(const EngineOptions& options);
+Component<KeyState> make_keys(const ComponentSetup& setup, SyncState& sync);
+void on_shard_message(KeyState& keys, Instant now, ShardId from, Bytes record);
+void on_timer(KeyState& keys, Instant now, TimerId id);
+
+// Executes commands::ChangeKeys on shard 0, one change at a time. Errors use Serf's messages.
+void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,
+                 const commands::ChangeKeys& command);
+
+}  // namespace starling

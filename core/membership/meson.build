@@ -1,0 +1,12 @@
+core_sources += files(
+  'alive.cc',
+  'dead.cc',
+  'hosting.cc',
+  'leave.cc',
+  'member_fetch.cc',
+  'membership.cc',
+  'reap.cc',
+  'remove.cc',
+  'status.cc',
+  'suspect.cc',
+)

@@ -1,0 +1,58 @@
+// The private state of core/membership on one shard.
+#pragma once
+
+#include "core/coordinates/coordinates.h"
+#include "core/membership/broadcast_waiters.h"
+#include "core/membership/membership.h"
+#include "core/membership/messages.h"
+
+namespace starling {
+
+enum class MembershipTimer : std::uint32_t {
+  reap,
+  leave_more,    // starts the leave of the next batch of hosted members
+  member_wants,  // an IWANT request for member updates has timed out
+  count,
+};
+
+// Member removal.
+struct Reaping {
+  // Limit on pending prunes of members that are still leaving. Further ones wait for the reaper.
+  static constexpr std::uint32_t prunes_max = 64;
+  std::array<Slot, prunes_max> prunes;
+  Instant crowded_sweep{};  // start of the last sweep triggered by a nearly full table
+};
+
+// Progress of a leave of all hosted members.
+struct Leaving {
+  bool all = false;              // all hosted members must leave
+  std::uint64_t request_id = 0;  // of the leave command; shard 0 only
+  std::uint32_t next = 0;        // index of the next hosted member to start leaving
+};
+
+struct MembershipState {
+  MembershipState(const ComponentSetup& setup, CoordinateState& its_coordinates);
+
+  ShardState& shard;
+  CoordinateState& coordinates;
+  const ComponentTimers<MembershipTimer> timer;
+
+  WantList member_wants;  // keyed by name hash
+  Reaping reaping;
+  Leaving leaving;
+  Waiters waiters;
+  std::uint32_t hosted_generation = 0;  // shard 0 only: counts hosted members added
+  // Set after "table full" or "no space for metadata" was reported. Cleared when a row is freed.
+  bool table_full_reported = false, metadata_full_reported = false;
+
+  // The indexed timers: one per waiter, per pending prune and per hosted member.
+  static constexpr std::uint32_t first_prune = Waiters::waiters_max;
+  static constexpr std::uint32_t first_leave = first_prune + Reaping::prunes_max;
+  TimerId waiter_timer(std::uint32_t i) const { return timer.indexed(i); }
+  TimerId prune_timer(std::uint32_t i) const { return timer.indexed(first_prune + i); }
+  TimerId leave_timer(const Hosted& member) const {
+    return timer.indexed(first_leave + to_number(member.id));
+  }
+};
+
+}  // namespace starling

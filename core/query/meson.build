@@ -1,0 +1,6 @@
+core_sources += files(
+  'answerable_queries.cc',
+  'open_queries.cc',
+  'protocol.cc',
+  'query.cc',
+)

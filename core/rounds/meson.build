@@ -1,5 +1,0 @@
-core_sources += files(
-  'gossip.cc',
-  'reap.cc',
-  'event_gossip.cc',
-)

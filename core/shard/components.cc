@@ -1,0 +1,64 @@
+#include "core/shard/components.h"
+
+namespace starling {
+
+TimerLayout::TimerLayout(const EngineOptions& options)
+    : gossip(first_component_timer),
+      membership(gossip + gossip_needs(options).timers),
+      event_gossip(membership + membership_needs(options).timers),
+      sync(event_gossip + event_gossip_needs(options).timers),
+      keys(sync + sync_needs(options).timers),
+      query(keys + keys_needs(options).timers),
+      detector(query + query_needs(options).timers),
+      logs(detector + Detector::timer_count(options.capacity)),
+      end(logs + SenderLogs::timer_count(options.capacity)) {}
+
+std::uint32_t Components::timer_count(const EngineOptions& options) {
+  return TimerLayout(options).end - first_component_timer;
+}
+
+std::size_t Components::footprint(const EngineOptions& options) {
+  std::size_t bytes = Detector::footprint(options) + SenderLogs::footprint(options);
+  for (const auto needs : {coordinates_needs, gossip_needs, membership_needs, event_gossip_needs,
+                           sync_needs, keys_needs, query_needs, stats_needs}) {
+    bytes += needs(options).arena_bytes;
+  }
+  return bytes;
+}
+
+Components::Components(Arena& arena, ShardState& shard, const EngineOptions& options, Instant start,
+                       RingWriter log_ring)
+    : timers(options),
+      coordinates(make_coordinates({arena, shard, options, start})),
+      gossip(make_gossip({arena, shard, options, start, timers.gossip})),
+      membership(make_membership({arena, shard, options, start, timers.membership}, *coordinates)),
+      event_gossip(make_event_gossip({arena, shard, options, start, timers.event_gossip})),
+      sync(make_sync({arena, shard, options, start, timers.sync}, *membership, *event_gossip)),
+      keys(make_keys({arena, shard, options, start, timers.keys}, *sync)),
+      query(make_query({arena, shard, options, start, timers.query})),
+      stats(make_stats({arena, shard, options, start}, *sync)),
+      detector(arena, shard, detector_dependencies(), timers.detector),
+      logs(arena, shard, *event_gossip, std::move(log_ring), timers.logs, start) {}
+
+void Components::fire(Instant now, TimerId id) {
+  const auto number = static_cast<std::uint32_t>(id);
+  if (number >= timers.logs) {
+    logs.on_timer(now, id);
+  } else if (number >= timers.detector) {
+    detector.on_timer(now, id);
+  } else if (number >= timers.query) {
+    on_timer(*query, now, id);
+  } else if (number >= timers.keys) {
+    on_timer(*keys, now, id);
+  } else if (number >= timers.sync) {
+    on_timer(*sync, now, id);
+  } else if (number >= timers.event_gossip) {
+    if (on_timer(*event_gossip, now, id)) repair_events(*sync, now);
+  } else if (number >= timers.membership) {
+    on_timer(*membership, now, id);
+  } else {
+    on_timer(*gossip, now, id);
+  }
+}
+
+}  // namespace starling

@@ -1,0 +1,471 @@
+#include "core/sync/digest_sync.h"
+
+#include <algorithm>
+
+#include "core/digest/responder.h"
+#include "core/event_gossip/event_gossip.h"
+#include "core/membership/membership.h"
+#include "core/node/cookie.h"
+#include "core/node/route.h"
+#include "core/node/send.h"
+#include "core/swim/scaling.h"
+#include "core/sync/clock_sync.h"
+#include "core/sync/coded_symbols.h"
+#include "core/sync/digest_shards.h"
+#include "core/sync/left_sync.h"
+#include "core/sync/local_state.h"
+#include "core/sync/peer_choice.h"
+#include "core/sync/shard_records.h"
+#include "core/sync/stream_sessions.h"
+
+namespace starling {
+
+namespace {
+
+// Up to this many members, a failed exchange falls back to a full push/pull.
+constexpr std::uint32_t push_pull_fallback_max = 65'536;
+
+// Retries for each request of a join without streams.
+constexpr std::uint8_t join_retries = 3;
+
+// Maximum time that an exchange waits for the coded symbols of all shards. Encoding a million rows
+// takes one or two seconds.
+constexpr Duration coded_symbols_timeout = std::chrono::seconds(10);
+constexpr Duration coded_symbols_check_interval = std::chrono::milliseconds(5);
+
+// Starts a full push/pull, at most as often as memberlist would. The interval is measured from when
+// the digest summary was requested, not from when it arrived. Otherwise, if the next tick's summary
+// arrived faster, it would be just before the due time, and that tick would be skipped.
+void full_push_pull(SyncState& sync, Instant now, Instant requested_at, const Endpoint& peer) {
+  if (now < sync.digest_sync->full_due) return;
+  sync.digest_sync->full_due =
+      requested_at +
+      push_pull_scale(sync.shard.options.swim.push_pull_interval, sync.shard.nodes());
+  dial_push_pull(sync, now, peer, {});
+}
+
+// Completes the pending join by digests, if there is one.
+void end_join(SyncState& sync, Instant now, CommandResult result) {
+  const auto join = std::exchange(sync.digest_sync->joins, std::nullopt);
+  if (!join) return;
+  if (result == CommandResult::ok && join->announce) announce_joins(sync.membership, now);
+  sync.shard.report.done(now, join->request_id, result);
+}
+
+// Call after every call into the exchange. Updates its timer and reports its outcome once it ends.
+void after_exchange_step(SyncState& sync, Instant now) {
+  ShardState& shard = sync.shard;
+  DigestSyncState& digest_sync = *sync.digest_sync;
+  const std::optional<Instant> due = digest_sync.exchange.next_due();
+  if (due) {
+    shard.wheel.arm(sync.timer(SyncTimer::sync), std::max(*due, now));
+  } else {
+    shard.wheel.cancel(sync.timer(SyncTimer::sync));
+  }
+  if (digest_sync.exchange.running() || digest_sync.reported) return;
+  digest_sync.reported = true;
+  const ExchangeOutcome& outcome = digest_sync.exchange.outcome();
+  const bool responded =
+      outcome.end == ExchangeEnd::converged || outcome.end == ExchangeEnd::differing;
+  end_join(sync, now, responded ? CommandResult::ok : CommandResult::timed_out);
+  switch (outcome.end) {
+    case ExchangeEnd::running:
+      return;
+    case ExchangeEnd::converged:
+      ++shard.counters.syncs_converged;
+      break;
+    case ExchangeEnd::differing:
+      ++shard.counters.syncs_differing;
+      break;
+    case ExchangeEnd::silent:
+    case ExchangeEnd::aborted:
+      // Datagrams may be blocked where a stream still works.
+      ++shard.counters.syncs_failed;
+      if (shard.nodes() <= push_pull_fallback_max) {
+        full_push_pull(sync, now, now, digest_sync.exchange.peer());
+      }
+      break;
+  }
+  shard.report.trace(now, TraceKind::sync_ended,
+                     {.endpoint = digest_sync.exchange.peer(),
+                      .number = outcome.differences,
+                      .text = outcome.converged() ? "tables are equal" : "tables still differ"},
+                     shard.counters);
+}
+
+// Reconciles the recent events. Calls alternate between two methods. An id list repairs events that
+// fit in a datagram. An events-only push/pull also repairs larger events; it is skipped if neither
+// node's event checksum has changed since the previous one.
+void exchange_events(SyncState& sync, Instant now, const Endpoint& peer, std::uint32_t theirs) {
+  // A join that ignores old events needs the peer's event clock first, and a push/pull carries it.
+  if (is_ignoring_old_events(sync.event_gossip))
+    return dial_push_pull(sync, now, peer, {.events_only = true});
+  DigestSyncState::EventDifference& last = sync.digest_sync->event_difference;
+  const std::uint32_t ours = sync.shard.events.digest();
+  set_past_known(sync.event_gossip);  // Serf would have run a push/pull by now
+  last.listed = !last.listed;
+  if (last.listed) return send_event_list(sync.event_gossip, now, peer);
+  if (last.ours == ours && last.theirs == theirs) return;
+  last = {.ours = ours, .theirs = theirs};
+  dial_push_pull(sync, now, peer, {.events_only = true});
+}
+
+void begin_exchange(SyncState& sync, Instant now, const Endpoint& peer, SyncCookie cookie) {
+  ShardState& shard = sync.shard;
+  DigestSyncState& digest_sync = *sync.digest_sync;
+  if (digest_sync.exchange.running()) return;
+  if (!digests_complete(shard) || now < digest_sync.quiet_until) {
+    digest_sync.waiting.reset();  // the key changed in the meantime
+    return end_join(sync, now, CommandResult::no_capacity);
+  }
+  if (!coded_symbols_ready(sync, now)) {
+    const Instant until =
+        digest_sync.waiting ? digest_sync.waiting->until : now + coded_symbols_timeout;
+    if (now >= until) {
+      digest_sync.waiting.reset();
+      return end_join(sync, now, CommandResult::timed_out);
+    }
+    digest_sync.waiting = {peer, cookie, until};
+    const TimerId id = sync.timer(SyncTimer::coded_symbols);
+    if (!shard.wheel.armed(id)) shard.wheel.arm(id, now + coded_symbols_check_interval);
+    return;
+  }
+  digest_sync.waiting.reset();
+  ++shard.counters.syncs_started;
+  digest_sync.reported = false;
+  ShardRecords records(sync, now);
+  digest_sync.exchange.begin(now, new_exchange_id(shard), peer, cookie, records);
+  after_exchange_step(sync, now);
+}
+
+void on_digest_summary(SyncState& sync, Instant now, Instant requested_at, const Endpoint& peer,
+                       const DigestSummary& theirs) {
+  ShardState& shard = sync.shard;
+  if (!digests_complete(shard)) return full_push_pull(sync, now, requested_at, peer);
+  const Root ours = shard.view->root();
+  if (ours == Root{theirs.root, theirs.count}) {
+    ++shard.counters.syncs_equal;
+  } else {
+    begin_exchange(sync, now, peer, theirs.cookie);
+  }
+  if (shard.nodes() <= small_cluster_max && now >= sync.digest_sync->full_due) {
+    return full_push_pull(sync, now, requested_at, peer);  // also syncs events and left members
+  }
+  const bool covered_by_push_pull =
+      shard.nodes() <= small_cluster_max && shard.options.swim.streams;
+  if (!covered_by_push_pull) request_left_members(sync, now, peer, theirs.cookie);
+  if (theirs.events != shard.events.digest()) exchange_events(sync, now, peer, theirs.events);
+}
+
+// Registers a pending request that times out at `due`. Returns nullptr if too many are pending.
+DigestSyncState::SummaryRequest* add_summary_request(SyncState& sync,
+                                                     const DigestSyncState::SummaryRequest& request,
+                                                     Instant due) {
+  const auto free = std::ranges::find(sync.digest_sync->summary_requests, false,
+                                      &DigestSyncState::SummaryRequest::used);
+  if (free == sync.digest_sync->summary_requests.end()) return nullptr;
+  *free = request;
+  free->used = true;
+  free->sequence = sync.shard.next_sequence();
+  free->due = due;
+  return &*free;
+}
+
+// Registers a digest summary request and sends its ping. Returns false if the ping cannot be sent
+// or too many requests are pending. If `name` is empty, any member at the address responds. The
+// ping names no source address, so the peer acks to, and issues its cookie for, the address that it
+// sees on the packet. The exchange's packets will come from that same address.
+bool request_summary(SyncState& sync, Instant now, std::string_view name,
+                     const DigestSyncState::SummaryRequest& request) {
+  ShardState& shard = sync.shard;
+  const Hosted* representative = shard.hosted.representative();
+  if (representative == nullptr) return false;
+  const Instant due = now + shard.options.swim.probe_timeout;
+  const DigestSyncState::SummaryRequest* const open = add_summary_request(sync, request, due);
+  if (open == nullptr) return false;
+  // A join without streams works only with a starling peer, so its ping carries no gossip. From
+  // that gossip, a Serf peer would add this member, and mark it failed after the join gives up.
+  // Handling the peer's ack can still make this member known to it; the application must then
+  // leave.
+  const bool omit_gossip = !open->periodic && !shard.options.swim.streams;
+  DigestSummaryBuffer buffer;
+  send_message(shard, open->peer,
+               Ping{.sequence = open->sequence,
+                    .node = name,
+                    .source = {.address = {}, .node = shard.hosted.name(*representative)},
+                    .digest_summary = own_digest_summary(shard, buffer)},
+               omit_gossip ? 0 : SIZE_MAX);
+  const TimerId id = sync.timer(SyncTimer::sync_request);
+  if (!shard.wheel.armed(id)) shard.wheel.arm(id, due);
+  return true;
+}
+
+// Keeps the request pending for another timeout.
+void keep_request_pending(SyncState& sync, Instant now, DigestSyncState::SummaryRequest& request) {
+  ShardState& shard = sync.shard;
+  request.used = true;
+  request.sequence = shard.next_sequence();  // ignore further acks of the previous ping
+  request.due = now + shard.options.swim.probe_timeout;
+  const TimerId id = sync.timer(SyncTimer::sync_request);
+  if (!shard.wheel.armed(id)) shard.wheel.arm(id, request.due);
+}
+
+// Advances a join without streams after a response or a timeout. Two steps precede the table
+// comparison: a ping establishes that the peer is a starling peer, and then its clocks are
+// requested.
+void join_without_streams(SyncState& sync, Instant now, DigestSyncState::SummaryRequest& request,
+                          const std::optional<DigestSummary>& theirs) {
+  if (theirs) {
+    request.digest_summary = theirs;
+    request.tries_left = join_retries;
+  } else if (request.tries_left == 0) {
+    return sync.shard.report.done(now, request.dial.request_id, CommandResult::timed_out, 0,
+                                  "no response from a starling peer with the same key and label; "
+                                  "joining a Serf peer requires streams");
+  } else {
+    --request.tries_left;
+  }
+  if (!request.digest_summary) {
+    request_summary(sync, now, {}, DigestSyncState::SummaryRequest(request));
+    return;
+  }
+  request_clocks(sync.shard, request.peer);
+  keep_request_pending(sync, now, request);
+}
+
+// Last step of a join without streams: reconciles the member tables and announces the join.
+void join_by_digests(SyncState& sync, Instant now, const DigestSyncState::SummaryRequest& request) {
+  ShardState& shard = sync.shard;
+  const DigestSummary& theirs = *request.digest_summary;
+  if (!request.dial.ignore_old && theirs.events != shard.events.digest()) {
+    send_event_list(sync.event_gossip, now, request.peer);
+  }
+  if (Root{theirs.root, theirs.count} == shard.view->root()) {
+    if (request.dial.announce) announce_joins(sync.membership, now);
+    return shard.report.done(now, request.dial.request_id, CommandResult::ok);
+  }
+  sync.digest_sync->joins = request.dial;
+  begin_exchange(sync, now, request.peer, theirs.cookie);
+}
+
+// Completes a request. `theirs` is empty after a timeout or an ack without a digest summary.
+void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::SummaryRequest& request,
+                            const std::optional<DigestSummary>& theirs) {
+  ShardState& shard = sync.shard;
+  request.used = false;
+  if (request.tables_only) {
+    if (!theirs || shard.view->root() == Root{theirs->root, theirs->count}) return;
+    if (!sync.digest_sync->waiting) begin_exchange(sync, now, request.peer, theirs->cookie);
+    return;
+  }
+  const bool streams = shard.options.swim.streams;
+  if (!request.periodic && !streams) return join_without_streams(sync, now, request, theirs);
+  if (!theirs && request.tries_left > 0) {
+    --request.tries_left;
+    request_summary(sync, now, {}, DigestSyncState::SummaryRequest(request));
+    return;
+  }
+  if (!request.periodic) {
+    request.dial.partial = theirs.has_value();
+    return dial_push_pull(sync, now, request.peer, request.dial);
+  }
+  if (theirs && !streams) request_clocks(shard, request.peer);
+  const Instant requested_at = request.due - shard.options.swim.probe_timeout;
+  if (theirs) return on_digest_summary(sync, now, requested_at, request.peer, *theirs);
+  full_push_pull(sync, now, requested_at, request.peer);
+}
+
+// Returns whether responding to this initiator message requires the coded symbols.
+bool needs_coded_symbols(const SyncMessage& message, const Root& ours) {
+  if (std::holds_alternative<SyncCodedSymbolsRequest>(message.body)) return true;
+  const auto* digest = std::get_if<SyncDigest>(&message.body);
+  return digest != nullptr && digest->coded_symbols.size() > 0 &&
+         Root{digest->root, digest->count} != ours;
+}
+
+}  // namespace
+
+ExchangeId new_exchange_id(ShardState& shard) {
+  return ExchangeId{static_cast<std::uint32_t>(shard.rng.next() >> 32)};
+}
+
+bool digests_complete(const ShardState& shard) {
+  if (!shard.digests || !shard.digests->complete()) return false;
+  return shard.alone() || shard.view->digests_agree();
+}
+
+void suspend_exchanges(SyncState& sync, Instant now) {
+  sync.digest_sync->quiet_until = now + sync.shard.options.swim.push_pull_interval;
+  sync.digest_sync->exchange.abandon();
+  after_exchange_step(sync, now);
+}
+
+void sync_tick(SyncState& sync, Instant now) {
+  ShardState& shard = sync.shard;
+  shard.wheel.arm(sync.timer(SyncTimer::push_pull), now + shard.options.swim.push_pull_interval);
+  const std::optional<Slot> peer = pick_sync_peer(shard, now, PeerUse::push_pull);
+  if (peer) compare_with(sync, now, shard.members.name(*peer), shard.members.endpoint(*peer));
+}
+
+void compare_with(SyncState& sync, Instant now, std::string_view name, const Endpoint& peer) {
+  request_summary(sync, now, name, {.periodic = true, .peer = peer});
+}
+
+void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSummary& theirs) {
+  ShardState& shard = sync.shard;
+  if (!digests_complete(shard) || now < sync.digest_sync->quiet_until || shard.is_overloaded())
+    return;
+  if (!sync.digest_sync->trigger.on_ack(
+          now, {.ours = shard.view->root(), .theirs = {theirs.root, theirs.count}})) {
+    return;
+  }
+  const std::string_view name = shard.members.name(target);
+  const Endpoint& at = shard.members.endpoint(target);
+  if (shard.id == shard_zero) return compare_tables_with(sync, now, name, at);
+  post(shard, shard_zero, sync_messages::DigestDiffers{.at = at, .name = name});
+}
+
+void compare_tables_with(SyncState& sync, Instant now, std::string_view name,
+                         const Endpoint& peer) {
+  if (sync.digest_sync->exchange.running() || sync.digest_sync->waiting) return;
+  request_summary(sync, now, name, {.periodic = true, .tables_only = true, .peer = peer});
+}
+
+void dial_join(SyncState& sync, Instant now, const Endpoint& peer, const DialOptions& options) {
+  ShardState& shard = sync.shard;
+  if (!shard.options.swim.streams) {
+    const DigestSyncState::SummaryRequest request{
+        .tries_left = join_retries, .peer = peer, .dial = options};
+    if (shard.digests && request_summary(sync, now, {}, request)) return;
+    return shard.report.done(now, options.request_id, CommandResult::no_capacity, 0,
+                             "too many concurrent joins");
+  }
+  const bool large = shard.digests && shard.nodes() > partial_nodes_max;
+  if (large && request_summary(sync, now, {}, {.peer = peer, .dial = options})) return;
+  dial_push_pull(sync, now, peer, options);
+}
+
+void sync_request_due(SyncState& sync, Instant now) {
+  for (DigestSyncState::SummaryRequest& request : sync.digest_sync->summary_requests) {
+    if (request.used && request.due <= now)
+      finish_summary_request(sync, now, request, std::nullopt);
+  }
+  // Scan in a second pass, because a retry may have reused any entry.
+  Instant next = Instant::max();
+  for (const DigestSyncState::SummaryRequest& request : sync.digest_sync->summary_requests) {
+    if (request.used) next = std::min(next, request.due);
+  }
+  if (next != Instant::max()) sync.shard.wheel.arm(sync.timer(SyncTimer::sync_request), next);
+}
+
+void sync_due(SyncState& sync, Instant now) {
+  ShardRecords records(sync, now);
+  sync.digest_sync->exchange.on_time(now, records);
+  after_exchange_step(sync, now);
+}
+
+void apply_sync(SyncState& sync, Instant now, Bytes message, const Endpoint& from) {
+  ShardState& shard = sync.shard;
+  const Decoded<SyncMessage> decoded = decode_sync(message.subspan(1));
+  if (!decoded || !digests_complete(shard)) {
+    ++shard.counters.messages_dropped;
+    if (decoded) return;
+    shard.report.trace(now, TraceKind::message_dropped,
+                       {.endpoint = from, .error = decoded.error()}, shard.counters);
+    return;
+  }
+  const SyncHeader& header = decoded->header;
+  if (!header.from_responder && header.cookie != cookie_for(shard, from.address)) {
+    ++shard.counters.syncs_refused;
+    return;
+  }
+  shard.counters.sync_bytes_in += message.size();
+  if (!shard.alone() && pass_on(sync, now, from, message, *decoded)) return;
+  handle_sync_message(sync, now, from, *decoded, message.size());
+}
+
+void handle_sync_message(SyncState& sync, Instant now, const Endpoint& from,
+                         const SyncMessage& message, std::size_t bytes) {
+  ShardState& shard = sync.shard;
+  ShardRecords records(sync, now);
+  if (!message.header.from_responder) {
+    // Drop the request while the coded symbols are being built. The peer retries shortly.
+    if (needs_coded_symbols(message, records.digest().root()) && !coded_symbols_ready(sync, now))
+      return;
+    return respond(from, message, DigestSyncState::space(shard.options), records);
+  }
+  if (is_left_response(sync, message)) {
+    return respond_part(from, message, DigestSyncState::space(shard.options), records);
+  }
+  shard.view->count_coded_symbol_read();
+  sync.digest_sync->exchange.on_message(now, message, bytes, records);
+  after_exchange_step(sync, now);
+}
+
+void coded_symbols_due(SyncState& sync, Instant now) {
+  build_coded_symbols(sync, now);
+  if (!sync.digest_sync->waiting || sync.shard.wheel.armed(sync.timer(SyncTimer::coded_symbols)))
+    return;
+  const DigestSyncState::Waiting waiting = *sync.digest_sync->waiting;
+  begin_exchange(sync, now, waiting.peer, waiting.cookie);
+}
+
+bool apply_sync_ack(SyncState& sync, Instant now, const Ack& ack) {
+  if (!sync.shard.digests) return false;
+  const auto request = std::ranges::find_if(sync.digest_sync->summary_requests,
+                                            [&](const DigestSyncState::SummaryRequest& each) {
+                                              return each.used && each.sequence == ack.sequence;
+                                            });
+  if (request == sync.digest_sync->summary_requests.end()) return false;
+  finish_summary_request(sync, now, *request, read_digest_summary(ack.digest_summary));
+  return true;
+}
+
+bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const ClockSync& clocks) {
+  DigestSyncState& digest_sync = *sync.digest_sync;
+  const auto request = std::ranges::find_if(
+      digest_sync.summary_requests, [&](const DigestSyncState::SummaryRequest& each) {
+        return each.used && each.digest_summary &&
+               cookie == cookie_for(sync.shard, each.peer.address);
+      });
+  if (request == digest_sync.summary_requests.end()) return false;
+  apply_clocks(sync, now, clocks, request->dial);
+  // The event clock is now known for all pending joins. Later events count as new.
+  for (DigestSyncState::SummaryRequest& each : digest_sync.summary_requests)
+    each.dial.ignore_old = false;
+  if (digest_sync.exchange.running() || digest_sync.waiting) {
+    // Only one exchange runs at a time, so this join restarts after a timeout.
+    request->digest_summary.reset();
+    request->tries_left = join_retries;
+    keep_request_pending(sync, now, *request);
+    return true;
+  }
+  request->used = false;
+  join_by_digests(sync, now, *request);
+  return true;
+}
+
+void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer) {
+  ShardState& shard = sync.shard;
+  if (!shard.digests || sync.digest_sync->exchange.running()) return;
+  if (!digests_complete(shard) || now < sync.digest_sync->quiet_until) return;
+  // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
+  // were retrying a lost one.
+  if (add_summary_request(sync, {.periodic = true, .tries_left = 4, .peer = peer}, now) !=
+      nullptr) {
+    shard.wheel.arm(sync.timer(SyncTimer::sync_request), now);
+  }
+}
+
+Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer, const Endpoint* to) {
+  if (!digests_complete(shard)) return {};
+  const Root root = shard.alone() ? shard.digests->digest.root() : shard.view->root();
+  return write_digest_summary(
+      {.root = root.sum,
+       .count = root.count,
+       .events = recent_events_sum(shard),
+       .cookie = to == nullptr ? SyncCookie{} : cookie_for(shard, to->address)},
+      buffer);
+}
+
+}  // namespace starling

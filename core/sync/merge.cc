@@ -1,0 +1,223 @@
+#include "core/sync/merge.h"
+
+#include "core/event_gossip/event_gossip.h"
+#include "core/membership/membership.h"
+#include "core/node/route.h"
+#include "core/swim/rules.h"
+#include "core/sync/clock_sync.h"
+
+namespace starling {
+
+bool MergeSink::on_push_pull_header(const PushPullHeader& header) {
+  session_.message = Session::Message::push_pull;
+  session_.header = header;
+  session_.epoch = ++sync_.merging.epoch;
+  session_.versions.add_alive(shard_.options.versions);
+  return true;
+}
+
+// The members of a state are scattered over a large table, so prefetch their rows in parallel.
+void MergeSink::expect_nodes(std::span<const NodeState> nodes) {
+  std::array<NameHash, nodes_ahead_max> hashes;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    hashes[i] = hash_name(nodes[i].name);
+    shard_.members.prefetch(hashes[i]);
+  }
+  for (const NameHash hash : std::span(hashes).first(nodes.size())) {
+    shard_.members.prefetch_row(hash);
+    if (shard_.digests) shard_.digests->digest.prefetch(hash);
+  }
+}
+
+bool MergeSink::on_node(const NodeState& state) {
+  session_.versions.add_remote(state.state, state.versions);
+  if (!session_.versions.compatible()) session_.merge_refused = true;
+  if (session_.merge_refused) return true;
+  ++session_.nodes_merged;
+  const NameHash hash = hash_name(state.name);
+  if (!shard_.owns(hash)) {
+    pass_on(state);
+    return true;
+  }
+  switch (merge_action(state.state)) {
+    case MergeAction::ignore:
+      break;
+    case MergeAction::alive:
+      apply_alive(sync_.membership, now_,
+                  {.incarnation = state.incarnation,
+                   .node = state.name,
+                   .address = state.address,
+                   .port = state.port,
+                   .meta = state.meta,
+                   .versions = state.versions},
+                  {.subject = hash});
+      break;
+    case MergeAction::suspect:
+      apply_suspect(shard_, now_,
+                    {.incarnation = state.incarnation,
+                     .node = state.name,
+                     .from = shard_.representative_name()});
+      break;
+    case MergeAction::left:
+      apply_dead(sync_.membership, now_,
+                 {.incarnation = state.incarnation, .node = state.name, .from = state.name}, 0);
+      break;
+  }
+  return true;
+}
+
+// Forwards the update that on_node() would apply to the shard that owns the member.
+void MergeSink::pass_on(const NodeState& state) {
+  std::array<std::byte, 4096> buffer;
+  Writer out(buffer);
+  switch (merge_action(state.state)) {
+    case MergeAction::ignore:
+      return;
+    case MergeAction::alive:
+      encode(Alive{.incarnation = state.incarnation,
+                   .node = state.name,
+                   .address = state.address,
+                   .port = state.port,
+                   .meta = state.meta,
+                   .versions = state.versions},
+             out);
+      break;
+    case MergeAction::suspect:
+      encode(Suspect{.incarnation = state.incarnation,
+                     .node = state.name,
+                     .from = shard_.representative_name()},
+             out);
+      break;
+    case MergeAction::left:
+      encode(Dead{.incarnation = state.incarnation, .node = state.name, .from = state.name}, out);
+      break;
+  }
+  if (!out.ok()) {
+    ++shard_.counters.messages_dropped;
+    return;
+  }
+  post(shard_, shard_.buckets.owner(hash_name(state.name)),
+       sync_messages::Merged{.message = out.written()});
+}
+
+bool MergeSink::on_user_state(Bytes part) {
+  if (part.empty() || session_.state_broken || session_.merge_refused) return true;
+  if (!session_.state_started) {
+    session_.state_started = true;
+    if (part.front() != std::byte{static_cast<std::uint8_t>(SerfType::push_pull)}) {
+      session_.state_broken = true;
+      return true;
+    }
+    part = part.subspan(1);
+    if (part.empty()) return true;
+  }
+  const auto progress = session_.state.feed(part, *this);
+  if (!progress) {
+    session_.state_broken = true;
+    ++shard_.counters.messages_dropped;
+    shard_.report.trace(now_, TraceKind::message_dropped,
+                        {.endpoint = session_.peer, .error = progress.error()}, shard_.counters);
+  }
+  return true;
+}
+
+bool MergeSink::on_user_message_header(const UserHeader&) {
+  session_.message = Session::Message::user;
+  return true;
+}
+
+// Serf sends no user messages over streams. Read the message to its end and drop it.
+bool MergeSink::on_user_bytes(Bytes) {
+  return true;
+}
+
+bool MergeSink::on_ping(const Ping& ping) {
+  if (session_.kind != Session::Kind::inbound) return false;
+  if (!ping.node.empty() && shard_.hosted.find(ping.node) == nullptr) return false;
+  session_.message = Session::Message::ping;
+  session_.ping_sequence = ping.sequence;
+  return true;
+}
+
+bool MergeSink::on_ack(const Ack& ack) {
+  if (session_.kind != Session::Kind::ping || ack.sequence != session_.ping_sequence) return false;
+  session_.message = Session::Message::ack;
+  return true;
+}
+
+bool MergeSink::on_error_message(const ErrorMessage& message) {
+  session_.message = Session::Message::error;
+  session_.error_bytes = message.text.copy(session_.error_text.data(), session_.error_text.size());
+  return true;
+}
+
+bool MergeSink::on_liveness_hello(const LivenessHello& message) {
+  if (session_.kind != Session::Kind::inbound) return false;
+  if (!shard_.hosted.has(NameHash{message.target})) return false;
+  session_.message = Session::Message::liveness;
+  session_.liveness = message;
+  return true;
+}
+
+void MergeSink::on_member_clock(LamportTime time) {
+  if (session_.dial.enter_time) shard_.member_clock.join_clock(time);
+  shard_.member_clock.witness_clock(time);
+  shard_.publish();  // the other shards validate this state's statuses against this clock
+}
+
+void MergeSink::on_event_clock(LamportTime time) {
+  apply_event_clock(
+      sync_.event_gossip, now_, time,
+      {.enter_time = session_.dial.enter_time, .ignore_old = session_.dial.ignore_old});
+}
+
+void MergeSink::on_query_clock(LamportTime time) {
+  if (session_.dial.enter_time) shard_.queries.join_clock(time);
+  shard_.queries.witness_clock(time);
+}
+
+void MergeSink::on_left_member(std::string_view name) {
+  const NameHash hash = hash_name(name);
+  if (shard_.owns(hash)) return list_as_left(sync_, session_.epoch, name, hash);
+  if (name.size() > shard_.options.capacity.name_bytes_max) return;
+  post(shard_, shard_.buckets.owner(hash),
+       sync_messages::LeftListed{.merge = session_.epoch, .name = name});
+}
+
+void MergeSink::on_status(std::string_view name, LamportTime time) {
+  if (name.size() > shard_.options.capacity.name_bytes_max) return;
+  const NameHash hash = hash_name(name);
+  if (shard_.owns(hash))
+    return apply_listed_status(sync_, now_, session_.epoch, {name, hash, time});
+  post(shard_, shard_.buckets.owner(hash),
+       sync_messages::StatusListed{.merge = session_.epoch, .time = time, .name = name});
+}
+
+void list_as_left(SyncState& sync, std::uint32_t epoch, std::string_view name, NameHash hash) {
+  const std::optional<Slot> slot = sync.shard.members.find(hash, name);
+  if (slot) {
+    sync.merging.left[index_of(*slot)] = epoch;
+  } else {
+    sync.merging.left_unknown.add(epoch, hash);
+  }
+}
+
+void apply_listed_status(SyncState& sync, Instant now, std::uint32_t epoch,
+                         const ListedStatus& status) {
+  const std::optional<Slot> slot = sync.shard.members.find(status.hash, status.name);
+  const bool left = slot ? sync.merging.left[index_of(*slot)] == epoch
+                         : sync.merging.left_unknown.contains(epoch, status.hash);
+  if (!left) {
+    apply_join_intent(sync.membership, now, {.time = status.time, .node = status.name});
+    return;
+  }
+  if (to_number(status.time) == UINT64_MAX) return;
+  const LamportTime after{to_number(status.time) + 1};
+  apply_leave_intent(sync.membership, now, {.time = after, .node = status.name, .prune = false});
+}
+
+void MergeSink::on_event(const UserEvent& event) {
+  apply_user_event(sync_.event_gossip, now_, event, EventSource::push_pull);
+}
+
+}  // namespace starling

@@ -1,0 +1,160 @@
+// A shard's fixed pool of TCP stream sessions, each with the buffers to read one message.
+//
+// See protocol/memberlist section 5. A session is one connection with one request and at most one
+// response. The logic is in sync/stream_sessions.cc. Sessions are large and few are active at
+// once, so each is constructed on first use in memory reserved at startup. Its buffer pages stay
+// untouched until a peer sends enough data to fill them.
+#pragma once
+
+#include <vector>
+
+#include "core/api/options.h"
+#include "core/api/streams.h"
+#include "core/base/arena.h"
+#include "core/stream/inbound.h"
+#include "core/swim/slot.h"
+#include "core/swim/versions.h"
+#include "wire/serf_state.h"
+
+namespace starling {
+
+// Options of an outbound push/pull. The defaults describe a periodic one.
+struct DialOptions {
+  bool join = false;
+  bool announce = false;         // broadcast a join intent on success
+  bool partial = false;          // send only part of a large table; the peer continues with digests
+  bool events_only = false;      // send only recent events and clocks, no members
+  bool ignore_old = false;       // raise the minimum user event time to the peer's clock
+  bool enter_time = false;       // adopt the peer's clocks, because the application chose this peer
+  std::uint64_t request_id = 0;  // the command to respond to
+};
+
+struct Session {
+  enum class Kind : std::uint8_t { unused, inbound, push_pull, ping };
+  // The type of the peer's request or response.
+  enum class Message : std::uint8_t { none, push_pull, user, ping, ack, error, liveness };
+
+  Session(const InboundLimits& limits, const EnvelopePolicy& policy, Cipher& cipher,
+          const InboundMemory& memory, MutableBytes state_carry, MutableBytes small_buffer)
+      : inbound(limits, policy, cipher, memory),
+        state(state_carry),
+        state_carry_buffer(state_carry),
+        small(small_buffer) {}
+
+  Kind kind = Kind::unused;
+  StreamId id{};
+  Endpoint peer;
+  Instant started{};  // push_pull only
+  Instant due{};
+  // For an inbound session whose request is incomplete:
+  std::uint32_t source = 0;  // 1 + index into Sessions::sources_; 0 if not waiting
+  Instant last_progress{};   // time of the accept, or of the last sufficient progress
+  std::size_t bytes_since_progress = 0;
+
+  DialOptions dial;                       // push_pull only
+  SequenceNumber ping_sequence{};         // ping only
+  std::array<std::byte, 2048> ping_text;  // ping only: the message to send once connected
+  std::size_t ping_bytes = 0;
+
+  Message message = Message::none;
+  bool awaits_state_parts = false;     // the write waits for the local state parts of all shards
+  bool local_state_requested = false;  // the write waits for a free local state buffer
+  bool writing = false;                // a write is in progress; its bytes must stay valid
+  bool answered = false;  // inbound: the response is being written, then the stream closes
+  std::uint32_t local_state_buffer =
+      0;  // 1 + index of the local state buffer being written; 0 if none
+
+  InboundStream inbound;
+
+  // While a push/pull is being merged.
+  PushPullHeader header;
+  VersionCheck versions;
+  bool merge_refused = false;  // incompatible versions: keep reading but merge nothing
+  std::uint32_t epoch = 0;     // identifies the merge; 0 if nothing is merged yet
+  std::uint64_t nodes_merged = 0;
+  SerfStateReader state;
+  MutableBytes state_carry_buffer;
+  bool state_started = false;  // the type byte of Serf's state was read
+  bool state_broken = false;   // the rest of the state is ignored
+
+  LivenessHello liveness;            // the hello received from an observer
+  MutableBytes small;                // buffer for an outgoing ping, ack or error
+  std::array<char, 256> error_text;  // the peer's error
+  std::size_t error_bytes = 0;
+};
+
+class Sessions {
+ public:
+  // Limit on local states being written at once. Further sessions wait.
+  static constexpr std::uint32_t local_states_max = 4;
+
+  // `policy` and `cipher` must outlive the sessions.
+  Sessions(Arena& arena, const EngineOptions& options, const EnvelopePolicy& policy,
+           Cipher& cipher);
+  static std::size_t footprint(const EngineOptions& options);
+  // Returns the maximum size of the serialized local state.
+  static std::size_t local_state_bytes_max(const EngineOptions& options);
+
+  // Returns a free session in its initial state, or nullptr if all are in use.
+  Session* acquire(Session::Kind kind);
+  void release(Session& session);
+  // Returns the session of a stream, or nullptr if the stream has ended.
+  Session* find(StreamId id);
+  // `index` must refer to a session that has been constructed.
+  Session& at(std::uint32_t index) {
+    CHECK(index < sessions_.size());
+    return sessions_[index];
+  }
+  // Returns all sessions constructed so far, including unused ones.
+  std::span<Session> constructed() { return sessions_; }
+  std::uint32_t index_of(const Session& session) const {
+    return static_cast<std::uint32_t>(&session - sessions_.data());
+  }
+  StreamId next_dial_id();
+  std::uint32_t used() const { return used_; }
+
+  // Counts, per source address, the streams whose request is incomplete.
+  struct Source {
+    IpAddress address;
+    std::uint32_t waiting = 0;
+  };
+  void begin_waiting(Session& session, const IpAddress& source);
+  void end_waiting(Session& session);  // no-op if the session is not waiting
+  std::uint32_t waiting(const IpAddress& source) const;
+  const Source& source_of(const Session& waiting) const { return sources_[waiting.source - 1]; }
+  // Returns the number of sources with waiting streams.
+  std::uint32_t sources() const;
+  // Returns the source with the most waiting streams, or nullptr if no stream is waiting.
+  const Source* largest_source() const;
+
+  // Lends a local state buffer to a session until return_local_state() or release(). Returns an
+  // empty span if all buffers are in use.
+  MutableBytes lend_local_state(Session& session);
+  void return_local_state(Session& session);  // no-op if the session has no buffer
+  // Returns an idle frame buffer, or an empty span; see Shard::take_idle_memory. Searches the
+  // sessions only if a stream or frame has ended since the last search that found nothing.
+  MutableBytes take_idle_memory();
+  void record_ended_frame() { idle_frames_ = true; }
+  MutableBytes message_buffer() { return message_; }
+  MutableBytes compress_buffer() { return compressed_; }
+
+ private:
+  // Constructs a new session. Returns nullptr if the pool is exhausted.
+  Session* make();
+
+  InboundLimits limits_;
+  const EnvelopePolicy* policy_;
+  Cipher* cipher_;
+  MutableBytes buffers_;           // backing memory for all sessions
+  std::vector<Session> sessions_;  // constructed so far; full capacity is reserved
+  std::vector<Source> sources_;    // one entry per session; an entry with waiting == 0 is free
+  std::array<MutableBytes, local_states_max> local_state_buffers_;
+  std::array<bool, local_states_max> local_state_lent_{};
+  MutableBytes message_;
+  MutableBytes compressed_;
+  bool idle_frames_ = false;  // some session may have an idle frame buffer
+  std::uint32_t dials_ = 0;
+  std::uint32_t used_ = 0;
+};
+
+}  // namespace starling

@@ -1,0 +1,63 @@
+// The private state of core/sync on one shard.
+#pragma once
+
+#include "core/event_gossip/event_gossip.h"
+#include "core/membership/membership.h"
+#include "core/sync/digest_sync_state.h"
+#include "core/sync/left_listed.h"
+#include "core/sync/messages.h"
+#include "core/sync/session_pool.h"
+#include "core/sync/sync.h"
+
+namespace starling {
+
+enum class SyncTimer : std::uint32_t {
+  push_pull,
+  sync,
+  sync_request,
+  reconnect,
+  coded_symbols,  // builds the digest's coded symbols, or resumes an exchange that needs them
+  count,
+};
+
+// Push/pull states that are being merged.
+struct Merging {
+  std::uint32_t epoch = 0;        // identifies one merge
+  std::span<std::uint32_t> left;  // by slot: the epoch in which the member was listed as left
+  LeftListed left_unknown;        // names listed as left that have no row
+};
+
+// One shard's contribution to the local state. The bytes are stored in that shard's memory.
+struct LocalStatePart {
+  Bytes nodes;     // node states
+  Bytes left;      // names of left members
+  Bytes statuses;  // names and status times
+  std::uint32_t node_count = 0, left_count = 0, status_count = 0;
+};
+
+// Assembles the local state from the parts of all shards.
+struct LocalStateGather {
+  MutableBytes part_buffer;
+  LocalStatePart part;                           // this shard's part, as last requested by shard 0
+  std::uint64_t request = 0;                     // the number of that request
+  std::array<LocalStatePart, shards_max> parts;  // shard 0 only
+};
+
+struct SyncState {
+  SyncState(const ComponentSetup& setup, MembershipState& its_membership,
+            EventGossipState& its_event_gossip);
+
+  ShardState& shard;
+  MembershipState& membership;
+  EventGossipState& event_gossip;
+  const ComponentTimers<SyncTimer> timer;
+
+  Sessions sessions;
+  Merging merging;
+  LocalStateGather local_state_gather;
+  std::optional<DigestSyncState> digest_sync;  // empty if ShardState::digests is
+
+  TimerId session_timer(std::uint32_t i) const { return timer.indexed(i); }
+};
+
+}  // namespace starling

@@ -1,0 +1,96 @@
+// Sync: joins and anti-entropy. This is the only header that other directories use; see
+// node/component.h.
+//
+// A push/pull sends the local state (local_state.h) over a stream (stream_sessions.h), and merges
+// the peer's state (merge.h). Starling peers compare digests instead, and send only the rows that
+// differ (digest_sync.h); left_sync.h and clock_sync.h cover the data that digests omit. Each
+// method falls back to the other. Shard 0 handles all streams and starts all exchanges.
+#pragma once
+
+#include "core/api/commands.h"
+#include "core/api/streams.h"
+#include "core/node/component.h"
+#include "wire/digest_summary.h"
+#include "wire/extension.h"
+#include "wire/messages.h"
+#include "wire/serf_messages.h"
+
+namespace starling {
+
+struct MembershipState;
+struct EventGossipState;
+struct SyncState;
+
+ComponentNeeds sync_needs(const EngineOptions& options);
+Component<SyncState> make_sync(const ComponentSetup& setup, MembershipState& membership,
+                               EventGossipState& event_gossip);
+void on_shard_message(SyncState& sync, Instant now, ShardId from, Bytes record);
+void on_timer(SyncState& sync, Instant now, TimerId id);
+
+// ---- reconnect.cc -------------------------------------------------------------------------------
+
+// Makes shard 0 join the node at `at`.
+void dial_again(SyncState& sync, Instant now, const Endpoint& at);
+// Arms the timer that reconnects to failed members. Call once.
+void start_reconnects(SyncState& sync, Instant now);
+// Executes commands::Join. Shard 0 only.
+void join_peer(SyncState& sync, Instant now, std::uint64_t request_id,
+               const commands::Join& command);
+
+// ---- peer_choice.cc -----------------------------------------------------------------------------
+
+// Requests missed events from a random peer. Call when the timer of core/event_gossip asks for it.
+void repair_events(SyncState& sync, Instant now);
+// Arms the timer of the periodic push/pull. Call once.
+void start_push_pulls(SyncState& sync, Instant now);
+
+// ---- stream_sessions.cc -------------------------------------------------------------------------
+
+// Handles an event of any stream other than a liveness connection. Shard 0 only.
+void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event);
+// A fallback ping for dial_ping(). The ShardListener receives an ack before the
+// deadline.
+struct StreamPing {
+  SequenceNumber sequence;
+  Instant deadline;
+  Bytes message;  // the encoded ping
+};
+// Returns false if the ping was not started, for example because no session is free.
+bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const StreamPing& ping);
+// Returns the id for a stream that the caller dials itself.
+StreamId next_dial_id(SyncState& sync);
+// Returns the number of sessions in use.
+std::uint32_t open_streams(const SyncState& sync);
+// Returns the number of sessions that dial_ping() has started and that are still open.
+std::uint32_t open_stream_pings(SyncState& sync);
+// See Shard::take_idle_memory.
+MutableBytes take_idle_stream_memory(SyncState& sync);
+// Returns the part of sync_needs() that the sessions use, in bytes.
+std::size_t sessions_footprint(const EngineOptions& options);
+
+// ---- clock_sync.cc ------------------------------------------------------------------------------
+
+// Handles a peer's request for this node's clocks, or its response.
+void apply_clock_sync(SyncState& sync, Instant now, const Endpoint& from, SyncCookie cookie,
+                      const ClockSync& message);
+
+// ---- digest_sync.cc -----------------------------------------------------------------------------
+
+// Handles the digest summary in the ack of this node's probe of `target`. Any shard. Summaries in
+// pings start nothing, because their source can be spoofed.
+void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSummary& theirs);
+// Handles a message of wire/sync.h, including its type byte. Any shard handles requests; only shard
+// 0 handles responses to this node's exchange.
+void apply_sync(SyncState& sync, Instant now, Bytes message, const Endpoint& from);
+// Returns true if the ack matches a pending digest summary request.
+bool apply_sync_ack(SyncState& sync, Instant now, const Ack& ack);
+// Aborts the running exchange, if any, and starts none for one push/pull interval. Call when the
+// digest is rebuilt.
+void suspend_exchanges(SyncState& sync, Instant now);
+// Writes the digest summary of all shards to `buffer` and returns it. Returns nothing if digests
+// are disabled or being rebuilt. If `to` is given, the summary includes the cookie that this
+// address needs for the requests of wire/sync.h.
+Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer,
+                         const Endpoint* to = nullptr);
+
+}  // namespace starling

@@ -1,0 +1,36 @@
+#include "core/sync/sync_trigger.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+namespace starling {
+
+namespace {
+
+constexpr Duration sync_backoff_max = std::chrono::hours(1);
+
+}  // namespace
+
+bool SyncTrigger::on_ack(Instant now, const Roots& roots) {
+  const bool changed = std::exchange(ours_, roots.ours) != roots.ours;
+  if (changed) backoff_ = {};
+  if (roots.ours == roots.theirs || options_.push_pull_interval <= Duration::zero()) {
+    since_.reset();
+    return false;
+  }
+  if (changed || !since_) since_ = now;
+  const std::uint32_t members = std::max(roots.ours.count, roots.theirs.count);
+  const int intervals = members <= small_cluster_members_max ? 0 : std::bit_width(members);
+  if (now - *since_ < options_.probe_interval * intervals + backoff_) return false;
+
+  const Duration cost = options_.push_pull_interval * options_.shards;
+  const std::uint32_t share = std::max(burst / options_.shards, 1u);
+  if (paid_until_ > now + cost * (share - 1)) return false;
+  paid_until_ = std::max(paid_until_, now) + cost;
+  since_ = now;
+  backoff_ = std::min(std::max(2 * backoff_, options_.probe_interval / 2), sync_backoff_max);
+  return true;
+}
+
+}  // namespace starling

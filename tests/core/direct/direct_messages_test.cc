@@ -1,0 +1,127 @@
+// Sending and receiving direct messages through a node.
+#include "core/direct/direct_messages.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/message_json.h"
+#include "tests/support/node_helpers.h"
+#include "tests/support/sync_cookie.h"
+
+namespace starling::test {
+namespace {
+
+struct SentMessage {
+  Endpoint to;
+  SyncCookie cookie, echoed_cookie;
+  std::string content;
+};
+std::vector<SentMessage> sent_direct_messages(LoneNode& node) {
+  std::vector<SentMessage> found;
+  for (const SentPacket& packet : node.take_packets()) {
+    for (const ByteVector& message : packet.messages) {
+      if (message[0] != std::byte{extension_message_type}) continue;
+      const auto extension = decode_extension(body_of(message));
+      if (const auto* frame = std::get_if<DirectMessageFrame>(&extension->body)) {
+        found.push_back({packet.to, extension->cookie, frame->echoed_cookie,
+                         std::string(as_text(frame->content))});
+      }
+    }
+  }
+  return found;
+}
+
+// Returns a node that knows one starling peer and one Serf peer.
+LoneNode node_with_mixed_peers() {
+  LoneNode node = quiet_node();
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
+  const Peer ours{.name = "ours", .host = 101};
+  Alive alive = ours.alive(1);
+  alive.versions = versions;
+  node.receive_message(alive);
+  const Peer serfs{.name = "serfs", .host = 102};
+  node.receive_message(serfs.alive(1));
+  node.take_packets();
+  node.take_events();
+  return node;
+}
+
+TEST(DirectMessages, AreSentOnlyToStarlingPeers) {
+  LoneNode node = node_with_mixed_peers();
+  const auto send_to = [&](std::string_view to) {
+    node.command(
+        {.request_id = 5, .what = commands::DirectMessage{.to = to, .content = as_bytes("hello")}});
+    return finished(node);
+  };
+  EXPECT_EQ(send_to("ours"), (std::vector<Done>{{5, CommandResult::ok, ""}}));
+  const std::vector<SentMessage> sent = sent_direct_messages(node);
+  ASSERT_EQ(sent.size(), 1u);
+  EXPECT_EQ(sent[0].to.address, IpAddress::v4(127, 0, 0, 101));
+  EXPECT_EQ(sent[0].content, "hello");
+  EXPECT_EQ(sent[0].echoed_cookie, SyncCookie{});
+  for (int i = 0; i < 10; ++i) {
+    send_to("");
+    EXPECT_EQ(sent_direct_messages(node).at(0).to, sent[0].to) << "there is only one starling peer";
+  }
+  for (const std::string_view unreachable : {"serfs", "unknown"}) {
+    EXPECT_EQ(send_to(unreachable), (std::vector<Done>{{5, CommandResult::no_recipient, ""}}));
+    EXPECT_TRUE(sent_direct_messages(node).empty());
+  }
+}
+
+TEST(DirectMessages, ReportWhetherSenderAddressIsProven) {
+  LoneNode node = node_with_mixed_peers();
+  const Endpoint peer{IpAddress::v4(127, 0, 0, 101), 7946};
+  const auto receive = [&](SyncCookie echoed_cookie) {
+    std::array<std::byte, 64> buffer;
+    Writer out(buffer);
+    encode(SyncCookie{77},
+           DirectMessageFrame{.echoed_cookie = echoed_cookie, .content = as_bytes("hi")}, out);
+    node.receive(to_vector(out.written()), peer);
+    const std::vector<CapturedEvent> events = node.take_events();
+    EXPECT_EQ(events.size(), 1u);
+    return *events.at(0).as<events::DirectMessage>();
+  };
+  const events::DirectMessage first = receive({});
+  EXPECT_EQ(first.at, peer);
+  EXPECT_EQ(first.cookie, SyncCookie{77});
+  EXPECT_FALSE(first.proven);
+
+  node.command(
+      {.what = commands::DirectMessage{.at = peer, .echoed_cookie = first.cookie, .content = {}}});
+  const std::vector<SentMessage> answer = sent_direct_messages(node);
+  ASSERT_EQ(answer.size(), 1u);
+  EXPECT_EQ(answer[0].to, peer);
+  EXPECT_EQ(answer[0].echoed_cookie, SyncCookie{77});
+  EXPECT_TRUE(receive(answer[0].cookie).proven);
+}
+
+// A request is padded to the size of its response, and the datagram is then compressed.
+TEST(DirectMessages, AreDeliveredWhenHighlyCompressed) {
+  LoneNode node = node_with_mixed_peers();
+  const std::string content(direct_message_bytes_max, '\0');
+  std::array<std::byte, 2'048> buffer;
+  Writer out(buffer);
+  encode(SyncCookie{77}, DirectMessageFrame{.echoed_cookie = {}, .content = as_bytes(content)},
+         out);
+  const ByteVector packed = deflate(out.written());
+  ASSERT_LT(packed.size(), content.size() / 8);
+  node.receive(packed);
+  const std::vector<CapturedEvent> events = node.take_events();
+  ASSERT_EQ(events.size(), 1u);
+  EXPECT_NE(events[0].as<events::DirectMessage>(), nullptr);
+}
+
+TEST(DirectMessages, AreRejectedAboveSizeLimit) {
+  LoneNode node = node_with_mixed_peers();
+  const std::string longest(direct_message_bytes_max, 'x');
+  node.command({.request_id = 5,
+                .what = commands::DirectMessage{.to = "ours", .content = as_bytes(longest)}});
+  EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::ok, ""}}));
+  EXPECT_EQ(sent_direct_messages(node).at(0).content, longest);
+  node.command({.request_id = 5,
+                .what = commands::DirectMessage{.to = "ours", .content = as_bytes(longest + "x")}});
+  EXPECT_EQ(finished(node), (std::vector<Done>{{5, CommandResult::too_large, ""}}));
+}
+
+}  // namespace
+}  // namespace starling::test

@@ -1,0 +1,22 @@
+core_sync_test = executable('core_sync_test',
+  files(
+    'clock_sync_test.cc',
+    'coded_symbols_test.cc',
+    'digest_shards_test.cc',
+    'digest_sync_state_test.cc',
+    'digest_sync_test.cc',
+    'left_sync_test.cc',
+    'local_state_gather_test.cc',
+    'local_state_test.cc',
+    'merge_test.cc',
+    'peer_choice_test.cc',
+    'reconnect_test.cc',
+    'session_pool_test.cc',
+    'shard_records_test.cc',
+    'stream_admission_test.cc',
+    'stream_sessions_test.cc',
+    'sync_test.cc',
+    'sync_trigger_test.cc',
+  ),
+  dependencies: [core, node_support, gtest, json], cpp_args: test_arguments)
+test('core_sync', core_sync_test, timeout: 120)
