@@ -91,6 +91,9 @@ class EventRouter {
   void take(Instant, const events::Done&) {}
   void take(Instant, const events::Stats&) {}
   void take(Instant, const events::DeliveryReport&) {}
+  // The agent's engine options enable neither of these two kinds.
+  void take(Instant, const events::Message&) {}
+  void take(Instant, const events::PeerState&) {}
   void take(Instant, const events::DirectMessage& message) {
     parts_.ordered_broadcast.take(message);
   }

@@ -17,6 +17,7 @@ subdir('query')
 subdir('stats')
 subdir('detector')
 subdir('events')
+subdir('messaging')
 subdir('shard')
 subdir('engine')
 core_sources += core_sources.length() % unity_size == 0 ? unity_padding : []

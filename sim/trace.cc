@@ -86,6 +86,12 @@ struct EventText {
   std::string operator()(const events::DirectMessage& event) const {
     return "direct-message of " + std::to_string(event.content.size()) + " bytes";
   }
+  std::string operator()(const events::Message& event) const {
+    return "message of " + std::to_string(event.payload.size()) + " bytes";
+  }
+  std::string operator()(const events::PeerState& event) const {
+    return "peer-state of " + std::to_string(event.payload.size()) + " bytes";
+  }
   std::string operator()(const events::Trace& event) const {
     std::string text(to_text(event.kind));
     if (!event.name.empty()) text += " " + std::string(event.name);
@@ -118,6 +124,12 @@ struct Numbers {
   Pair operator()(const events::Gap& event) const { return {event.sender, event.count}; }
   Pair operator()(const events::DirectMessage& event) const {
     return {event.proven, event.content.size()};
+  }
+  Pair operator()(const events::Message& event) const {
+    return {event.reliable, event.payload.size()};
+  }
+  Pair operator()(const events::PeerState& event) const {
+    return {event.join, event.payload.size()};
   }
   Pair operator()(const auto& event) const { return {event.request_id, 0}; }
 };

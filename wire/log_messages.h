@@ -133,6 +133,8 @@ struct LogSummary {
   SyncCookie echoed_cookie{};
   std::uint32_t checksum = 0;
   std::array<std::uint32_t, log_buckets> buckets{};  // on the wire only if has_buckets()
+  bool ungrouped = false;  // the sender has ability_ungrouped; the top bit of the stage byte
+  std::uint8_t missing_services = 0;  // the sender's ability_lacks bits; also in the stage byte
   bool has_buckets() const { return stage == Stage::buckets || stage == Stage::last_buckets; }
 };
 

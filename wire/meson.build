@@ -5,6 +5,7 @@ openssl = dependency('libcrypto')
 wire_sources = files(
   'base/check.cc',
   'base/types.cc',
+  'application_message.cc',
   'compound.cc',
   'label.cc',
   'lzw.cc',

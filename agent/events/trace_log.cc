@@ -102,7 +102,8 @@ bool is_rejected_input(TraceKind kind) {
          kind == TraceKind::stream_failed || kind == TraceKind::alive_ignored ||
          kind == TraceKind::push_pull_refused || kind == TraceKind::conflict ||
          kind == TraceKind::reply_unmatched || kind == TraceKind::event_dropped ||
-         kind == TraceKind::queue_warning;
+         kind == TraceKind::queue_warning || kind == TraceKind::member_refused ||
+         kind == TraceKind::payload_dropped;
 }
 
 }  // namespace
@@ -189,6 +190,10 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       }
       return {warn, fmt::format("serf: Name conflict for '{}', also claimed at {}{}{}", trace.name,
                                 remote, trace.text.empty() ? "" : ": ", trace.text)};
+    case TraceKind::payload_dropped:
+      return {warn, fmt::format("memberlist: Dropped an application message: from={} reason=\"{}\"",
+                                remote, trace.text)};
+    case TraceKind::member_refused:
     case TraceKind::alive_ignored:
       return {warn, fmt::format("memberlist: Ignoring an alive message for '{}': {}", trace.name,
                                 trace.text)};

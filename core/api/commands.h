@@ -8,6 +8,9 @@
 // either immediately or when the work ends: events::Stats for commands::Stats, and events::Done
 // otherwise. The errors named below are values of events::Done::result. With several shards, a
 // command that is forwarded to another shard can also fail with no_capacity.
+//
+// With ClusterProtocol::memberlist, these commands fail with wrong_protocol: Announce, ForceLeave,
+// UserEvent, Coordinate, Query, Respond, Acknowledge, EndQuery, TraceEvent and DirectMessage.
 #pragma once
 
 #include <variant>
@@ -26,7 +29,7 @@ namespace starling {
 namespace commands {
 
 // Joins the cluster by exchanging state with the member at `at`. Errors: not_alive, no_capacity,
-// refused, timed_out, peer_error, bad_response, versions.
+// refused, timed_out, peer_error, bad_response, versions, not_admitted.
 struct Join {
   Endpoint at;
   bool announce = false;    // broadcast a join intent on success
@@ -135,7 +138,7 @@ struct Explain {
   static constexpr auto views = std::tuple(&Explain::name);
 };
 
-// Changes this node's keyring at run time; see core/shard/rekey.h. Completes when all shards use
+// Changes this node's keyring at run time; see core/keys/keys.h. Completes when all shards use
 // the new keyring. Errors: key_refused, and no_capacity while another change is in progress.
 struct ChangeKeys {
   enum class Change : std::uint8_t {
@@ -201,7 +204,8 @@ inline constexpr std::uint32_t delivery_reports_max = 250;
 
 // Sends a best-effort datagram to the application of a starling peer. The recipient is the member
 // named `to`. If `to` is empty, it is the node at `at`. If `to` is empty and `at` has no port, it
-// is a random starling peer. Requires SwimOptions::digests. Errors: no_recipient, too_large.
+// is a random starling peer that has the service of the message's kind (ServiceOptions). Requires
+// SwimOptions::digests. Errors: no_recipient, too_large.
 struct DirectMessage {
   std::string_view to;
   Endpoint at;
@@ -210,10 +214,49 @@ struct DirectMessage {
   static constexpr auto views = std::tuple(&DirectMessage::to, &DirectMessage::content);
 };
 
+// Sends an application message to the live member `to`, which receives an events::Message. With
+// ClusterProtocol::serf the member must be a starling peer. Messages are not ordered.
+//
+// A best-effort message is one datagram, and completes when it is sent. A reliable message uses a
+// stream, and completes with `ok` when the recipient has queued it for its application. memberlist
+// has no such ack, so with that protocol `ok` means that the recipient closed the stream without an
+// error after the whole message was written. After timed_out, refused or bad_response, the message
+// may or may not have arrived.
+//
+// Errors: no_recipient, too_large, refused if the options disable the message, and no_capacity,
+// such as when half of CapacityOptions::streams_max carry messages. If reliable, also refused,
+// timed_out, bad_response, and peer_error if the recipient rejected the message.
+struct SendMessage {
+  std::string_view to;
+  Bytes payload;
+  Bytes borrowed_payload;  // as in UserEvent
+  bool reliable = false;   // requires SwimOptions::streams
+  Bytes content() const { return borrowed_payload.empty() ? payload : borrowed_payload; }
+  static constexpr auto views = std::tuple(&SendMessage::to, &SendMessage::payload);
+};
+// Queues `payload` for gossip, like memberlist's TransmitLimitedQueue. Recipients get an
+// events::Message, possibly more than once, and do not forward it unless their application queues
+// it too. Completes when it is queued. Errors: wrong_protocol without ClusterProtocol::memberlist,
+// too_large if it does not fit a datagram, no_capacity.
+struct Broadcast {
+  std::string_view key;  // if not empty, replaces the queued broadcast with the same key
+  Bytes payload;
+  static constexpr auto views = std::tuple(&Broadcast::key, &Broadcast::payload);
+};
+// Replaces the application's state, which every later push/pull carries; the engine copies it.
+// Errors: wrong_protocol without ClusterProtocol::memberlist, too_large.
+struct SetLocalState {
+  Bytes payload;
+  Bytes borrowed_payload;  // as in UserEvent
+  Bytes content() const { return borrowed_payload.empty() ? payload : borrowed_payload; }
+  static constexpr auto views = std::tuple(&SetLocalState::payload);
+};
+
 // Any one command.
-using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
-                         Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
-                         Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents>;
+using Any =
+    std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost, Abandon, Fail,
+                 Stats, Coordinate, Explain, ChangeKeys, Query, Respond, Acknowledge, EndQuery,
+                 TraceEvent, DirectMessage, FinishEvents, SendMessage, Broadcast, SetLocalState>;
 
 }  // namespace commands
 

@@ -1,6 +1,7 @@
 // EventReader: the application's end of the event rings and of the log rings.
 #pragma once
 
+#include <atomic>
 #include <vector>
 
 #include "core/api/events.h"
@@ -39,6 +40,17 @@ class EventReader {
   void pause_logs(bool paused) { paused_ = paused; }
 
  private:
+  // Points the event's payload to its PayloadLoan, if it has one. Returns PayloadLoan::active.
+  static std::uint32_t* resolve_loan(Event& event) {
+    const auto resolve = [](auto& kind) {
+      if (kind.loan.active != nullptr) kind.payload = kind.loan.bytes;
+      return std::exchange(kind.loan, {}).active;
+    };
+    if (auto* const message = std::get_if<events::Message>(&event.what)) return resolve(*message);
+    if (auto* const state = std::get_if<events::PeerState>(&event.what)) return resolve(*state);
+    return nullptr;
+  }
+
   template <class OnEvent>
   std::size_t drain_rings(std::size_t events_max, OnEvent& on_event) {
     std::size_t drained = 0;
@@ -46,11 +58,14 @@ class EventReader {
       RingReader& ring = rings_[(first_ + i) % rings_.size()];
       for (; drained < events_max && !ring.empty();) {
         ring.drain(events_max - drained, [&](Bytes record) {
-          const Event event = decode_event(record);
+          Event event = decode_event(record);
           const auto* const user = event.as<events::User>();
           if (user != nullptr && !logs_.admit_gossiped(*user)) return;
           ++drained;
-          on_event(event);
+          std::uint32_t* const loan = resolve_loan(event);
+          on_event(std::as_const(event));
+          // Pairs with the acquire load in PayloadPool::reserve().
+          if (loan != nullptr) std::atomic_ref(*loan).store(0, std::memory_order_release);
         });
       }
     }

@@ -58,6 +58,10 @@ std::string_view to_text(CommandResult result) {
       return "hosted member limit reached";
     case CommandResult::no_recipient:
       return "no matching live starling peer";
+    case CommandResult::wrong_protocol:
+      return "not available with this cluster protocol";
+    case CommandResult::not_admitted:
+      return "admission callback refused the peer's members";
   }
   std::unreachable();
 }
@@ -146,6 +150,10 @@ std::string_view to_text(TraceKind kind) {
       return "path-recovered";
     case TraceKind::process_ended:
       return "process-ended";
+    case TraceKind::member_refused:
+      return "member-refused";
+    case TraceKind::payload_dropped:
+      return "payload-dropped";
   }
   std::unreachable();
 }

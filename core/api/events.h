@@ -11,7 +11,8 @@
 // - QueryAck, QueryResponse and DeliveryReport are dropped once many of them are queued.
 // - User is never lost without a Gap. Events from sender logs have a ring of their own. While it is
 //   full they stay in their logs, and flow control slows their senders down.
-// - Query, DirectMessage and Trace are dropped and counted.
+// - Query, DirectMessage, Message, PeerState and Trace are dropped and counted. The sender of a
+//   reliable Message receives an error.
 // - Conflict is dropped, and is reported again on the next conflicting claim.
 #pragma once
 
@@ -52,7 +53,9 @@ enum class CommandResult : std::uint8_t {
   already_responded,  // Respond: this member has already responded to the query
   too_late,           // Respond: the query has expired or was evicted by newer ones
   hosting_full,       // Host: CapacityOptions::hosted_max is reached
-  no_recipient,       // DirectMessage: no matching live starling peer
+  no_recipient,       // DirectMessage, SendMessage: no matching live peer
+  wrong_protocol,     // the command is not available with EngineOptions::protocol
+  not_admitted,       // Join: MemberlistOptions::admit refused all members of the peer's cluster
 };
 // Returns a static error message for `result`.
 std::string_view to_text(CommandResult result);
@@ -101,8 +104,10 @@ enum class TraceKind : std::uint8_t {
   // The path to `name` is degraded (core/api/detection.h). `text`: its PathState; `number`: the
   // detection time in effect in ns, or 0 if only SWIM applies; `endpoint`: the relay, if indirect
   path_degraded,
-  process_ended,   // `name` failed because its machine refuses connections to it
-  path_recovered,  // the path to `name` is healthy again, or this node no longer observes `name`
+  process_ended,    // `name` failed because its machine refuses connections to it
+  path_recovered,   // the path to `name` is healthy again, or this node no longer observes `name`
+  member_refused,   // no space for the new member `name` at `endpoint`; `number`: refusals so far
+  payload_dropped,  // message or state of `number` bytes from `endpoint`; `text`: reason
 };
 // Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);
@@ -110,6 +115,14 @@ std::string_view to_text(TraceKind kind);
 constexpr std::uint64_t trace_bit(TraceKind kind) {
   return std::uint64_t{1} << static_cast<unsigned>(kind);
 }
+
+// A payload that stays in the engine's memory instead of being copied into the ring. Applications
+// ignore it: EventReader sets the event's `payload` to `bytes`, and ends the loan after the
+// callback.
+struct PayloadLoan {
+  Bytes bytes;
+  std::uint32_t* active = nullptr;  // accessed atomically; nullptr if the payload is in the ring
+};
 
 namespace events {
 
@@ -209,6 +222,24 @@ struct DirectMessage {
   static constexpr auto views = std::tuple(&DirectMessage::content);
 };
 
+// An application message (commands::SendMessage), or a memberlist broadcast.
+struct Message {
+  Endpoint at;            // the source address; if `reliable`, its port is ephemeral
+  bool reliable = false;  // arrived by stream
+  std::string_view from;  // the name that the sender gave; empty with ClusterProtocol::memberlist
+  Bytes payload;
+  PayloadLoan loan{};
+  static constexpr auto views = std::tuple(&Message::from, &Message::payload);
+};
+// The application state of a peer, from a push/pull with ClusterProtocol::memberlist. Never empty.
+struct PeerState {
+  Endpoint at;        // the peer's end of the stream
+  bool join = false;  // the push/pull is part of a join
+  Bytes payload;
+  PayloadLoan loan{};
+  static constexpr auto views = std::tuple(&PeerState::payload);
+};
+
 // The completion of a command. CommandResult describes `number` and `text` for each result.
 struct Done {
   std::uint64_t request_id = 0;
@@ -258,7 +289,7 @@ struct DeliveryReport {
 
 // Any one event.
 using Any = std::variant<Member, User, Query, QueryAck, QueryResponse, QueryDone, Conflict, Done,
-                         Stats, Trace, DeliveryReport, DirectMessage, Gap>;
+                         Stats, Trace, DeliveryReport, DirectMessage, Gap, Message, PeerState>;
 
 }  // namespace events
 

@@ -42,6 +42,20 @@ SwimOptions SwimOptions::of(Profile profile) {
   return options;
 }
 
+EngineOptions effective_options(EngineOptions options) {
+  if (!options.plain_memberlist()) return options;
+  options.versions.delegate_min = options.memberlist.delegate_min;
+  options.versions.delegate_max = options.memberlist.delegate_max;
+  options.versions.delegate_current = options.memberlist.delegate_current;
+  options.ungrouped = options.swim.digests = options.swim.confirm_suspicions = false;
+  options.swim.detect_others = {};
+  SerfOptions& serf = options.serf;
+  serf.coordinates = false;
+  serf.reconnect_interval = serf.queue_check_interval = Duration::zero();
+  serf.reconnect_timeout = serf.tombstone_timeout = options.swim.gossip_to_the_dead_time;
+  return options;
+}
+
 std::string_view validate(const HostedView& member, const CapacityOptions& capacity) {
   if (member.name.empty()) return "name is empty";
   if (member.name.size() > capacity.name_bytes_max) return "name is too long";
@@ -185,6 +199,27 @@ std::optional<std::string> validate(const EngineOptions& options) {
   if (options.serf.event_slots < 1 || options.serf.query_slots < 1) {
     return "event_slots or query_slots is 0";
   }
+  if (auto error =
+          at_most("messages.bytes_max", options.messages.bytes_max, application_bytes_upper))
+    return error;
+  if (options.messages.inbox_bytes != 0 &&
+      options.messages.inbox_bytes < options.payload_bytes_max()) {
+    return "messages.inbox_bytes is below " + std::to_string(options.payload_bytes_max());
+  }
+  if (auto error = at_most("messages.inbox_bytes", options.messages.inbox_bytes, 1u << 30))
+    return error;
+  if (!options.plain_memberlist()) return std::nullopt;
+  const MemberlistOptions& memberlist = options.memberlist;
+  if (!swim.streams) return "the memberlist protocol requires streams";
+  if (options.messages.bytes_max == 0) return "the memberlist protocol requires messages.bytes_max";
+  if (memberlist.delegate_current < memberlist.delegate_min ||
+      memberlist.delegate_current > memberlist.delegate_max) {
+    return "delegate_current is not in delegate_min..delegate_max";
+  }
+  if (memberlist.broadcasts_max < 1) return "broadcasts_max is 0";
+  if (auto error = at_most("broadcasts_max", memberlist.broadcasts_max, 16'384)) return error;
+  if (auto error = at_most("state_bytes_max", memberlist.state_bytes_max, application_bytes_upper))
+    return error;
   return std::nullopt;
 }
 

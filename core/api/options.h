@@ -49,7 +49,7 @@ struct SwimOptions {
   Duration gossip_interval = std::chrono::milliseconds(200);  // between gossip rounds
   unsigned gossip_nodes = 3;                                  // peers per round, at most 14
   // Bandwidth limit for extra gossip; at most 10^9. Extra gossip is sent only while more updates
-  // are queued than the regular packets of one tick can hold (rounds/gossip.h). For example, in a
+  // are queued than the regular packets of one tick can hold (gossip/gossip.h). For example, in a
   // cluster of a million members, 1,000 updates per second of 100 bytes need 3 MB/s (28
   // transmissions each). If the limit is zero, or below the rate of the regular packets, each tick
   // sends a fixed number of packets, as in memberlist.
@@ -64,7 +64,7 @@ struct SwimOptions {
 
   // Time between anti-entropy exchanges. The engine scales it up in large clusters.
   Duration push_pull_interval = std::chrono::seconds(30);
-  // Compare member tables with starling peers by digest; see core/exchange/digest_sync.h. This adds
+  // Compare member tables with starling peers by digest; see core/sync/digest_sync.h. This adds
   // a msgpack key to pings and acks, which Serf peers ignore.
   bool digests = true;
   Duration stream_timeout = std::chrono::seconds(10);  // per TCP exchange; must be positive
@@ -115,7 +115,7 @@ struct SerfOptions {
   std::size_t query_bytes_max = 1024;
   std::size_t query_response_bytes_max = 1024;
 
-  // Maintain Vivaldi network coordinates, which estimate RTTs (core/node/coordinate_update.h).
+  // Maintain Vivaldi network coordinates, which estimate RTTs (core/coordinates/coordinates.h).
   bool coordinates = true;
 
   // Lamport clocks, and the lowest event and query times to accept, restored from an earlier run
@@ -131,6 +131,57 @@ struct EventOptions {
   // Limit on the bytes that this node appends to its log; at most 10^9. Events wait for it. 0 means
   // no limit.
   std::uint64_t bytes_per_second_max = 0;
+};
+
+// The protocol of the cluster.
+enum class ClusterProtocol : std::uint8_t {
+  serf,  // Serf on memberlist, with starling's extensions between starling peers
+  // memberlist alone; the application takes the place of memberlist's delegate. Requires
+  // SwimOptions::streams, and overrides the options listed at effective_options().
+  memberlist,
+};
+
+// A remote member that is subject to admission. The views are valid only during the callback.
+struct Applicant {
+  std::string_view name;
+  Endpoint endpoint;
+  Bytes meta;
+};
+
+// Parameters of ClusterProtocol::memberlist. They have no effect with another protocol.
+struct MemberlistOptions {
+  // The versions of the application's protocol; min <= current <= max.
+  std::uint8_t delegate_min = 0, delegate_max = 0, delegate_current = 0;
+  // Size of the application's push/pull state, sent or received; at most application_bytes_upper.
+  std::size_t state_bytes_max = 1u << 20;
+  std::uint32_t broadcasts_max = 1'024;  // queued broadcasts; 1 to 16384
+  // Returns whether to accept an alive message or push/pull entry. If it refuses all live remote
+  // members of a push/pull, the peer's state is discarded and a commands::Join fails with
+  // not_admitted. Runs on any shard's thread, possibly several times per member, and must not block
+  // or call the engine. nullptr admits all.
+  bool (*admit)(void* context, const Applicant& applicant) = nullptr;
+  void* admit_context = nullptr;
+};
+
+// Upper bound on a reliable message and on the application's push/pull state.
+inline constexpr std::size_t application_bytes_upper = 16u << 20;
+
+// Parameters of application messages (commands::SendMessage).
+struct MessageOptions {
+  // Size of a payload, sent or received; at most application_bytes_upper. With 0, the node neither
+  // sends nor accepts messages; ClusterProtocol::memberlist requires more. With encryption, the
+  // receiver's stream_frame_bytes_max must exceed the payload by 2 KiB.
+  std::size_t bytes_max = 0;
+  // Storage for reliable messages and states that are arriving or that the application has not yet
+  // read. Must hold the largest of them. 0 selects four times that size.
+  std::size_t inbox_bytes = 0;
+};
+
+// The optional services that this node's application runs. Peers do not choose a node as the random
+// recipient of a commands::DirectMessage for a service that it lacks.
+struct ServiceOptions {
+  bool kv = true;
+  bool ordering = true;
 };
 
 // Hard limits that determine the engine's memory footprint. The engine rejects and counts anything
@@ -218,7 +269,7 @@ inline constexpr std::uint32_t earlier_incarnation_max = 1u << 31;
 
 // Limits on the push/pull state that this node sends. The defaults are the most that every peer
 // accepts (protocol/memberlist section 15). A larger table is sent in part; see
-// core/exchange/local_state.h.
+// core/sync/local_state.h.
 struct StateLimits {
   std::size_t bytes_max = 40u << 20;         // without encryption
   std::size_t sealed_bytes_max = 20u << 20;  // with encryption
@@ -256,10 +307,20 @@ struct EngineOptions {
   SwimOptions swim;
   SerfOptions serf;
   EventOptions events;
+  ClusterProtocol protocol = ClusterProtocol::serf;
+  MemberlistOptions memberlist;
+  MessageOptions messages;
+  ServiceOptions services;
   CapacityOptions capacity;
   EnvelopeLimits envelope_limits;   // for decoding received datagrams
   PushPullLimits push_pull_limits;  // for push/pull states received from peers
   StateLimits state_limits;
+
+  bool plain_memberlist() const { return protocol == ClusterProtocol::memberlist; }
+  // Returns the size of the largest application message or state.
+  std::size_t payload_bytes_max() const {
+    return std::max(messages.bytes_max, plain_memberlist() ? memberlist.state_bytes_max : 0);
+  }
 
   // Returns the port assumed for member updates that carry none (protocol/memberlist section 6).
   std::uint16_t bind_port() const {
@@ -277,6 +338,11 @@ struct EngineOptions {
   // overhead that is not counted against udp_buffer_bytes.
   std::size_t tx_buffer_bytes() const { return swim.udp_buffer_bytes + 512; }
 };
+
+// Returns the options with which an engine runs. ClusterProtocol::memberlist disables digests,
+// quorum probes, heartbeats, coordinates, reconnects, queue pruning and `ungrouped`. It also sets
+// the delegate versions, and reaps failed and left members after gossip_to_the_dead_time.
+EngineOptions effective_options(EngineOptions options);
 
 // Returns a message that names the first invalid option and its bound, or nullopt if `options` are
 // valid.

@@ -241,6 +241,7 @@ void retry_probe_later(HeartbeatTarget& row, Instant now) {
 }  // namespace
 
 DetectTime detect_time(const ShardState& shard, Slot slot) {
+  if (shard.options.plain_memberlist()) return {};  // the metadata does not hold tags
   const DetectTime own = detect_time_of(shard.members.meta(slot));
   return own ? own : shard.options.swim.detect_others;
 }

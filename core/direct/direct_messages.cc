@@ -13,6 +13,25 @@ bool accepts_direct_messages(const ShardState& shard, Slot slot) {
   return is_exposed(shard.members.state(slot)) && speaks_extensions(shard.members.versions(slot));
 }
 
+// The peers that can handle a message.
+struct ServicePeers {
+  std::uint8_t lacks;   // the ability bit of the peers that cannot
+  std::uint32_t count;  // in this shard
+  std::atomic<std::uint32_t> ShardView::*published;
+};
+
+ServicePeers service_peers(const ShardState& shard, Bytes content) {
+  using enum DirectMessageKind;
+  const auto kind = static_cast<DirectMessageKind>(content.empty() ? std::byte{} : content.front());
+  if (kind >= failed_request && kind < kv_checksums) {
+    return {ability_lacks_ordering, shard.live_ordering_peers, &ShardView::live_ordering_peers};
+  }
+  if (kind >= kv_checksums && kind < path_request) {
+    return {ability_lacks_kv, shard.live_kv_peers, &ShardView::live_kv_peers};
+  }
+  return {0, shard.live_starling_peers, &ShardView::live_starling_peers};
+}
+
 std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMessage& command) {
   if (!command.to.empty()) {
     const auto slot = shard.members.find(hash_name(command.to), command.to);
@@ -20,15 +39,31 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
     return shard.members.endpoint(*slot);
   }
   if (command.at.port != 0) return command.at;
+  const ServicePeers service = service_peers(shard, command.content);
   std::array<Slot, 1> sampled;
   const auto no_recipient = [&](Slot slot) {
-    return shard.is_self(slot) || !accepts_direct_messages(shard, slot);
+    return shard.is_self(slot) || !accepts_direct_messages(shard, slot) ||
+           !has_service(shard.members.versions(slot), service.lacks);
   };
-  if (shard.peers.sample(shard.rng, sampled, no_recipient) == 0) return std::nullopt;
-  return shard.members.endpoint(sampled[0]);
+  if (shard.peers.sample(shard.rng, sampled, no_recipient) > 0)
+    return shard.members.endpoint(sampled[0]);
+  // Sampling can miss a few recipients among many members.
+  if (service.count == 0) return std::nullopt;
+  std::uint32_t skip = shard.rng.below(service.count);
+  for (const Slot slot : shard.peers.all()) {
+    if (!no_recipient(slot) && skip-- == 0) return shard.members.endpoint(slot);
+  }
+  return std::nullopt;
 }
 
 }  // namespace
+
+ShardId random_recipient_shard(ShardState& shard, Bytes content) {
+  const auto shares = shard.view->distribute(service_peers(shard, content).published, shard.rng, 1);
+  const auto share = std::ranges::find(shares, std::uint8_t{1});
+  return share == shares.end() ? shard.id
+                               : ShardId{static_cast<std::uint8_t>(share - shares.begin())};
+}
 
 void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
                          const commands::DirectMessage& command) {

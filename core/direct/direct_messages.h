@@ -12,6 +12,8 @@
 
 namespace starling {
 
+// Picks a shard, weighted by its number of peers that have the service for `content`.
+ShardId random_recipient_shard(ShardState& shard, Bytes content);
 void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
                          const commands::DirectMessage& command);
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,

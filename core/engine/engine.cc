@@ -9,7 +9,7 @@ namespace {
 // Returns the options of one shard. Its table holds an equal share of the members plus slack,
 // because hashing distributes them unevenly.
 EngineOptions shard_options(const EngineOptions& options) {
-  EngineOptions shard = options;
+  EngineOptions shard = effective_options(options);
   if (options.shards == 1) return shard;
   // The default must derive from the node's members_max, not from the shard's share.
   shard.capacity.coordinates_max = options.coordinates_max();

@@ -38,7 +38,9 @@ LogSummary summary_for(const LogState& state, const Endpoint& to, SummaryStage s
   LogSummary summary{.stage = stage,
                      .member = state.own_id.sender,
                      .cookie = cookie_for(state.shard, to.address),
-                     .echoed_cookie = echoed_cookie};
+                     .echoed_cookie = echoed_cookie,
+                     .ungrouped = state.shard.options.ungrouped,
+                     .missing_services = missing_services(state.shard.options.versions)};
   for (std::size_t i = 0; i < log_buckets; ++i) {
     // Pairs with the addition in set_checksum().
     summary.buckets[i] = state.shared().buckets[i].load(std::memory_order_relaxed);
@@ -48,12 +50,14 @@ LogSummary summary_for(const LogState& state, const Endpoint& to, SummaryStage s
 }
 
 // The message may come from another address than the row's, so it is only checked for a live row.
-void learn_log_support(ShardState& shard, std::uint64_t member, bool relays) {
-  const std::optional<Slot> slot = shard.members.find(NameHash{member});
+void learn_log_support(ShardState& shard, const LogSummary& summary, bool relays) {
+  const std::optional<Slot> slot = shard.members.find(NameHash{summary.member});
   if (!slot || shard.is_self(*slot)) return;
   learn_abilities(
       shard, *slot,
       ability_extensions | ability_logs | (relays ? ability_log_relay : std::uint8_t{0}));
+  learn_abilities(shard, *slot, summary.missing_services);
+  if (summary.ungrouped) learn_abilities(shard, *slot, ability_ungrouped);
 }
 
 void send_differing_heads(LogState& state, Instant now, const Endpoint& to, const LogSummary& ours,
@@ -153,7 +157,7 @@ void send_log_hello(LogState& state, Slot slot) {
 void apply_log_summary(LogState& state, Instant now, const Endpoint& from,
                        const LogSummary& summary) {
   const bool welcome = summary.stage == SummaryStage::welcome;
-  learn_log_support(state.shard, summary.member, !welcome || summary.other == summary.member);
+  learn_log_support(state.shard, summary, !welcome || summary.other == summary.member);
   LogSummary ours = summary_for(state, from, SummaryStage::differs, summary.cookie);
   if (summary.stage == SummaryStage::hello) {
     if (!state.shard.hosted.has(NameHash{summary.other})) return;

@@ -4,6 +4,7 @@
 
 #include "core/base/endpoint.h"
 #include "core/base/short_bytes.h"
+#include "core/membership/eviction.h"
 #include "core/membership/status.h"
 #include "core/node/broadcast.h"
 #include "core/node/live_row.h"
@@ -30,10 +31,18 @@ void report_ignored(ShardState& shard, Instant now, const Alive& alive, std::str
 }
 
 // A full table may reject thousands of members. All are counted, but only the first is reported.
-void reject_member(MembershipState& membership, Instant now, const Alive& alive) {
-  ++membership.shard.counters.members_refused;
-  if (std::exchange(membership.table_full_reported, true)) return;
-  trace_ignored(membership.shard, now, alive, "the member table is full");
+void reject_member(MembershipState& membership, Instant now, const Alive& alive,
+                   const Endpoint& at) {
+  ShardState& shard = membership.shard;
+  ++shard.counters.members_refused;
+  if (!shard.report.has_spare_capacity() || std::exchange(membership.table_full_reported, true))
+    return;
+  shard.report.trace(now, TraceKind::member_refused,
+                     {.name = alive.node,
+                      .endpoint = at,
+                      .number = shard.counters.members_refused,
+                      .text = "the member table is full"},
+                     shard.counters);
 }
 void reject_metadata(MembershipState& membership, Instant now, const Alive& alive) {
   ++membership.shard.counters.metadata_rejected;
@@ -63,8 +72,11 @@ bool reclaim_due(const ShardState& shard, Instant now, Slot slot) {
 }
 
 // Adds a member to the node list, creating its row if needed. Returns no_slot if the table is full.
-Slot add_to_node_list(ShardState& shard, NameHash hash, std::string_view name, Slot row) {
+Slot add_to_node_list(MembershipState& membership, Instant now, NameHash hash,
+                      std::string_view name, Slot row) {
+  ShardState& shard = membership.shard;
   if (row == no_slot) row = shard.members.insert(hash, name);
+  if (row == no_slot) row = insert_by_eviction(membership, now, hash, name);
   if (row == no_slot) return no_slot;
   shard.members.listed(row) = true;
   shard.members.state(row) = MemberState::dead;
@@ -143,7 +155,8 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
   shard.members.incarnation(slot) = alive.incarnation;
   if (shard.members.endpoint(slot) != at) shard.members.endpoint(slot) = at;
   if ((versions.abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(at);
-  if (meta_changed && !shard.members.set_meta(slot, alive.meta)) {
+  if (meta_changed && !shard.members.set_meta(slot, alive.meta) &&
+      !set_meta_by_eviction(membership, now, slot, alive.meta)) {
     reject_metadata(membership, now, alive);
     // Without the metadata this node could not serve an IWANT, so it queues the full message.
     if (!origin.quiet && origin.ticket == 0)
@@ -190,6 +203,18 @@ Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& v
           .port = member.advertise.port,
           .meta = shard.meta(member),
           .versions = versions_buffer};
+}
+
+bool admit_member(ShardState& shard, Instant now, const Applicant& applicant) {
+  const MemberlistOptions& options = shard.options.memberlist;
+  if (options.admit == nullptr || options.admit(options.admit_context, applicant)) return true;
+  ++shard.counters.members_not_admitted;
+  shard.report.trace(now, TraceKind::alive_ignored,
+                     {.name = applicant.name,
+                      .endpoint = applicant.endpoint,
+                      .text = "refused by the admission callback"},
+                     shard.counters);
+  return false;
 }
 
 void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
@@ -260,6 +285,9 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
       !versions_overlap(shard.options.versions, versions)) {
     return report_ignored(shard, now, alive, "protocol versions are incompatible with this node");
   }
+  if (shard.options.plain_memberlist() && self == nullptr &&
+      !admit_member(shard, now, {alive.node, at, alive.meta}))
+    return;
   AliveFacts facts{.exists = slot && shard.members.listed(*slot),
                    .is_self = self != nullptr,
                    .bootstrap = origin.bootstrap != nullptr,
@@ -300,8 +328,8 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
       break;
   }
   if (!facts.exists) {
-    const Slot row = add_to_node_list(shard, hash, alive.node, slot.value_or(no_slot));
-    if (row == no_slot) return reject_member(membership, now, alive);
+    const Slot row = add_to_node_list(membership, now, hash, alive.node, slot.value_or(no_slot));
+    if (row == no_slot) return reject_member(membership, now, alive, at);
     slot = row;
   }
   if (facts.is_self) shard.hosted.settle(*self, *slot);

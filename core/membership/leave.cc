@@ -46,6 +46,7 @@ void wait_for(MembershipState& membership, Instant now, Hosted& member, Ticket t
 // Creates a leave intent, applies it locally, and broadcasts it if there are peers.
 void announce_leave(MembershipState& membership, Instant now, const Hosted& member, Ticket ticket) {
   ShardState& shard = membership.shard;
+  if (shard.options.plain_memberlist()) return;
   const LeaveIntent intent{
       .time = shard.member_time(), .node = shard.hosted.name(member), .prune = false};
   shard.member_clock.increment();
@@ -111,7 +112,7 @@ void begin_leave(MembershipState& membership, Instant now, Hosted& member,
   }
   set_stage(shard, member, LeaveStage::intent);
   member.leave_request_id = request_id;
-  if (!shard.has_live_peers()) {
+  if (!shard.has_live_peers() || shard.options.plain_memberlist()) {
     announce_leave(membership, now, member, 0);
     return leave_memberlist(membership, now, member);
   }

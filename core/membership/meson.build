@@ -1,6 +1,7 @@
 core_sources += files(
   'alive.cc',
   'dead.cc',
+  'eviction.cc',
   'hosting.cc',
   'leave.cc',
   'member_fetch.cc',

@@ -43,11 +43,7 @@ bool reap_node(MembershipState& membership, Instant now, Slot slot) {
     return false;
   }
   if (!shard.report.has_spare_capacity()) return false;  // retried in the next sweep
-  shard.report.trace(now, TraceKind::member_reaped, {.name = shard.members.name(slot)},
-                     shard.counters);
-  shard.members.listed(slot) = false;
-  if (shard.view->known) shard.view->known->forget(shard.members.hash(slot));
-  release_row(membership, slot);
+  unlist_member(membership, now, slot);
   return true;
 }
 

@@ -14,6 +14,15 @@ void erase_member(MembershipState& membership, Instant now, Slot slot) {
   release_row(membership, slot);
 }
 
+void unlist_member(MembershipState& membership, Instant now, Slot slot) {
+  ShardState& shard = membership.shard;
+  shard.report.trace(now, TraceKind::member_reaped, {.name = shard.members.name(slot)},
+                     shard.counters);
+  shard.members.listed(slot) = false;
+  if (shard.view->known) shard.view->known->forget(shard.members.hash(slot));
+  release_row(membership, slot);
+}
+
 void release_row(MembershipState& membership, Slot slot) {
   ShardState& shard = membership.shard;
   if (shard.members.listed(slot) || shard.serf.contains(slot) || shard.report.pending(slot)) return;

@@ -10,6 +10,8 @@ namespace starling {
 
 // Reports member-reap and removes the member from the Serf layer.
 void erase_member(MembershipState& membership, Instant now, Slot slot);
+// Removes a dead or left member from memberlist's layer. The caller removes it from the PeerList.
+void unlist_member(MembershipState& membership, Instant now, Slot slot);
 
 // Returns the time that a leaving member needs to also leave the memberlist layer.
 Duration prune_delay(const ShardState& shard);

@@ -71,6 +71,11 @@ void serf_updated(MembershipState& membership, Instant now, Slot slot) {
 void serf_gone(MembershipState& membership, Instant now, Slot slot) {
   const MemberStatus before = membership.shard.serf.status(slot);
   if (before == MemberStatus::none) return;
+  ShardState& shard = membership.shard;
+  if (shard.options.plain_memberlist() && shard.members.state(slot) == MemberState::left) {
+    // memberlist has no intents: a member's own dead message announces its leave.
+    shard.serf.leave_intent(slot, LamportTime{to_number(shard.serf.status_time(slot)) + 1}, {});
+  }
   carry_out(membership, now, slot, membership.shard.serf.gone(slot, now), before);
 }
 
@@ -124,6 +129,7 @@ void announce_own_joins(MembershipState& membership, Instant now) {
 
 void announce_join(MembershipState& membership, Instant now, Hosted& member) {
   ShardState& shard = membership.shard;
+  if (shard.options.plain_memberlist()) return;
   const JoinIntent intent{.time = shard.member_time(), .node = shard.hosted.name(member)};
   apply_join_intent(membership, now, intent);
   std::array<std::byte, 1536> buffer;

@@ -49,6 +49,36 @@ class ShardListener {
   ~ShardListener() = default;
 };
 
+// A stream on which a user message or an application's push/pull state is arriving.
+struct PayloadStream {
+  std::uint32_t session = 0;  // below CapacityOptions::streams_max
+  Endpoint peer;
+  std::size_t bytes = 0;  // the declared size; the parts never exceed it
+  bool is_state = false, join = false;
+};
+
+// The response to a user message on a stream. By default, the stream ends without one.
+struct PayloadReceipt {
+  bool ack = false;
+  std::string_view error = {};  // static text
+};
+
+// Connects the stream sessions to the application's messages and push/pull state.
+class PayloadListener {
+ public:
+  // The next part of the payload has arrived.
+  virtual void on_payload_part(const PayloadStream& stream, Bytes part) = 0;
+  // The session has received a whole user message or push/pull.
+  virtual PayloadReceipt on_payload_end(Instant now, const PayloadStream& stream) = 0;
+  // A session that sent or received a payload is about to be released.
+  virtual void on_session_end(std::uint32_t session) = 0;
+  // Returns the state from commands::SetLocalState.
+  virtual Bytes application_state() const = 0;
+
+ protected:
+  ~PayloadListener() = default;
+};
+
 // Receives the changes that the sender logs depend on.
 class LogListener {
  public:

@@ -23,6 +23,10 @@ class LiveRow {
     if (shard_.is_self(slot_) || !is_exposed(shard_.members.state(slot_))) return;
     shard_.live_others += change;
     if (speaks_extensions(shard_.members.versions(slot_))) shard_.live_starling_peers += change;
+    if (has_service(shard_.members.versions(slot_), ability_lacks_kv))
+      shard_.live_kv_peers += change;
+    if (has_service(shard_.members.versions(slot_), ability_lacks_ordering))
+      shard_.live_ordering_peers += change;
     if ((shard_.members.versions(slot_).abilities & ability_logs) != 0)
       shard_.live_log_peers += change;
   }

@@ -29,6 +29,8 @@ struct alignas(cache_line_bytes) ShardView {
   std::atomic<std::uint32_t> nodes{0};                // listed members that the shard owns
   std::atomic<std::uint32_t> live_others{0};          // alive or suspect members on other nodes
   std::atomic<std::uint32_t> live_starling_peers{0};  // the starling peers among them
+  // the starling peers that run each optional service
+  std::atomic<std::uint32_t> live_kv_peers{0}, live_ordering_peers{0};
   // `live_others`, split by whether they receive sender logs
   std::atomic<std::uint32_t> live_log_peers{0}, live_peers_without_logs{0};
   std::atomic<std::uint32_t> gossip_targets{0};  // members eligible for gossip; see gossip/gossip.h

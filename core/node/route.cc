@@ -20,7 +20,7 @@ Route route_by_subject(const ShardState& shard, std::string_view subject) {
 }
 
 Route route_of_user_message(const ShardState& shard, Bytes message) {
-  if (message.empty()) return {shard.id};
+  if (message.empty() || shard.options.plain_memberlist()) return {shard.id};
   const Bytes body = message.subspan(1);
   std::string_view subject;
   switch (static_cast<SerfType>(message.front())) {

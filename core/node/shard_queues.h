@@ -38,6 +38,7 @@ enum class Channel : std::uint8_t {
   sync,
   keys,
   query,
+  messaging,
   stats
 };
 

@@ -64,6 +64,15 @@ DisseminationLimits serf_limits(const EngineOptions& options, std::size_t prefix
       .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes + 1 - prefix)};
 }
 
+DisseminationLimits intent_limits(const EngineOptions& options) {
+  DisseminationLimits limits = serf_limits(options, 0);
+  if (!options.plain_memberlist()) return limits;
+  limits.updates_max = limits.subjects_max = options.memberlist.broadcasts_max;
+  // All size classes add up to less than four of the largest, so no mix of sizes fills the slab.
+  limits.slab_bytes = 4 * Slab::block_bytes(limits.message_bytes_max) * limits.updates_max;
+  return limits;
+}
+
 EventBufferLimits event_limits(const EngineOptions& options) {
   return {.slots = static_cast<std::uint32_t>(options.serf.event_slots),
           .events_max = 8192,
@@ -106,6 +115,10 @@ EngineOptions runtime_options(const EngineOptions& given) {
       DigestState::possible(given)
           ? ability_extensions | ability_heartbeats | ability_logs | ability_log_relay
           : std::uint8_t{0};
+  if (speaks_extensions(options.versions)) {
+    if (!given.services.kv) options.versions.abilities |= ability_lacks_kv;
+    if (!given.services.ordering) options.versions.abilities |= ability_lacks_ordering;
+  }
   if (given.ungrouped) options.versions.abilities |= ability_ungrouped;
   options.keyring = {};
   options.entropy = {};
@@ -195,7 +208,8 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(RecentIntents::footprint(recent_intents_max));
   need.add(EventBuffer::footprint(event_limits(options)));
   need.add(QueryBuffer::footprint(query_limits(options)));
-  for (const std::size_t prefix : {0u, 1u, 0u}) {
+  need.add(Dissemination::footprint(intent_limits(options)));
+  for (const std::size_t prefix : {1u, 0u}) {
     need.add(Dissemination::footprint(serf_limits(options, prefix)));
   }
   if (DigestState::possible(options)) need.add(DigestState::footprint(options));
@@ -245,7 +259,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       recent_intents(arena, recent_intents_max, table_hash_key(given, placement.id)),
       events(arena, event_limits(options), table_hash_key(given, placement.id)),
       queries(arena, query_limits(options)),
-      intent_queue(arena, serf_limits(given, 0)),
+      intent_queue(arena, intent_limits(given)),
       event_queue(arena, serf_limits(given, 1)),
       query_queue(arena, serf_limits(given, 0)) {
   // As in Serf, a node that starts without keys cannot be given any later.
@@ -306,6 +320,8 @@ void ShardState::publish() {
   mine.nodes.store(peers.size(), std::memory_order_relaxed);
   mine.live_others.store(live_others, std::memory_order_relaxed);
   mine.live_starling_peers.store(live_starling_peers, std::memory_order_relaxed);
+  mine.live_kv_peers.store(live_kv_peers, std::memory_order_relaxed);
+  mine.live_ordering_peers.store(live_ordering_peers, std::memory_order_relaxed);
   mine.live_log_peers.store(live_log_peers, std::memory_order_relaxed);
   mine.live_peers_without_logs.store(live_others - live_log_peers, std::memory_order_relaxed);
   mine.gossip_targets.store(live_others + dead_gossip_targets, std::memory_order_relaxed);

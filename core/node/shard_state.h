@@ -138,8 +138,9 @@ struct ShardState {
   ShardQueues queues;
   Counters counters;
   Reporter report;
-  ShardListener* listener = nullptr;    // must be set before the first member is added
-  LogListener* log_listener = nullptr;  // nullptr if the node has no sender logs
+  ShardListener* listener = nullptr;            // must be set before the first member is added
+  LogListener* log_listener = nullptr;          // nullptr if the node has no sender logs
+  PayloadListener* payload_listener = nullptr;  // must be set before the first stream
 
   // Packet encoding and decoding.
   Cipher cipher;
@@ -167,6 +168,7 @@ struct ShardState {
   // Alive or suspect members that other nodes host, the starling peers among them, and those
   // that receive sender logs. Maintained by node/live_row.h.
   std::uint32_t live_others = 0, live_starling_peers = 0, live_log_peers = 0;
+  std::uint32_t live_kv_peers = 0, live_ordering_peers = 0;  // starling peers with each service
   std::uint64_t slowest_reporter = 0;  // for Stats; maintained by the sender logs
   std::uint32_t paths_degraded = 0;    // for Stats; maintained by the failure detector
 
@@ -176,7 +178,7 @@ struct ShardState {
   LamportClock member_clock;
   EventBuffer events;
   QueryBuffer queries;
-  Dissemination intent_queue;
+  Dissemination intent_queue;  // with ClusterProtocol::memberlist, the application's broadcasts
   Dissemination event_queue;
   Dissemination query_queue;
 

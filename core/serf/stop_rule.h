@@ -5,7 +5,7 @@
 //
 // A rule determines an event's latency and cost, but not which members receive it: the checksums in
 // regular probes repair what gossip misses. The sender selects the rule, and the rule travels in
-// the event, so all members follow the same one. Both the engine (core/rounds/event_gossip.h) and
+// the event, so all members follow the same one. Both the engine (core/event_gossip/rounds.h) and
 // the lab model call next_step() at the start of each event round.
 //
 // Under any rule, gossip misses a fraction e^(-m(1-p)) of the members, where m is the number of

@@ -77,12 +77,24 @@ struct CommandVisitor {
   void operator()(const commands::DirectMessage& command) {
     send_direct_message(shard, now, request_id, command);
   }
+  void operator()(const commands::SendMessage& command) {
+    send_application_message(*components.messaging, now, request_id, command);
+  }
+  void operator()(const commands::Broadcast& command) {
+    queue_broadcast(*components.messaging, now, request_id, command);
+  }
+  void operator()(const commands::SetLocalState& command) {
+    set_application_state(*components.messaging, now, request_id, command);
+  }
 };
 
 }  // namespace
 
 void apply_command(ShardState& shard, Components& components, Instant now, const Command& command) {
   ++shard.counters.commands;
+  if (!protocol_supports(shard.options.protocol, command.what)) {
+    return shard.report.done(now, command.request_id, CommandResult::wrong_protocol);
+  }
   std::visit(CommandVisitor{components, shard, now, command.request_id}, command.what);
 }
 

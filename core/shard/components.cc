@@ -20,7 +20,7 @@ std::uint32_t Components::timer_count(const EngineOptions& options) {
 std::size_t Components::footprint(const EngineOptions& options) {
   std::size_t bytes = Detector::footprint(options) + SenderLogs::footprint(options);
   for (const auto needs : {coordinates_needs, gossip_needs, membership_needs, event_gossip_needs,
-                           sync_needs, keys_needs, query_needs, stats_needs}) {
+                           sync_needs, keys_needs, query_needs, stats_needs, messaging_needs}) {
     bytes += needs(options).arena_bytes;
   }
   return bytes;
@@ -38,7 +38,8 @@ Components::Components(Arena& arena, ShardState& shard, const EngineOptions& opt
       query(make_query({arena, shard, options, start, timers.query})),
       stats(make_stats({arena, shard, options, start}, *sync)),
       detector(arena, shard, detector_dependencies(), timers.detector),
-      logs(arena, shard, *event_gossip, std::move(log_ring), timers.logs, start) {}
+      logs(arena, shard, *event_gossip, std::move(log_ring), timers.logs, start),
+      messaging(make_messaging({arena, shard, options, start}, *sync)) {}
 
 void Components::fire(Instant now, TimerId id) {
   const auto number = static_cast<std::uint32_t>(id);

@@ -8,6 +8,7 @@
 #include "core/gossip/gossip.h"
 #include "core/keys/keys.h"
 #include "core/membership/membership.h"
+#include "core/messaging/messaging.h"
 #include "core/query/query.h"
 #include "core/stats/stats.h"
 #include "core/sync/sync.h"
@@ -47,6 +48,7 @@ struct Components {
   const Component<StatsState> stats;
   Detector detector;
   SenderLogs logs;
+  const Component<MessagingState> messaging;
 };
 
 }  // namespace starling

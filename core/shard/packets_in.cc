@@ -153,6 +153,7 @@ void apply_message(ShardState& shard, Components& components, Instant now,
         apply_dead(*components.membership, now, dead, 0);
       });
     case MessageType::user:
+      if (apply_application_message(*components.messaging, now, body, from)) return;
       return apply_user_message(shard, components, now, body, from);
     case MessageType::push_pull:
     case MessageType::compound:
@@ -307,7 +308,9 @@ bool is_direct_message(Bytes message) {
 
 // Anti-amplification: drops the requests that exceed the allowance for a datagram of `bytes` bytes.
 // Compacts `messages` in place and returns the number kept.
-std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
+std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes,
+                                ClusterProtocol protocol) {
+  const bool serf = protocol == ClusterProtocol::serf;
   std::size_t pings = 0, exchanges = 0, id_bytes = 0, queries = 0, relays = 0, kept = 0;
   for (const Bytes message : messages) {
     const auto type = std::to_integer<std::uint8_t>(message.front());
@@ -319,10 +322,10 @@ std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes) {
       if (type == extension_message_type && !is_direct_message(message)) id_bytes += message.size();
       surplus = ++exchanges > exchanges_max + bytes / bytes_per_exchange ||
                 id_bytes > id_expansion_max * bytes + id_bytes_allowance;
-    } else if (is_serf(message, SerfType::query)) {
+    } else if (serf && is_serf(message, SerfType::query)) {
       surplus = ++queries > queries_max + bytes / bytes_per_query ||
                 message.size() > query_expansion_max * bytes;
-    } else if (is_serf(message, SerfType::relay)) {
+    } else if (serf && is_serf(message, SerfType::relay)) {
       surplus = ++relays > relays_per_datagram_max;
     }
     if (!surplus) messages[kept++] = message;
@@ -363,8 +366,8 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
     components.logs.on_message(now, shard.parts[0], packet.from);
     return true;
   }
-  const std::size_t allowed =
-      limit_amplification(shard.parts.first(result.parts), packet.bytes.size());
+  const std::size_t allowed = limit_amplification(shard.parts.first(result.parts),
+                                                  packet.bytes.size(), shard.options.protocol);
   shard.counters.messages_dropped += result.parts - allowed;
   std::span<const Bytes> parts = shard.parts.first(allowed);
   if (parts.size() == 1) {
@@ -390,7 +393,7 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
 void apply_routed_messages(ShardState& shard, Components& components, Instant now,
                            const Endpoint& from, std::span<RoutedMessage> routed_messages) {
   prefetch_rows(shard, routed_messages);
-  order_queries(shard, routed_messages);
+  if (!shard.options.plain_memberlist()) order_queries(shard, routed_messages);
   for (const RoutedMessage& routed : routed_messages)
     apply_message(shard, components, now, routed, from);
 }

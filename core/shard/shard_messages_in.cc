@@ -1,6 +1,7 @@
 #include "core/shard/shard_messages_in.h"
 
 #include "core/api/commands.h"
+#include "core/direct/direct_messages.h"
 #include "core/node/local_health.h"
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
@@ -71,6 +72,8 @@ void apply_shard_record(ShardState& shard, Components& components, Instant now, 
       return on_shard_message(*components.keys, now, from, record);
     case Channel::query:
       return on_shard_message(*components.query, now, from, record);
+    case Channel::messaging:
+      return on_shard_message(*components.messaging, now, from, record);
     case Channel::stats:
       return on_shard_message(*components.stats, now, from, record);
   }
@@ -90,6 +93,7 @@ struct CommandOwner {
 
   ShardId operator()(const commands::ForceLeave& command) { return owner(command.name); }
   ShardId operator()(const commands::Explain& command) { return owner(command.name); }
+  ShardId operator()(const commands::SendMessage& command) { return owner(command.to); }
   ShardId operator()(const commands::SetMeta& command) { return home_of(shard, command.name); }
   ShardId operator()(const commands::Unhost& command) { return home_of(shard, command.name); }
   ShardId operator()(const commands::Abandon& command) { return home_of(shard, command.name); }
@@ -97,10 +101,7 @@ struct CommandOwner {
   ShardId operator()(const commands::DirectMessage& command) {
     if (!command.to.empty()) return owner(command.to);
     if (command.at.port != 0) return shard.id;
-    const auto shares = shard.view->distribute(&ShardView::live_starling_peers, shard.rng, 1);
-    const auto share = std::ranges::find(shares, std::uint8_t{1});
-    return share == shares.end() ? shard.id
-                                 : ShardId{static_cast<std::uint8_t>(share - shares.begin())};
+    return random_recipient_shard(shard, command.content);
   }
   ShardId operator()(const auto&) { return shard.id; }  // commands::Host contacts the owner itself
 

@@ -89,6 +89,11 @@ UserEventQueue::Taken UserEventQueue::take(Instant now, const Budget& budget) {
 // Returns false if the command must wait.
 bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
                             const commands::UserEvent& command) {
+  if (shard_.options.plain_memberlist()) {
+    ++shard_.counters.commands;
+    shard_.report.done(now, request_id, CommandResult::wrong_protocol);
+    return true;
+  }
   const bool needs_log = command.benchmark || command.auxiliary || !command.stamp.empty();
   const bool to_log = needs_log || (logs_.enabled() && !command.bypass_log &&
                                     clamped(command.gossip) == StopRule{});

@@ -106,6 +106,9 @@ class Dissemination {
   void prefetch(Subject subject) const {
     __builtin_prefetch(&update_about_[static_cast<std::size_t>(subject)]);
   }
+  bool contains(Subject subject) const {
+    return update_about_[static_cast<std::size_t>(subject)] != nil;
+  }
   // Returns the queued message for `subject`, or an empty span. Valid until the queue changes.
   MutableBytes about(Subject subject) {
     const std::uint32_t update = update_about_[static_cast<std::size_t>(subject)];
@@ -116,6 +119,7 @@ class Dissemination {
   void prune(std::uint32_t keep);
 
   std::uint32_t size() const { return size_; }
+  std::uint32_t message_bytes_max() const { return message_bytes_max_; }
   bool empty() const { return size_ == 0; }
   // The total number of updates ever queued.
   std::uint64_t queued() const { return id_next_; }

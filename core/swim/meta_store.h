@@ -30,6 +30,10 @@ class MetaStore {
   // of the members. `slab_bytes` is the total storage for strings.
   MetaStore(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes);
   static std::size_t footprint(std::uint32_t members_max, std::size_t slab_bytes);
+  // Returns the size of the slab block for metadata of this length.
+  static std::size_t block_bytes(std::size_t bytes) {
+    return Slab::block_bytes(count_bytes + bytes);
+  }
 
   // Returns a new reference to these bytes, storing them if they are not found. Returns
   // SlabRef::none if they must be stored but are too long or the slab is full.

@@ -23,4 +23,11 @@ void PeerList::insert(Rng& rng, Slot slot) {
   prefetch_to_write(&slots_[next_position_]);
 }
 
+void PeerList::erase(Slot slot) {
+  const auto position = static_cast<std::uint32_t>(std::ranges::find(all(), slot) - all().begin());
+  CHECK(position < size_);
+  remove(position);
+  unswept_ = std::min(unswept_, size_);
+}
+
 }  // namespace starling

@@ -39,6 +39,8 @@ class PeerList {
   // Appends the slot, then swaps it with a uniformly chosen earlier position. The slot must not be
   // in the list yet.
   void insert(Rng& rng, Slot slot);
+  // Removes a slot that is in the list, in linear time.
+  void erase(Slot slot);
 
   std::uint32_t size() const { return size_; }
   bool empty() const { return size_ == 0; }

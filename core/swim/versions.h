@@ -28,8 +28,18 @@ inline constexpr std::uint8_t ability_logs = 4;
 inline constexpr std::uint8_t ability_log_relay = 8;
 // Must receive each datagram in a send of its own; see EngineOptions::ungrouped.
 inline constexpr std::uint8_t ability_ungrouped = 16;
+// The member's node does not run an optional service (ServiceOptions). These bits are inverted,
+// because an agent that predates them runs both services.
+inline constexpr std::uint8_t ability_lacks_kv = 32, ability_lacks_ordering = 64;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;
+}
+constexpr std::uint8_t missing_services(const Versions& versions) {
+  return versions.abilities & (ability_lacks_kv | ability_lacks_ordering);
+}
+// Returns whether the member is a starling peer with none of the ability_lacks bits in `lacks`.
+constexpr bool has_service(const Versions& versions, std::uint8_t lacks) {
+  return speaks_extensions(versions) && (versions.abilities & lacks) == 0;
 }
 // Compares only the six numbers that memberlist reads.
 inline bool same_protocols(const Versions& one, const Versions& other) {

@@ -36,7 +36,10 @@ StateShare share_of(const ShardState& shard) {
   // Add one per shard: a shard without listed members may still have left members.
   const std::uint64_t mine = shard.peers.size() + 1;
   const std::uint64_t all = std::max<std::uint64_t>(mine, shard.nodes() + shard.shards);
-  return {.bytes = state_bytes_max(shard) / 4 * 3 * mine / all,
+  std::size_t bytes = state_bytes_max(shard);
+  if (shard.options.plain_memberlist())
+    bytes -= std::min(bytes, shard.options.memberlist.state_bytes_max);
+  return {.bytes = bytes / 4 * 3 * mine / all,
           .nodes = static_cast<std::uint32_t>(shard.options.state_limits.nodes_max * mine / all)};
 }
 
@@ -201,8 +204,9 @@ class StateParts {
   std::size_t count_ = 0, bytes_ = 0, nodes_ = 0;
 };
 
-void write_serf_state(ShardState& shard, Instant now, const StateParts& parts, bool events,
+void write_user_state(ShardState& shard, Instant now, const StateParts& parts, bool events,
                       Writer& out) {
+  if (shard.options.plain_memberlist()) return out.put(shard.payload_listener->application_state());
   const SerfClocks clocks{
       .member = shard.member_time(), .event = shard.events.time(), .query = shard.queries.time()};
   SerfStateWriter state(out);
@@ -251,12 +255,12 @@ Bytes build_push_pull(SyncState& sync, const LocalStateOptions& contents, Mutabl
   parts.put(&LocalStatePart::nodes, body);
   if (!body.ok()) return {};
   const std::size_t nodes_bytes = body.size();
-  write_serf_state(shard, contents.now, parts, true, body);
+  write_user_state(shard, contents.now, parts, true, body);
   if (!body.ok()) {
     // The recent events exceed the quarter of the size limit that is reserved for them. Omit them;
     // a peer that misses one requests it.
     body.rewind(nodes_bytes);
-    write_serf_state(shard, contents.now, parts, false, body);
+    write_user_state(shard, contents.now, parts, false, body);
   }
   if (!body.ok()) return {};
 

@@ -11,6 +11,9 @@ namespace starling {
 bool MergeSink::on_push_pull_header(const PushPullHeader& header) {
   session_.message = Session::Message::push_pull;
   session_.header = header;
+  if (shard_.options.plain_memberlist()) {
+    session_.payload_bytes = static_cast<std::size_t>(header.user_state_bytes);
+  }
   session_.epoch = ++sync_.merging.epoch;
   session_.versions.add_alive(shard_.options.versions);
   return true;
@@ -29,10 +32,23 @@ void MergeSink::expect_nodes(std::span<const NodeState> nodes) {
   }
 }
 
+bool MergeSink::admits(const NodeState& state) {
+  const EngineOptions& options = shard_.options;
+  if (!options.plain_memberlist() || merge_action(state.state) != MergeAction::alive ||
+      shard_.hosted.find(state.name) != nullptr)
+    return true;
+  const Endpoint at{IpAddress(state.address), state.port != 0 ? state.port : options.bind_port()};
+  // apply_alive() rejects an invalid entry, which the callback must not receive.
+  if (!validate({state.name, at, state.meta}, options.capacity).empty()) return true;
+  const bool admitted = admit_member(shard_, now_, {state.name, at, state.meta});
+  (admitted ? session_.any_admitted : session_.any_rejected) = true;
+  return admitted;
+}
+
 bool MergeSink::on_node(const NodeState& state) {
   session_.versions.add_remote(state.state, state.versions);
   if (!session_.versions.compatible()) session_.merge_refused = true;
-  if (session_.merge_refused) return true;
+  if (session_.merge_refused || !admits(state)) return true;
   ++session_.nodes_merged;
   const NameHash hash = hash_name(state.name);
   if (!shard_.owns(hash)) {
@@ -102,6 +118,7 @@ void MergeSink::pass_on(const NodeState& state) {
 
 bool MergeSink::on_user_state(Bytes part) {
   if (part.empty() || session_.state_broken || session_.merge_refused) return true;
+  if (shard_.options.plain_memberlist()) return session_.all_rejected() || on_user_bytes(part);
   if (!session_.state_started) {
     session_.state_started = true;
     if (part.front() != std::byte{static_cast<std::uint8_t>(SerfType::push_pull)}) {
@@ -121,13 +138,14 @@ bool MergeSink::on_user_state(Bytes part) {
   return true;
 }
 
-bool MergeSink::on_user_message_header(const UserHeader&) {
+bool MergeSink::on_user_message_header(const UserHeader& header) {
+  session_.payload_bytes = static_cast<std::size_t>(header.bytes);
   session_.message = Session::Message::user;
   return true;
 }
 
-// Serf sends no user messages over streams. Read the message to its end and drop it.
-bool MergeSink::on_user_bytes(Bytes) {
+bool MergeSink::on_user_bytes(Bytes part) {
+  shard_.payload_listener->on_payload_part(sync_.sessions.payload_of(session_), part);
   return true;
 }
 
@@ -140,7 +158,9 @@ bool MergeSink::on_ping(const Ping& ping) {
 }
 
 bool MergeSink::on_ack(const Ack& ack) {
-  if (session_.kind != Session::Kind::ping || ack.sequence != session_.ping_sequence) return false;
+  const bool acks_ping =
+      session_.kind == Session::Kind::ping && ack.sequence == session_.ping_sequence;
+  if (!acks_ping && session_.kind != Session::Kind::message) return false;
   session_.message = Session::Message::ack;
   return true;
 }

@@ -37,6 +37,7 @@ class MergeSink final : public InboundSink {
   void on_event(const UserEvent& event);
 
  private:
+  bool admits(const NodeState& state);
   void pass_on(const NodeState& state);
 
   SyncState& sync_;

@@ -39,7 +39,8 @@ std::size_t Sessions::local_state_bytes_max(const EngineOptions& options) {
   const std::size_t all = options.capacity.members_max * member;
   // Larger states are truncated; see local_state.h.
   return 4096 + std::min(all, options.state_limits.bytes_max) +
-         2 * options.capacity.event_slab_bytes + options.serf.event_slots * 64;
+         2 * options.capacity.event_slab_bytes + options.serf.event_slots * 64 +
+         (options.plain_memberlist() ? options.memberlist.state_bytes_max : 0);
 }
 
 std::size_t Sessions::footprint(const EngineOptions& options) {
@@ -95,7 +96,8 @@ Session* Sessions::acquire(Session::Kind kind) {
   session->source = 0;
   session->inbound.reset(kind == Session::Kind::inbound);
   session->versions = {};
-  session->merge_refused = false;
+  session->merge_refused = session->any_admitted = session->any_rejected = false;
+  session->payload_bytes = 0;
   session->epoch = 0;
   session->nodes_merged = 0;
   session->state = SerfStateReader(session->state_carry_buffer);

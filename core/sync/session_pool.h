@@ -11,6 +11,7 @@
 #include "core/api/options.h"
 #include "core/api/streams.h"
 #include "core/base/arena.h"
+#include "core/node/listener.h"
 #include "core/stream/inbound.h"
 #include "core/swim/slot.h"
 #include "core/swim/versions.h"
@@ -30,7 +31,7 @@ struct DialOptions {
 };
 
 struct Session {
-  enum class Kind : std::uint8_t { unused, inbound, push_pull, ping };
+  enum class Kind : std::uint8_t { unused, inbound, push_pull, ping, message };
   // The type of the peer's request or response.
   enum class Message : std::uint8_t { none, push_pull, user, ping, ack, error, liveness };
 
@@ -51,7 +52,8 @@ struct Session {
   Instant last_progress{};   // time of the accept, or of the last sufficient progress
   std::size_t bytes_since_progress = 0;
 
-  DialOptions dial;                       // push_pull only
+  DialOptions dial;                       // push_pull; a message uses only its request_id
+  Bytes request;                          // message only: the bytes to write once connected
   SequenceNumber ping_sequence{};         // ping only
   std::array<std::byte, 2048> ping_text;  // ping only: the message to send once connected
   std::size_t ping_bytes = 0;
@@ -65,12 +67,15 @@ struct Session {
       0;  // 1 + index of the local state buffer being written; 0 if none
 
   InboundStream inbound;
+  std::size_t payload_bytes = 0;  // declared size of a user message or of an application's state
 
   // While a push/pull is being merged.
   PushPullHeader header;
   VersionCheck versions;
   bool merge_refused = false;  // incompatible versions: keep reading but merge nothing
-  std::uint32_t epoch = 0;     // identifies the merge; 0 if nothing is merged yet
+  bool any_admitted = false, any_rejected = false;  // results of MemberlistOptions::admit
+  bool all_rejected() const { return any_rejected && !any_admitted; }
+  std::uint32_t epoch = 0;  // identifies the merge; 0 if nothing is merged yet
   std::uint64_t nodes_merged = 0;
   SerfStateReader state;
   MutableBytes state_carry_buffer;
@@ -109,6 +114,14 @@ class Sessions {
   std::span<Session> constructed() { return sessions_; }
   std::uint32_t index_of(const Session& session) const {
     return static_cast<std::uint32_t>(&session - sessions_.data());
+  }
+  PayloadStream payload_of(const Session& session) const {
+    return {
+        .session = index_of(session),
+        .peer = session.peer,
+        .bytes = session.payload_bytes,
+        .is_state = session.message == Session::Message::push_pull,
+        .join = session.kind == Session::Kind::inbound ? session.header.join : session.dial.join};
   }
   StreamId next_dial_id();
   std::uint32_t used() const { return used_; }

@@ -27,6 +27,8 @@ void arm_deadline(SyncState& sync, Session& session, Instant due) {
 void end(SyncState& sync, Session& session, std::optional<StreamOp::Kind> op) {
   sync.shard.wheel.cancel(sync.session_timer(sync.sessions.index_of(session)));
   if (op) sync.shard.out.stream({.kind = *op, .stream = session.id, .to = {}, .bytes = {}});
+  if (session.payload_bytes > 0 || session.kind == Session::Kind::message)
+    sync.shard.payload_listener->on_session_end(sync.sessions.index_of(session));
   sync.sessions.release(session);
 }
 
@@ -94,11 +96,9 @@ void fail(SyncState& sync, Instant now, Session& session, const Failure& failure
                       .text = text,
                       .error = failure.error},
                      shard.counters);
-  if (session.kind == Session::Kind::push_pull) {
-    count_ended_push_pull(shard, now, session);
-    shard.report.done(now, session.dial.request_id, failure.result, failure.number, failure.text,
-                      failure.error);
-  }
+  if (session.kind == Session::Kind::push_pull) count_ended_push_pull(shard, now, session);
+  shard.report.done(now, session.dial.request_id, failure.result, failure.number, failure.text,
+                    failure.error);
   end(sync, session, op);
 }
 
@@ -198,6 +198,7 @@ void connected(SyncState& sync, Instant now, Session& session) {
     return write(sync.shard, session, bytes);
   }
   arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
+  if (session.kind == Session::Kind::message) return write(sync.shard, session, session.request);
   request_local_state(sync, now, session);
 }
 
@@ -220,6 +221,7 @@ void serve(SyncState& sync, Instant now, Session& session) {
   Bytes answer;
   if (session.message == Session::Message::push_pull) {
     if (session.merge_refused) report_refused_merge(shard, now, session);
+    shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
     ++shard.counters.push_pulls_served;
     shard.report.trace(now, TraceKind::push_pull_served,
                        {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
@@ -227,10 +229,22 @@ void serve(SyncState& sync, Instant now, Session& session) {
   } else if (session.message == Session::Message::ping) {
     answer = encode_small_message(sync, session,
                                   Ack{.sequence = session.ping_sequence, .payload = {}}, false);
+  } else if (session.message == Session::Message::user) {
+    const PayloadReceipt receipt =
+        shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
+    if (receipt.ack) answer = encode_small_message(sync, session, Ack{}, false);
+    if (!receipt.error.empty())
+      answer = encode_small_message(sync, session, ErrorMessage{.text = receipt.error}, false);
   }
   if (answer.empty()) return end(sync, session, StreamOp::Kind::finish);
   arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
   write(shard, session, answer);
+}
+
+void message_delivered(SyncState& sync, Instant now, Session& session) {
+  ++sync.shard.counters.application_messages_sent;
+  sync.shard.report.done(now, session.dial.request_id, CommandResult::ok);
+  end(sync, session, StreamOp::Kind::close);
 }
 
 // Handles the peer's complete response to this node's request.
@@ -246,6 +260,12 @@ void conclude(SyncState& sync, Instant now, Session& session) {
     return fail(sync, now, session, {.result = CommandResult::peer_error, .text = text},
                 StreamOp::Kind::close);
   }
+  if (session.kind == Session::Kind::message) {
+    if (session.message == Session::Message::ack) return message_delivered(sync, now, session);
+    return fail(sync, now, session,
+                {.result = CommandResult::bad_response, .text = "response is not an ack"},
+                StreamOp::Kind::close);
+  }
   if (session.message != Session::Message::push_pull) {
     return fail(
         sync, now, session,
@@ -256,6 +276,10 @@ void conclude(SyncState& sync, Instant now, Session& session) {
     report_refused_merge(shard, now, session);
     return fail(sync, now, session, {.result = CommandResult::versions}, StreamOp::Kind::close);
   }
+  if (session.all_rejected()) {
+    return fail(sync, now, session, {.result = CommandResult::not_admitted}, StreamOp::Kind::close);
+  }
+  shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
   ++shard.counters.push_pulls_succeeded;
   count_ended_push_pull(shard, now, session);
   shard.report.trace(now, TraceKind::push_pull_sent,
@@ -329,6 +353,11 @@ void ended(SyncState& sync, Instant now, Session& session) {
                 {.result = CommandResult::bad_response, .error = progress.error()},
                 StreamOp::Kind::close);
   }
+  // memberlist does not ack a message. It closes the stream after its delegate has returned.
+  if (session.kind == Session::Kind::message && sync.shard.options.plain_memberlist() && progress &&
+      session.request.empty()) {
+    return message_delivered(sync, now, session);
+  }
   const WireError error =
       progress ? WireError{"stream", "", WireFault::truncated, 0} : progress.error();
   if (session.kind == Session::Kind::ping) return end(sync, session, StreamOp::Kind::close);
@@ -341,6 +370,7 @@ void ended(SyncState& sync, Instant now, Session& session) {
 
 void written(SyncState& sync, Instant now, Session& session) {
   session.writing = false;
+  session.request = {};
   // Release the buffer now, so that two nodes that dial each other cannot deadlock.
   sync.sessions.return_local_state(session);
   if (session.answered) return end(sync, session, StreamOp::Kind::finish);
@@ -426,6 +456,16 @@ void dial_push_pull(SyncState& sync, Instant now, const Endpoint& peer,
   session->dial = options;
   session->started = now;
   arm_deadline(sync, *session, now + shard.options.swim.stream_timeout);
+}
+
+std::optional<std::uint32_t> dial_message(SyncState& sync, Instant now, const Endpoint& peer,
+                                          std::uint64_t request_id, Bytes request) {
+  Session* session = dial(sync, Session::Kind::message, peer);
+  if (session == nullptr) return std::nullopt;
+  session->dial.request_id = request_id;
+  session->request = request;
+  arm_deadline(sync, *session, now + sync.shard.options.swim.stream_timeout);
+  return sync.sessions.index_of(*session);
 }
 
 bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const StreamPing& ping) {

@@ -57,6 +57,11 @@ struct StreamPing {
 };
 // Returns false if the ping was not started, for example because no session is free.
 bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const StreamPing& ping);
+// Sends `request`, a user message in its envelope, and later completes the command. Returns the
+// session; `request` must stay valid until PayloadListener::on_session_end(). Returns nullopt,
+// without completing the command, if no session is free.
+std::optional<std::uint32_t> dial_message(SyncState& sync, Instant now, const Endpoint& peer,
+                                          std::uint64_t request_id, Bytes request);
 // Returns the id for a stream that the caller dials itself.
 StreamId next_dial_id(SyncState& sync);
 // Returns the number of sessions in use.

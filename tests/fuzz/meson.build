@@ -14,6 +14,7 @@ decoding = declare_dependency(dependencies: [io, json, fmt, resolv],
     '../../agent/decode/message_json.cc', '../../agent/decode/serf_json.cc', '../../agent/decode/tcp_flows.cc',
     '../../agent/decode/values.cc', '../../agent/dns/addresses.cc', '../../agent/dns/srv_lookup.cc'))
 fuzz_targets = {
+  'application_message': wire,
   'bench_messages': agent,
   'compound': wire,
   'config': agent,

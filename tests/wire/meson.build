@@ -2,6 +2,7 @@ wire_test_sources = files(
   'aead_openssl_test.cc',
   'aead_test.cc',
   'canonical_test.cc',
+  'application_message_test.cc',
   'compound_test.cc',
   'crc_test.cc',
   'envelope_test.cc',

@@ -4,11 +4,14 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/message_json.h"
+#include "tests/support/message_pair.h"
 #include "tests/support/node_helpers.h"
 #include "tests/support/sync_cookie.h"
 
 namespace starling::test {
 namespace {
+
+using namespace std::chrono_literals;
 
 struct SentMessage {
   Endpoint to;
@@ -43,6 +46,61 @@ LoneNode node_with_mixed_peers() {
   node.take_packets();
   node.take_events();
   return node;
+}
+
+TEST(DirectMessages, RandomRecipientIsOneOfTheFewPeersWithTheService) {
+  for (const std::uint32_t shards : {1u, 4u}) {
+    ShardedNode node(NodePair::options_at("me", 1), shards);
+    for (std::uint16_t port = 1; port <= 1'000; ++port) {
+      Versions versions{.abilities = ability_extensions};
+      if (port > 2) versions.abilities |= ability_lacks_kv;
+      if (port != 3) versions.abilities |= ability_lacks_ordering;
+      const VersionNumbers numbers = write_versions(versions);
+      const std::string name = std::to_string(port);
+      const Peer peer{.name = name};
+      Alive alive = peer.alive(1);
+      alive.port = port;
+      alive.versions = numbers;
+      node.receive_message(0, alive);
+    }
+    const auto recipients = [&](DirectMessageKind kind) {
+      const std::array content{static_cast<std::byte>(kind)};
+      node.take_packets();
+      for (int i = 0; i < 200; ++i)
+        node.command({.what = commands::DirectMessage{.content = content}});
+      const std::vector<SentPacket> packets = node.take_packets();
+      EXPECT_EQ(packets.size(), 200u);
+      std::set<int> ports;
+      for (const SentPacket& packet : packets) ports.insert(packet.to.port);
+      return ports;
+    };
+    EXPECT_EQ(recipients(DirectMessageKind::kv_entries), (std::set{1, 2}));
+    EXPECT_EQ(recipients(DirectMessageKind::failed_request), (std::set{3}));
+    EXPECT_GT(recipients(DirectMessageKind::path_request).size(), 100u);
+  }
+}
+
+TEST(DirectMessages, MissingServiceIsLearnedFromAJoinOrAfterAProbe) {
+  for (const bool through_serf : {false, true}) {
+    MessagePair pair(ClusterProtocol::serf, [](EngineOptions& options) {
+      options.services.kv = options.name == "a";
+      options.swim.retransmit_mult = 0;
+    });
+    if (through_serf) {
+      // Uses up b's own alive message. Serf's push/pull then supplies the row without abilities.
+      pair.b.receive_message(0, Ping{.sequence = SequenceNumber{1}, .node = "b"});
+      pair.a.receive_message(0, Peer{.name = "b", .address = NodePair::address(2)}.alive(1));
+      pair.run(3s);
+    } else {
+      ASSERT_EQ(pair.join(), CommandResult::ok);
+    }
+    const auto send = [&](DirectMessageKind kind) {
+      return pair.execute(
+          commands::DirectMessage{.content = std::array{static_cast<std::byte>(kind)}});
+    };
+    EXPECT_EQ(send(DirectMessageKind::kv_entries), CommandResult::no_recipient) << through_serf;
+    EXPECT_EQ(send(DirectMessageKind::failed_request), CommandResult::ok);
+  }
 }
 
 TEST(DirectMessages, AreSentOnlyToStarlingPeers) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/lone_node.h"
+#include "tests/support/message_pair.h"
 #include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 
@@ -218,6 +219,32 @@ TEST(SwimAlive, AcceptsLeftNameAtNewAddress) {
   EXPECT_EQ(node.stats().members_alive, 2u);
 }
 
+TEST(SwimAlive, NewcomerWithATakenNameReportsAConflict) {
+  const Peer owner{.name = "a", .host = 77};
+  for (const bool streams : {true, false}) {
+    for (const std::size_t others : {0u, 600u}) {
+      for (const auto& [ours, theirs] : {std::pair(0u, 1u), {0u, 9u}, {9u, 1u}}) {
+        MessagePair pair(ClusterProtocol::serf, [&, earlier = ours](EngineOptions& options) {
+          options.swim.streams = streams;
+          options.swim.gossip_interval = options.swim.probe_interval = Duration::zero();
+          options.swim.retransmit_mult = 0;
+          options.capacity.members_max = 1'024;
+          options.earlier_incarnation = Incarnation{earlier};
+        });
+        pair.b.receive_message(0, owner.alive(theirs));
+        // Uses up the queued update, so that only the join can reveal the conflict.
+        pair.b.receive_message(0, Ping{.sequence = SequenceNumber{1}, .node = "b"});
+        NodePair::add_members(pair.b, 0, others);
+        pair.join();
+        pair.run(3s);
+        const auto conflicts = all_of_kind<events::Conflict>(pair.at_a);
+        EXPECT_TRUE(!conflicts.empty() && conflicts[0].endpoint == owner.endpoint())
+            << streams << " " << others << " " << ours << " " << theirs;
+      }
+    }
+  }
+}
+
 TEST(SwimAlive, RejectsMembersBeyondCapacity) {
   EngineOptions options = LoneNode::options_named("me");
   options.capacity.members_max = 3;
@@ -233,7 +260,7 @@ std::size_t capacity_traces(LoneNode& node) {
   std::size_t count = 0;
   for (const CapturedEvent& kept : node.take_events()) {
     if (!kept.is<events::Trace>()) continue;
-    if (!kept.is(TraceKind::alive_ignored)) continue;
+    if (!kept.is(TraceKind::alive_ignored) && !kept.is(TraceKind::member_refused)) continue;
     count += kept.text().contains("full") || kept.text().contains("no space") ? 1 : 0;
   }
   return count;

@@ -2,6 +2,7 @@ core_membership_test = executable('core_membership_test',
   files(
     'alive_test.cc',
     'dead_test.cc',
+    'eviction_test.cc',
     'hosting_test.cc',
     'leave_test.cc',
     'member_fetch_test.cc',

@@ -1,0 +1,17 @@
+// Eviction makes space in a full member table by reaping the longest-departed members early.
+//
+// Only failed and left members of other nodes are evicted, each with a reap event. No member is
+// evicted while the event ring lacks space for that event.
+#pragma once
+
+#include "core/membership/state.h"
+
+namespace starling {
+
+// Call after MemberTable::insert() has failed. Evicts members and retries; no_slot on failure.
+Slot insert_by_eviction(MembershipState& membership, Instant now, NameHash hash,
+                        std::string_view name);
+// Call after MemberTable::set_meta() has failed for a live member. Evicts members and retries.
+bool set_meta_by_eviction(MembershipState& membership, Instant now, Slot slot, Bytes meta);
+
+}  // namespace starling
