@@ -62,6 +62,9 @@ endif
 subdir('order/journals')
 subdir('sim')
 subdir('agent')
+subdir('tools')
+subdir('agent/man')
+subdir('agent/completion')
 if get_option('tests')
   subdir('tests')
 endif

@@ -141,8 +141,6 @@ agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib, lo
 
 subdir('decode')
 subdir('render')
-subdir('swarm')
-subdir('lab')
 subdir('cli')
 
 # Defined here so that the program is build/agent/starling, with the module that it loads beside it.
@@ -153,8 +151,3 @@ if libdpdk.found()
     install: true, install_dir: get_option('libdir') / 'starling')]
 endif
 starling_program = executable('starling', 'cli/main.cc', dependencies: [cli], link_depends: dpdk_module, install: true)
-
-# The program generates its manual pages and shell completion from the same tables as its help.
-custom_target('man1', output: 'man1', command: [starling_program, 'man', '-dir', '@OUTPUT@'],
-  install: true, install_dir: get_option('mandir'))
-subdir('completion')

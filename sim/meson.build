@@ -1,4 +1,4 @@
-# The simulated cluster and the lab's models. The agent links this part too.
+# The simulated cluster and the lab's models. starling-lab links this part too.
 world_sources = files(
   'bounds.cc',
   'checkers.cc',

@@ -60,6 +60,7 @@ struct Command {
   std::string_view synopsis;
   Help help;
   std::function<int(std::span<const std::string> arguments, Console& console)> run;
+  bool forwarded = false;  // starling-lab implements the command and has its complete help
 };
 
 // The flags of every command that connects to an agent: -rpc-addr and -rpc-auth, which default to
@@ -137,7 +138,6 @@ Command join_command();
 Command keygen_command();
 Command keys_command();
 Command kv_command();
-Command lab_command();
 Command leave_command();
 Command man_command();
 Command members_command();
@@ -146,7 +146,6 @@ Command query_command();
 Command reachability_command();
 Command render_command();
 Command rtt_command();
-Command swarm_command();
 Command tags_command();
 Command top_command();
 Command topics_command();

@@ -3,6 +3,7 @@
 
 #include "agent/base/go_text.h"
 #include "agent/cli/command.h"
+#include "agent/cli/lab_program.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -42,7 +43,7 @@ std::vector<Command> all_commands() {
   commands.push_back(keygen_command());
   commands.push_back(keys_command());
   commands.push_back(kv_command());
-  commands.push_back(lab_command());
+  commands.push_back(forwarded_command(lab_summary));
   commands.push_back(leave_command());
   commands.push_back(man_command());
   commands.push_back(members_command());
@@ -51,7 +52,7 @@ std::vector<Command> all_commands() {
   commands.push_back(reachability_command());
   commands.push_back(render_command());
   commands.push_back(rtt_command());
-  commands.push_back(swarm_command());
+  commands.push_back(forwarded_command(swarm_summary));
   commands.push_back(tags_command());
   commands.push_back(top_command());
   commands.push_back(topics_command());
@@ -83,6 +84,7 @@ int run(std::span<const std::string> arguments, Console& console) {
     if (name != arguments.end()) console.err << "Unknown command " << go_quote(*name) << ".\n";
     return help && name == arguments.end() ? 0 : 127;
   }
+  if (help && command->forwarded) return command->run(std::vector<std::string>{"-help"}, console);
   if (help) {
     console.err << command->help << "\n";
     return 0;

@@ -1,5 +1,6 @@
 #include "agent/cli/command.h"
 #include "agent/cli/completion_text.h"
+#include "agent/cli/lab_program.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -21,7 +22,7 @@ int run_completion(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, completion_help(), console);
   if (!positional) return positional.error();
   const std::string shell = positional->size() == 1 ? positional->front() : "";
-  const std::vector<Command> commands = all_commands();
+  const std::vector<Command> commands = documented_commands();
   if (shell == "bash") {
     console.out << bash_completion(commands);
   } else if (shell == "zsh") {

@@ -4,6 +4,7 @@
 
 #include "agent/base/go_text.h"
 #include "agent/cli/command.h"
+#include "agent/cli/lab_program.h"
 #include "agent/cli/man_page.h"
 
 namespace starling::agent::cli {
@@ -35,7 +36,7 @@ bool write_page(const std::filesystem::path& path, const std::string& page) {
 }
 
 int write_all(const std::filesystem::path& directory, Console& console) {
-  const std::vector<Command> commands = all_commands();
+  const std::vector<Command> commands = documented_commands();
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   bool written = !error && write_page(directory / "starling.1", man_overview(commands));
@@ -56,7 +57,7 @@ int run_man(std::span<const std::string> arguments, Console& console) {
   if (positional->size() > 1)
     return refuse("At most one command may be specified.", man_help(), console);
   if (!options.directory.empty()) return write_all(options.directory, console);
-  const std::vector<Command> commands = all_commands();
+  const std::vector<Command> commands = documented_commands();
   if (positional->empty()) {
     console.out << man_overview(commands);
     return 0;

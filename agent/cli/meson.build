@@ -24,7 +24,7 @@ cli_sources = files(
   'keygen.cc',
   'keys.cc',
   'kv.cc',
-  'lab.cc',
+  'lab_program.cc',
   'leave.cc',
   'man.cc',
   'man_page.cc',
@@ -36,7 +36,6 @@ cli_sources = files(
   'render.cc',
   'rpc_client.cc',
   'rtt.cc',
-  'swarm.cc',
   'tags.cc',
   'top.cc',
   'top_view.cc',
@@ -46,5 +45,5 @@ cli_sources = files(
   'version.cc',
 )
 cli_lib = static_library('starling_cli', cli_sources, include_directories: root,
-  dependencies: [agent, decode, lab, render, swarm])
-cli = declare_dependency(link_with: cli_lib, include_directories: root, dependencies: [agent, decode, lab, render, swarm])
+  dependencies: [agent, decode, render])
+cli = declare_dependency(link_with: cli_lib, include_directories: root, dependencies: [agent, decode, render])

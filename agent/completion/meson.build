@@ -5,6 +5,6 @@ foreach shell, target : {
     'fish': ['starling.fish', 'fish/vendor_completions.d'],
   }
   custom_target('completion-' + shell, output: target[0], capture: true,
-    command: [starling_program, 'completion', shell],
+    command: [starling_program, 'completion', shell], depends: lab_program,
     install: true, install_dir: get_option('datadir') / target[1])
 endforeach

@@ -48,9 +48,11 @@ LAYERS = [
     "agent/discovery",
     "agent/render",
     "agent",
-    "agent/decode agent/swarm",
-    "agent/lab",
+    "agent/decode",
     "agent/cli",
+    "tools/swarm",
+    "tools/lab",
+    "tools",
     "tests bench examples",
 ]
 RANK = {directory: rank for rank, row in enumerate(LAYERS) for directory in row.split()}

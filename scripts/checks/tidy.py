@@ -7,7 +7,7 @@ import pathlib
 import re
 import sys
 
-SOURCE_DIRECTORIES = ["wire", "core", "io", "kv", "order", "sim", "agent"]
+SOURCE_DIRECTORIES = ["wire", "core", "io", "kv", "order", "sim", "agent", "tools"]
 OTHER_DIRECTORIES = ["tests", "bench", "examples"]
 TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
 TAB_SUFFIXES = {".go"}
@@ -26,7 +26,7 @@ BANNED = [
      {"wire/base/check.cc": "prints the failed check before it aborts",
       "sim/main.cc": "a command-line program"}),
     ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], {}),
-    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "kv", "order", "sim", "agent", "tests", "bench"],
+    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "kv", "order", "sim", "agent", "tools", "tests", "bench"],
      {"io/dpdk/": "the DPDK transport", "tests/io/dpdk/": "tests of the DPDK transport", "bench/": "DPDK benchmarks"}),
 ]
 
@@ -34,6 +34,7 @@ BANNED = [
 UNTESTED = {
     "sim/main.cc": "only prints results; the smoke campaign runs the program",
     "agent/cli/main.cc": "one call; the interop suite runs the program",
+    "tools/main.cc": "only dispatches; tests/tools/program_test.py runs the program",
     "agent/http/no_server.cc": "only returns an error, in builds without libmicrohttpd",
     "agent/render/no_template.cc": "only returns an error, in builds without mustache",
 }

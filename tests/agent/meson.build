@@ -41,7 +41,7 @@ agent_test_sources = files(
   'cli/keygen_test.cc',
   'cli/keys_test.cc',
   'cli/kv_test.cc',
-  'cli/lab_test.cc',
+  'cli/lab_program_test.cc',
   'cli/leave_test.cc',
   'cli/man_page_test.cc',
   'cli/man_test.cc',
@@ -53,7 +53,6 @@ agent_test_sources = files(
   'cli/reachability_test.cc',
   'cli/rpc_client_test.cc',
   'cli/rtt_test.cc',
-  'cli/swarm_test.cc',
   'cli/tags_test.cc',
   'cli/top_test.cc',
   'cli/top_view_test.cc',
@@ -244,39 +243,3 @@ snapshot_test = executable('snapshot_test',
   'snapshot/writer_test.cc',
   dependencies: [agent, test_support, gtest, json], cpp_args: test_arguments)
 test('snapshot', snapshot_test, timeout: 120)
-
-# A separate executable, because agent/lab is a separate library.
-lab_test = executable('lab_test',
-  'lab/check_test.cc',
-  'lab/lab_options_test.cc',
-  'lab/lab_test.cc',
-  'lab/report_test.cc',
-  'lab/runs_test.cc',
-  'lab/table_test.cc',
-  dependencies: [lab, gtest, json])
-test('lab', lab_test, timeout: 120)
-
-# A separate executable, because multithreaded swarms are slow to run.
-swarm_test_sources = files(
-  'swarm/scenario_test.cc',
-  'swarm/agreement_test.cc',
-  'swarm/bootstrap_test.cc',
-  'swarm/faulty_transport_test.cc',
-  'swarm/engine_plan_test.cc',
-  'swarm/engine_pool_test.cc',
-  'swarm/event_tally_test.cc',
-  'swarm/scenario_step_test.cc',
-  'swarm/population_test.cc',
-  'swarm/report_test.cc',
-  'swarm/controller_test.cc',
-  'swarm/swarm_engine_test.cc',
-  'swarm/swarm_options_test.cc',
-  'swarm/swarm_test.cc',
-  'swarm/timeline_test.cc',
-  'swarm/timing_test.cc',
-  'swarm/view_test.cc',
-  'swarm/step_tracker_test.cc',
-)
-swarm_test = executable('swarm_test', swarm_test_sources, dependencies: [io_with_dpdk, swarm, gtest, json],
-  cpp_args: test_arguments + io_arguments)
-test('swarm', swarm_test, timeout: 300)

@@ -77,6 +77,11 @@ class Installed(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("Agent Protocol", done.stdout)
 
+    def test_installed_program_finds_starling_lab(self):
+        done = subprocess.run([self.one("bin/starling"), "swarm", "-h"], capture_output=True, text=True, timeout=60)
+        self.assertIn("-scenario", done.stderr)
+        self.assertIn("-scenario", self.one("starling-swarm.1").read_text())
+
     def test_each_command_has_a_manual_page(self):
         commands = commands_of(self.one("bin/starling"))
         self.assertGreater(len(commands), 20)
@@ -122,7 +127,7 @@ class Installed(unittest.TestCase):
 
     def test_nothing_else_is_installed(self):
         locations = ("/bin/", "/man/man1/", "/completions/", "/site-functions/", "/vendor_completions.d/", "/starling/",
-                  "/libstarling.", "/starling.h", "/pkgconfig/starling.pc")
+                  "/libstarling.", "/pkgconfig/starling")
         self.assertEqual([name for name in self.files if not any(location in f"/{name}" for location in locations)], [])
 
 

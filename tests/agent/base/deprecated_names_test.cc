@@ -23,11 +23,6 @@ std::string expected_deprecation(const std::string& subject, const std::string& 
   return subject + " is deprecated and will be removed in the next release; use " + replacement;
 }
 
-bool command_defines_flag(const Command& command, std::string_view name) {
-  return std::ranges::any_of(command.help.flags,
-                             [&](const FlagDescription& flag) { return flag.text.name == name; });
-}
-
 TEST(DeprecatedNames, OldFlagActsAsNewFlagAndWarnsOnce) {
   std::string shards;
   bool pin = false;
@@ -66,20 +61,6 @@ TEST(DeprecatedNames, DefinedFlagIsNotRedirected) {
   EXPECT_EQ(port, "7946");
   EXPECT_EQ(transport, "");
   EXPECT_TRUE(flags.warnings().empty());
-}
-
-TEST(DeprecatedNames, CommandsDefineOnlyTheNewFlags) {
-  const std::vector<Command> affected{agent_command(), event_command(), follow_command(),
-                                      lab_command(), swarm_command()};
-  for (const DeprecatedName& name : deprecated_flags) {
-    bool defined = false;
-    for (const Command& command : affected) {
-      if (!command_defines_flag(command, name.new_name)) continue;
-      defined = true;
-      EXPECT_FALSE(command_defines_flag(command, name.old_name)) << name.old_name;
-    }
-    EXPECT_TRUE(defined) << name.new_name;
-  }
 }
 
 TEST(DeprecatedNames, ParseFlagsPrintsWarningOnStderr) {

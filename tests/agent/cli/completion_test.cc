@@ -1,11 +1,12 @@
 #include "agent/cli/completion_text.h"
+#include "agent/cli/lab_program.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {
 namespace {
 
 TEST(CompletionCommand, PrintsScriptForEachShell) {
-  const std::vector<Command> commands = all_commands();
+  const std::vector<Command> commands = documented_commands();
   EXPECT_EQ(run_command(completion_command(), {"bash"}).out, bash_completion(commands));
   EXPECT_EQ(run_command(completion_command(), {"zsh"}).out, zsh_completion(commands));
   EXPECT_EQ(run_command(completion_command(), {"fish"}).out, fish_completion(commands));

@@ -1,5 +1,6 @@
 #include <filesystem>
 
+#include "agent/cli/lab_program.h"
 #include "agent/cli/man_page.h"
 #include "tests/agent/cli/replay.h"
 #include "tests/support/temporary_directory.h"
@@ -8,7 +9,7 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(ManCommand, PrintsOverviewOrCommandPage) {
-  EXPECT_EQ(run_command(man_command(), {}).out, man_overview(all_commands()));
+  EXPECT_EQ(run_command(man_command(), {}).out, man_overview(documented_commands()));
   EXPECT_EQ(run_command(man_command(), {"members"}).out, man_page(members_command()));
 }
 
@@ -24,7 +25,7 @@ TEST(ManCommand, DirWritesAllPages) {
   const std::filesystem::path pages = directory.path("man1");
   EXPECT_EQ(run_command(man_command(), {"-dir=" + pages.string()}).status, 0);
   EXPECT_TRUE(std::filesystem::exists(pages / "starling.1"));
-  for (const Command& command : all_commands()) {
+  for (const Command& command : documented_commands()) {
     const std::string file = "starling-" + std::string(command.name) + ".1";
     EXPECT_TRUE(std::filesystem::exists(pages / file)) << file;
   }
