@@ -1,8 +1,8 @@
 #include "sim/trace.h"
 
-#include <xxhash.h>
-
 #include <cstdio>
+
+#include "core/base/hash.h"
 
 namespace starling::sim {
 
