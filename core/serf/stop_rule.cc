@@ -116,7 +116,7 @@ StopRule completed(StopRule rule, std::uint32_t members) {
     rule.limit =
         small(std::min(rounded_up(natural_log(members) / std::log(fanout)) + 4, stop_rounds_max));
   } else {
-    rule.limit = rule.kind == StopKind::decay ? default_decay_percent : default_stop_limit;
+    rule.limit = small(rule.kind == StopKind::decay ? default_decay_percent : default_stop_limit);
   }
   return rule;
 }
