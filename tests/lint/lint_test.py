@@ -218,7 +218,7 @@ class Setup(unittest.TestCase):
     def test_unknown_purpose_is_rejected(self):
         done = subprocess.run([SCRIPTS / "setup", "--check", "dinner"], capture_output=True, text=True)
         self.assertEqual((done.returncode, done.stdout), (2, ""))
-        self.assertIn("unknown argument 'dinner': expected an option, demo, build, package, test or all", done.stderr)
+        self.assertIn("unknown argument 'dinner': expected an option, library, demo, build, package, test or all", done.stderr)
 
 
 if __name__ == "__main__":

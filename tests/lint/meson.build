@@ -20,5 +20,6 @@ test('install', python, args: [files('install_test.py'), meson.project_build_roo
 test('lint_scripts', python, args: [files('lint_test.py')], suite: 'lint', timeout: 1800)
 test('lint_directories', python, suite: 'lint', timeout: 1800,
   args: [files('directory_tests_test.py'), meson.project_build_root()])
+test('lint_setup', python, args: [files('setup_test.py')], suite: 'lint', timeout: 600)
 test('lint_pages', python, args: [files('pages_test.py')], suite: 'lint', timeout: 600)
 test('lint_wording', python, args: [files('wording_test.py')], suite: 'lint', timeout: 300)
