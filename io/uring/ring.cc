@@ -1,5 +1,6 @@
 #include "io/uring/ring.h"
 
+#include <poll.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -16,6 +17,9 @@ namespace {
 
 constexpr unsigned flags_common =
     IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_SUBMIT_ALL;
+
+// IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15, which older headers lack.
+constexpr unsigned feature_no_iowait = 1u << 17, enter_no_iowait = 1u << 7;
 
 struct Size {
   unsigned submissions;
@@ -102,12 +106,22 @@ void Ring::refresh() {
 }
 
 void Ring::wait(Duration at_most) {
+  if (unsubmitted()) submit();
+  if (completed()) return;
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
-  __kernel_timespec timeout{};
-  timeout.tv_sec = seconds.count();
-  timeout.tv_nsec = (at_most - seconds).count();
-  io_uring_cqe* cqe = nullptr;
-  io_uring_submit_and_wait_timeout(&ring_, &cqe, 1, &timeout, nullptr);
+  if ((ring_.features & feature_no_iowait) == 0) {
+    // These kernels account a sleep in io_uring_enter as I/O wait if a request is pending.
+    const timespec timeout{seconds.count(), (at_most - seconds).count()};
+    pollfd ring{.fd = ring_.ring_fd, .events = POLLIN, .revents = 0};
+    if (::ppoll(&ring, 1, &timeout, nullptr) > 0) submit();
+    return;
+  }
+  const __kernel_timespec timeout{seconds.count(), (at_most - seconds).count()};
+  io_uring_getevents_arg argument{};
+  argument.ts = reinterpret_cast<std::uintptr_t>(&timeout);
+  ::syscall(__NR_io_uring_enter, ring_.ring_fd, 0, 1,
+            IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG | enter_no_iowait, &argument,
+            sizeof argument);
 }
 
 bool Ring::next(io_uring_cqe*& cqe) {

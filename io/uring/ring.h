@@ -90,7 +90,7 @@ class Ring {
   // Calls submit() only if entries are prepared, work is deferred, or completions have overflowed.
   void refresh();
   // Submits the prepared entries, then blocks until a completion arrives or `at_most` has elapsed.
-  // `at_most` must not be negative.
+  // `at_most` must not be negative. The kernel accounts the time as idle, not as I/O wait.
   void wait(Duration at_most);
   // Returns true if completions are waiting for take().
   bool completed() { return io_uring_cq_ready(&ring_) > 0; }

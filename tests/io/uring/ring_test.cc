@@ -1,11 +1,17 @@
 #include "io/uring/ring.h"
 
 #include <gtest/gtest.h>
+#include <poll.h>
+#include <sys/eventfd.h>
 
+#include <atomic>
 #include <cerrno>
+#include <fstream>
 #include <thread>
 
 #include "io/clock.h"
+#include "io/file.h"
+#include "tests/io/conformance/harness.h"
 
 namespace starling::io {
 
@@ -80,6 +86,46 @@ TEST_F(RingTest, CancelAllCancelsSubmittedAndPreparedOperations) {
   EXPECT_EQ(cancelled, 4);
   ::close(ends[0]);
   ::close(ends[1]);
+}
+
+// Returns the word after `key` in a file of /proc.
+std::string proc_value(const std::string& path, std::string_view key) {
+  std::ifstream file(path);
+  std::string word;
+  while (file >> word && word != key) {
+  }
+  file >> word;
+  return word;
+}
+
+// The kernel reports only the whole system's tasks in I/O wait, so the test uses many threads.
+TEST_F(RingTest, WaitIsNotIoWaitWithOrWithoutKernelSupport) {
+  for (const bool old_kernel : {false, true}) {
+    const File event(::eventfd(0, EFD_CLOEXEC));
+    std::array<std::atomic<int>, 12> ids{};
+    std::vector<std::thread> threads;
+    for (std::atomic<int>& id : ids) {
+      threads.emplace_back([&] {
+        const auto own = Ring::create().value();
+        if (old_kernel) own->get()->features &= (1u << 17) - 1;
+        own->start();
+        io_uring_prep_poll_add(own->prepare({}), event.descriptor(), POLLIN);
+        id = ::gettid();
+        own->wait(2 * io_test_timeout);
+        EXPECT_TRUE(own->completed());
+      });
+    }
+    const auto idle = [&] {
+      for (const int id : ids) {
+        if (proc_value("/proc/self/task/" + std::to_string(id) + "/status", "State:") != "S")
+          return false;
+      }
+      return std::stoul(proc_value("/proc/stat", "procs_blocked")) < ids.size();
+    };
+    EXPECT_TRUE(until(idle, [] { ::usleep(1'000); }));
+    ::eventfd_write(event.descriptor(), 1);
+    for (std::thread& thread : threads) thread.join();
+  }
 }
 
 }  // namespace
