@@ -1,9 +1,11 @@
 #include "io/bind.h"
 
+#include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <poll.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 
 #include "io/clock.h"
@@ -115,6 +117,13 @@ std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& op
     // A kernel-chosen TCP port can be in use for UDP. In that case retry at once with a new port.
     if (!chosen_by_system) ::poll(nullptr, 0, bind_retry_interval_ms);
   }
+}
+
+std::uint32_t socket_drops(int udp_socket) {
+  std::array<std::uint32_t, SK_MEMINFO_VARS> values{};
+  socklen_t bytes = sizeof values;
+  ::getsockopt(udp_socket, SOL_SOCKET, SO_MEMINFO, values.data(), &bytes);
+  return values[SK_MEMINFO_DROPS];
 }
 
 }  // namespace starling::io

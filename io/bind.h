@@ -28,4 +28,9 @@ struct BoundSockets {
 // already in use".
 std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& options);
 
+// Returns the number of received datagrams that the kernel dropped at `udp_socket`: for a full
+// buffer, a bad checksum or a socket filter. A run (segmentation.h) may count as one. Returns 0 if
+// the query fails. Thread-safe.
+std::uint32_t socket_drops(int udp_socket);
+
 }  // namespace starling::io

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -25,6 +26,7 @@ struct TransportCounters {
   std::atomic<std::uint64_t> datagrams_sent = 0;         // accepted by the kernel or device
   std::atomic<std::uint64_t> datagrams_too_large = 0;    // dropped on receipt as oversized
   std::atomic<std::uint64_t> datagrams_send_failed = 0;  // dropped: buffer full or no route
+  std::atomic<std::uint64_t> frames_damaged = 0;         // dropped by DPDK: bad length or checksum
   // Sent datagrams that shared one send with others (UDP GSO; see segmentation.h).
   std::atomic<std::uint64_t> datagrams_grouped = 0;
   // Grouped sends that the kernel rejected. Their datagrams were then sent individually.
@@ -41,6 +43,27 @@ inline void count(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1) {
   counter.store(counter.load(std::memory_order_relaxed) + by, std::memory_order_relaxed);
 }
 
+// The losses and the link state of a transport, including the values that the kernel and the device
+// keep. The numbers are totals since the transport was opened. Only shard 0 reports a device that
+// the shards share, so the values of a node's transports can be added.
+struct TransportStats {
+  std::uint64_t send_failed = 0;     // TransportCounters::datagrams_send_failed
+  std::uint64_t too_large = 0;       // TransportCounters::datagrams_too_large
+  std::uint64_t damaged = 0;         // TransportCounters::frames_damaged
+  std::uint64_t receive_pauses = 0;  // TransportCounters::receive_pauses
+  std::uint64_t accept_failed = 0;   // TransportCounters::accept_failed
+  std::uint64_t socket_drops = 0;    // see socket_drops() in bind.h
+  // The remaining fields apply only to DPDK.
+  std::uint64_t device_missed = 0;     // frames dropped because a receive queue was full
+  std::uint64_t device_no_buffer = 0;  // failed allocations of a receive buffer
+  std::uint64_t device_rx_errors = 0;
+  std::uint64_t device_tx_errors = 0;
+  std::uint64_t forward_failed = 0;   // frames dropped between shard 0, the device and the TAP
+  std::uint64_t kernel_sent = 0;      // datagrams sent through the kernel's socket
+  std::uint64_t kernel_received = 0;  // datagrams received through the kernel's socket
+  bool link_up = true;
+};
+
 // The UDP half of a transport. The transport owns all packet buffers and lends them to the caller.
 class DatagramTransport {
  public:
@@ -50,6 +73,9 @@ class DatagramTransport {
   // hold about TransportOptions::receive_slots packets, or more if they arrive in runs; receiving
   // pauses until it releases some.
   virtual std::size_t receive(std::span<RxPacket> burst) = 0;
+  // Returns false if the latest Transport::wait() or StreamTransport::deliver() found no datagram,
+  // so that the caller can skip receive(). Makes no system call.
+  virtual bool may_receive() const { return true; }
   // Returns the buffers of packets from receive(). Release each packet once, in any order, with its
   // `user_data` unchanged.
   virtual void release(std::span<const RxPacket> burst) = 0;
@@ -112,8 +138,22 @@ class Transport {
   virtual std::string_view name() const = 0;
   // Returns the live counters, valid as long as the transport. Thread-safe.
   virtual const TransportCounters& counters() const = 0;
+  // Returns the current losses and link state. Thread-safe. Queries the kernel or the device, so do
+  // not call it from the packet loop.
+  virtual TransportStats stats() const {
+    const TransportCounters& live = counters();
+    // The loads pair with the store in count().
+    return {.send_failed = live.datagrams_send_failed,
+            .too_large = live.datagrams_too_large,
+            .damaged = live.frames_damaged,
+            .receive_pauses = live.receive_pauses,
+            .accept_failed = live.accept_failed};
+  }
+  // Returns the kernel's number of the NUMA node that the transport's device is attached to, or
+  // nullopt if there is no device or the node is unknown. Thread-safe.
+  virtual std::optional<unsigned> numa_node() const { return std::nullopt; }
   // Releases the resources that only the shard's thread can release. It must be that thread's last
-  // call on the transport. Afterwards only counters(), wake() and the destructor may be called,
+  // call on the transport. Afterwards only thread-safe functions and the destructor may be called,
   // from any thread. The call is optional, but without it the kernel may keep the address bound for
   // some milliseconds after destruction. It is unrelated to leaving the cluster.
   virtual void leave() {}

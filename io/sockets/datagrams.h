@@ -30,12 +30,15 @@ class SocketDatagrams final : public DatagramTransport {
       const TransportOptions& options, File socket, int family, TransportCounters& counters);
 
   std::size_t receive(std::span<RxPacket> burst) override;
+  bool may_receive() const override { return readable_ || received(); }
   void release(std::span<const RxPacket> burst) override;
   std::size_t borrow(std::span<TxPacket> tx_buffers) override;
   void send(std::span<const TxPacket> filled) override;
 
   // Returns true if datagrams that were read from the socket are waiting for receive().
   bool received() const { return !queue_.empty(); }
+  // Records whether epoll reported the socket as readable.
+  void set_readable(bool readable) { readable_ = readable; }
   // Returns the socket, which this object still owns, for registration with epoll.
   int descriptor() const { return socket_.descriptor(); }
 
@@ -66,6 +69,7 @@ class SocketDatagrams final : public DatagramTransport {
   std::array<SocketAddress, batch_max> addresses_{};
   std::array<Control, batch_max> controls_{};
   ReceiveQueue queue_;
+  bool readable_ = false;
   // Send state. A message holds one or more datagrams, each with its own iovec.
   Segmentation segmentation_;
   std::array<SegmentHeader, batch_max> segment_headers_{};

@@ -1,6 +1,8 @@
 #include "io/sockets/transport.h"
 
+#include <linux/time_types.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -9,6 +11,24 @@
 #include "io/errno_text.h"
 
 namespace starling::io {
+
+namespace {
+
+// Calls epoll_pwait2, for which glibc has no wrapper before version 2.35.
+int epoll_wait_precisely([[maybe_unused]] int epoll, [[maybe_unused]] std::span<epoll_event> events,
+                         [[maybe_unused]] Duration at_most) {
+#ifdef __NR_epoll_pwait2
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
+  const __kernel_timespec timeout{seconds.count(), (at_most - seconds).count()};
+  return static_cast<int>(
+      ::syscall(__NR_epoll_pwait2, epoll, events.data(), events.size(), &timeout, nullptr, 0L));
+#else
+  errno = ENOSYS;
+  return -1;
+#endif
+}
+
+}  // namespace
 
 std::expected<std::unique_ptr<SocketTransport>, std::string> SocketTransport::create(
     const TransportOptions& options, BoundSockets sockets) {
@@ -52,15 +72,18 @@ void SocketTransport::wake() {
   [[maybe_unused]] const ssize_t written = ::write(wake_.descriptor(), &one, sizeof one);
 }
 
+TransportStats SocketTransport::stats() const {
+  TransportStats stats = Transport::stats();
+  stats.socket_drops = socket_drops(datagrams_->descriptor());
+  return stats;
+}
+
 void SocketTransport::poll(Duration at_most) {
   int result = -1;
   if (precise_timeouts_) {
-    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
-    timespec timeout{};
-    timeout.tv_sec = seconds.count();
-    timeout.tv_nsec = (at_most - seconds).count();
-    result = ::epoll_pwait2(poller_.descriptor(), ready_.data(), ready_max, &timeout, nullptr);
-    if (result < 0 && errno == ENOSYS) precise_timeouts_ = false;
+    result = epoll_wait_precisely(poller_.descriptor(), ready_, at_most);
+    // Linux before 5.11 returns ENOSYS. A seccomp filter can return any error.
+    if (result < 0 && errno != EINTR) precise_timeouts_ = false;
   }
   if (!precise_timeouts_) {
     const auto up = std::chrono::ceil<std::chrono::milliseconds>(at_most).count();
@@ -68,13 +91,14 @@ void SocketTransport::poll(Duration at_most) {
     result = ::epoll_wait(poller_.descriptor(), ready_.data(), ready_max, timeout);
   }
   ready_count_ = 0;
+  datagrams_->set_readable(false);
   for (int i = 0; i < result; ++i) {
     const PollTag tag = PollTag::from(ready_[static_cast<std::size_t>(i)].data.u64);
     if (tag.kind == PollTag::Kind::wake) {
       std::uint64_t wakes = 0;
       woken_ = ::read(wake_.descriptor(), &wakes, sizeof wakes) > 0;
     }
-    // Datagram events are not kept, because run_shard() calls receive() on every iteration.
+    if (tag.kind == PollTag::Kind::datagrams) datagrams_->set_readable(true);
     if (tag.kind == PollTag::Kind::wake || tag.kind == PollTag::Kind::datagrams) continue;
     ready_[static_cast<std::size_t>(ready_count_++)] = ready_[static_cast<std::size_t>(i)];
   }

@@ -26,6 +26,7 @@ class SocketTransport final : public Transport {
   Endpoint bound() const override { return bound_; }
   std::string_view name() const override { return "sockets"; }
   const TransportCounters& counters() const override { return counters_; }
+  TransportStats stats() const override;
 
  private:
   // Adapter that fetches epoll events before it delivers stream events.

@@ -90,8 +90,18 @@ void UringTransport::leave() {
   });
   io_uring_unregister_files(ring_->get());
   streams_.reset();
+  const std::lock_guard lock(closing_);
+  final_socket_drops_ = socket_drops(sockets_.datagrams.descriptor());
   sockets_.datagrams.close();
   sockets_.listener.close();
+}
+
+TransportStats UringTransport::stats() const {
+  TransportStats stats = Transport::stats();
+  const std::lock_guard lock(closing_);
+  const File& socket = sockets_.datagrams;
+  stats.socket_drops = socket.open() ? socket_drops(socket.descriptor()) : final_socket_drops_;
+  return stats;
 }
 
 void UringTransport::gather() {

@@ -5,6 +5,8 @@
 // the ring, and no other thread may do so afterwards. io/transport.h documents the overrides.
 #pragma once
 
+#include <mutex>
+
 #include "io/uring/datagrams.h"
 #include "io/uring/streams.h"
 
@@ -27,6 +29,7 @@ class UringTransport final : public Transport {
   Endpoint bound() const override { return sockets_.bound; }
   std::string_view name() const override { return "io_uring"; }
   const TransportCounters& counters() const override { return counters_; }
+  TransportStats stats() const override;
   void leave() override;
 
   // Describes the sizes that the system's limits allowed, for the startup log: "256 submission
@@ -65,6 +68,9 @@ class UringTransport final : public Transport {
 
   TransportCounters counters_;
   BoundSockets sockets_;
+  // Keeps leave() from closing the UDP socket during stats(). Also guards the final count.
+  mutable std::mutex closing_;
+  std::uint32_t final_socket_drops_ = 0;
   File wake_;
   std::uint64_t wakes_ = 0;  // target of the pending read of wake_
   bool woken_ = false;

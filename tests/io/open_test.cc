@@ -12,16 +12,19 @@
 #include <csignal>
 #include <cstddef>
 #include <string_view>
+#include <thread>
+
+#include "tests/io/conformance/harness.h"
 
 namespace starling::io {
 
 namespace {
 
-// Makes io_uring_setup fail with EPERM in this process, as container runtimes do.
-bool forbid_uring() {
+// Makes a system call fail with EPERM in this process, as container runtimes do.
+bool forbid_call(unsigned number) {
   std::array<sock_filter, 4> program{{
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_io_uring_setup, 0, 1),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 1),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
   }};
@@ -54,7 +57,7 @@ TEST(Open, FallsBackToSocketsWhenUringIsForbidden) {
   const pid_t child = ::fork();
   ASSERT_GE(child, 0);
   if (child == 0) {
-    if (!forbid_uring()) ::_exit(no_filter);
+    if (!forbid_call(__NR_io_uring_setup)) ::_exit(no_filter);
     constexpr std::string_view why =
         "io_uring_setup: operation not permitted (disabled by the system or the container)";
     const auto automatic = open_transport(loopback(TransportChoice::automatic));
@@ -108,6 +111,34 @@ TEST(Open, RebindsAddressOfKilledProcess) {
   same.bind_timeout = std::chrono::minutes(1);  // a busy kernel may be slow to release the sockets
   const auto next = open_transport(same);
   EXPECT_TRUE(next) << next.error();
+}
+
+#ifdef __NR_epoll_pwait2
+TEST(Open, SocketsSleepWhenEpollPwait2IsForbidden) {
+  // The filter ends with its thread.
+  std::thread([] {
+    if (!forbid_call(__NR_epoll_pwait2)) GTEST_SKIP() << "seccomp filters are unavailable";
+    const auto opened = open_transport(loopback(TransportChoice::sockets));
+    const Instant began = MonotonicClock::now();
+    opened->transport->wait(std::chrono::milliseconds(20));
+    EXPECT_GE(MonotonicClock::now() - began, std::chrono::milliseconds(20));
+  }).join();
+}
+#endif
+
+TEST(Open, KernelTransportsReportSocketOverflowEvenAfterLeave) {
+  for (const TransportChoice choice : {TransportChoice::sockets, TransportChoice::automatic}) {
+    TransportOptions options = loopback(choice);
+    options.socket_buffer_bytes = 4'096;
+    const auto sender = open_transport(options), receiver = open_transport(options);
+    Transport& full = *receiver->transport;
+    EXPECT_EQ(full.stats().socket_drops, 0U);
+    EXPECT_TRUE(until([&] { return full.stats().socket_drops >= 10; },
+                      [&] { send_text(*sender->transport, full.bound(), "x"); }));
+    full.wait(Duration::zero());
+    full.leave();
+    EXPECT_GE(full.stats().socket_drops, 10U);
+  }
 }
 
 }  // namespace

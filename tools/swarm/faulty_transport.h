@@ -51,6 +51,7 @@ class FaultyTransport final : public io::Transport {
   Endpoint bound() const override { return inner_->bound(); }
   std::string_view name() const override { return inner_->name(); }
   const io::TransportCounters& counters() const override { return inner_->counters(); }
+  io::TransportStats stats() const override { return inner_->stats(); }
   void leave() override { inner_->leave(); }
   // The number of datagrams dropped by injected faults. Call on the shard's thread.
   std::uint64_t lost() const { return datagrams_.lost; }
