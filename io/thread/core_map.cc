@@ -1,5 +1,8 @@
 #include "io/thread/core_map.h"
 
+#include <algorithm>
+#include <numeric>
+
 namespace starling::io {
 
 CoreMap::CoreMap() {
@@ -31,6 +34,17 @@ unsigned CoreMap::count() const {
 
 hwloc_obj_t CoreMap::at(unsigned number) const {
   return topology_ == nullptr ? nullptr : hwloc_get_obj_by_type(topology_, HWLOC_OBJ_CORE, number);
+}
+
+std::vector<unsigned> CoreMap::nearest_first(std::optional<unsigned> numa_node) const {
+  std::vector<unsigned> cores(count());
+  std::iota(cores.begin(), cores.end(), 0u);
+  std::ranges::sort(cores, {}, [&](unsigned number) {
+    const hwloc_obj_t core = at(number);
+    const bool near = numa_node && core != nullptr && hwloc_bitmap_isset(core->nodeset, *numa_node);
+    return std::pair(!near, number);
+  });
+  return cores;
 }
 
 }  // namespace starling::io

@@ -6,6 +6,9 @@
 
 #include <hwloc.h>
 
+#include <optional>
+#include <vector>
+
 namespace starling::io {
 
 class CoreMap {
@@ -22,6 +25,9 @@ class CoreMap {
   // Returns the core with the zero-based index `number`, or nullptr if there is no such core. The
   // map owns the object.
   hwloc_obj_t at(unsigned number) const;
+  // Returns the indexes of all count() cores, beginning with those of `numa_node`, which is the
+  // kernel's number of a node.
+  std::vector<unsigned> nearest_first(std::optional<unsigned> numa_node) const;
   // Returns the hwloc topology, which the map owns, or nullptr if it could not be loaded.
   hwloc_topology_t topology() const { return topology_; }
 

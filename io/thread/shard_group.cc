@@ -11,11 +11,12 @@ std::expected<std::unique_ptr<ShardGroup>, std::string> ShardGroup::start(
   const std::span<Shard> shards = engine.shards();
   CHECK(transport.size() == shards.size());
   std::unique_ptr<ShardGroup> group(new ShardGroup(transport));
-  const unsigned core_count = options.pin ? CoreMap().count() : 1;
+  std::vector<unsigned> cores;
+  if (options.pin) cores = CoreMap().nearest_first(transport.front()->numa_node());
   for (std::size_t i = 0; i < shards.size(); ++i) {
     ShardThread::Options thread_options{
         .name = shards.size() == 1 ? "shard" : "shard " + std::to_string(i), .run = options.run};
-    if (options.pin) thread_options.core = static_cast<unsigned>(i) % core_count;
+    if (options.pin) thread_options.core = cores[i % cores.size()];
     if (shards.size() > 1) {
       thread_options.run.wakeups = &group->wakeups_;
       thread_options.run.shard = i;

@@ -22,8 +22,8 @@ class ShardGroup {
  public:
   // Settings for start().
   struct Options {
-    // Pins shard i to core i of the CoreMap, wrapping around if there are fewer cores than shards.
-    // Best effort; see pin_error().
+    // Pins each shard to its own core, beginning with the cores of Transport::numa_node(), and
+    // wrapping around if there are fewer cores than shards. Best effort; see pin_error().
     bool pin = false;
     // Loop settings for every shard. With several shards, the group sets `wakeups` and `shard`.
     RunOptions run = {};

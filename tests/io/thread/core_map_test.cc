@@ -31,5 +31,14 @@ TEST(CoreMap, ContainsOnlyCoresInThreadAffinity) {
   }).join();
 }
 
+TEST(CoreMap, ListsTheCoresOfANumaNodeFirst) {
+  ::setenv("HWLOC_SYNTHETIC", "numa:2 core:2 pu:2", 1);
+  const CoreMap map;
+  ::unsetenv("HWLOC_SYNTHETIC");
+  EXPECT_EQ(map.nearest_first(1), (std::vector<unsigned>{2, 3, 0, 1}));
+  EXPECT_EQ(map.nearest_first(7), (std::vector<unsigned>{0, 1, 2, 3}));
+  EXPECT_EQ(map.nearest_first(std::nullopt), map.nearest_first(0));
+}
+
 }  // namespace
 }  // namespace starling::io
