@@ -77,10 +77,8 @@ class Balancer {
     member_ = io::LocalAddress::from(mac_, settings.own);
     service_ = io::LocalAddress::from(mac_, settings.service);
     // Peers that send to this address repeat their ARP requests, which refreshes their own MACs.
-    auto neighbours =
-        io::Neighbours::create({.local = member_, .entry_ttl = std::chrono::hours(1)});
-    CHECK(neighbours.has_value());
-    neighbours_.emplace(std::move(*neighbours));
+    neighbours_.emplace(
+        io::Neighbours::Options{.local = member_, .entry_ttl = std::chrono::hours(1)});
     received_.reserve(2 * burst_max);
     tx_buffers_.reserve(Shard::tx_buffers_preferred);
   }

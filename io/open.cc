@@ -2,13 +2,10 @@
 
 #include <sys/utsname.h>
 
-#include <cerrno>
-
 #include "io/bind.h"
 #ifdef STARLING_DPDK
 #include "io/dpdk/open.h"
 #endif
-#include "io/errno_text.h"
 #include "io/memory/network.h"
 #include "io/sockets/transport.h"
 #include "io/uring/transport.h"
@@ -30,26 +27,22 @@ std::string kernel_release() {
 }
 
 #ifdef STARLING_DPDK
-// Opens a socket transport that holds the shard's address but drops all incoming datagrams.
-std::expected<std::unique_ptr<Transport>, std::string> muted_sockets(
-    const TransportOptions& options) {
+std::expected<KernelSockets, std::string> kernel_sockets(const TransportOptions& options) {
   auto sockets = bind_sockets(options);
   if (!sockets) return std::unexpected(std::move(sockets.error()));
-  if (!mute_datagrams(sockets->datagrams.descriptor())) {
-    return std::unexpected("attach a filter to the udp socket: " + errno_text(errno));
-  }
+  const int udp_socket = sockets->datagrams.descriptor();
   auto transport = SocketTransport::create(options, std::move(*sockets));
   if (!transport) return std::unexpected(std::move(transport.error()));
-  return std::move(*transport);
+  return KernelSockets{std::move(*transport), udp_socket};
 }
 
 std::expected<std::vector<Opened>, std::string> open_with_dpdk(TransportOptions options) {
   if (auto started = start_dpdk(options); !started) return std::unexpected(started.error());
-  std::vector<std::unique_ptr<Transport>> kernels;
+  std::vector<KernelSockets> kernels;
   for (options.shard = 0; options.shard < options.shards; ++options.shard) {
-    auto kernel = muted_sockets(options);
+    auto kernel = kernel_sockets(options);
     if (!kernel) return std::unexpected(std::move(kernel.error()));
-    if (options.shard == 0) options.bind = (*kernel)->bound();
+    if (options.shard == 0) options.bind = kernel->transport->bound();
     kernels.push_back(std::move(*kernel));
   }
   auto opened = open_dpdk(options, std::move(kernels));

@@ -42,6 +42,11 @@ struct TransportOptions {
   // "--vdev=net_af_packet0,iface=eth0". DPDK starts once per process; opening a later transport
   // with different arguments fails.
   std::string dpdk_arguments = {};
+  // DPDK's name of the device to use, such as "0000:3b:00.0" or "net_bonding0". May be empty if
+  // there is only one device besides a TAP device.
+  std::string dpdk_device = {};
+  // The IEEE 802.1Q VLAN of the DPDK device, from 1 to 4094, or 0 for untagged frames.
+  std::uint16_t dpdk_vlan = 0;
 
   // Size of each buffer that borrow() lends. Must be at least EngineOptions::tx_buffer_bytes().
   std::size_t tx_buffer_bytes = 2048;

@@ -22,7 +22,8 @@ Device::Options DpdkDatagrams::device_options(const TransportOptions& options) {
       .tx_buffer_bytes = options.tx_buffer_bytes,
       // Received, lent and waiting packets, plus one burst in each direction.
       .packets_held_max = options.receive_slots + 2 * options.send_slots + 2 * Device::burst_max,
-      .shards = options.shards};
+      .shards = options.shards,
+      .vlan = options.dpdk_vlan};
 }
 
 std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create(
@@ -35,19 +36,22 @@ std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create
 
 std::expected<std::unique_ptr<DpdkDatagrams>, std::string> DpdkDatagrams::create(
     const TransportOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
-    TransportCounters& counters) {
+    TransportCounters& counters, DatagramTransport* kernel) {
   std::unique_ptr<DpdkDatagrams> datagrams(
       new DpdkDatagrams(options, bound, std::move(shared), counters));
-  const auto& path = datagrams->shared_->exception_path();
-  const InterfaceIndex interface = path ? path->interface() : datagrams->device().interface();
-  if (interface == InterfaceIndex::none && datagrams->local_.any) {
+  if (kernel != nullptr) datagrams->kernel_ = std::make_unique<KernelPath>(*kernel);
+  if (datagrams->shared_->interface() != InterfaceIndex::none) {
+    const auto routes = datagrams->shared_->routes(datagrams->local_);
+    if (!routes) return std::unexpected(routes.error());
+    datagrams->routes_ = *routes;
+    return datagrams;
+  }
+  if (datagrams->local_.any) {
     return std::unexpected("bind " + to_text(bound) + ": DPDK device " +
                            datagrams->device().name() +
                            " has no kernel interface; bind to a specific address");
   }
-  auto neighbours = Neighbours::create({.local = datagrams->local_, .interface = interface});
-  if (!neighbours) return std::unexpected(std::move(neighbours.error()));
-  datagrams->neighbours_.emplace(std::move(*neighbours));
+  datagrams->neighbours_.emplace(Neighbours::Options{.local = datagrams->local_});
   return datagrams;
 }
 
@@ -61,6 +65,7 @@ DpdkDatagrams::DpdkDatagrams(const TransportOptions& options, const Endpoint& bo
       shared_(std::move(shared)),
       shard_(options.shard),
       local_(LocalAddress::from(device().mac(), bound)),
+      kernel_reassembles_(device().kernel_gets_copies() && !shared_->exception_path()),
       waiting_(options.send_slots) {}
 
 DpdkDatagrams::~DpdkDatagrams() {
@@ -78,8 +83,7 @@ std::string DpdkDatagrams::text() const {
   if (shared_->exception_path()) {
     text += ", exception path via " + shared_->exception_path()->name();
   }
-  text += neighbours_->asks_kernel() ? ", kernel neighbor resolution"
-                                     : ", built-in neighbor resolution";
+  text += routes_ != nullptr ? ", kernel neighbor resolution" : ", built-in neighbor resolution";
   return text;
 }
 
@@ -115,7 +119,9 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
                                                       RTE_MBUF_F_RX_L4_CKSUM_BAD;
       const bool too_large = frame.payload.size() > datagram_bytes_max_;
       if (too_large) count(counters_->datagrams_too_large);
-      if (!damaged && !too_large) {
+      if (damaged) count(counters_->frames_damaged);
+      const bool copy = kernel_reassembles_ && may_be_reassembled(frame_of(mbuf), frame);
+      if (!damaged && !too_large && !copy) {
         // Assigned field by field, because copying the whole struct right after its fields were
         // stored is slower.
         RxPacket& packet = arrived_[arrived_packets_++];
@@ -125,13 +131,17 @@ void DpdkDatagrams::take(std::span<rte_mbuf*> packets) {
         packet.user_data = user_data_of(mbuf);
         continue;
       }
-    } else if (frame.kind == FrameKind::fragment) {
-      // The datagram exceeded the link MTU, and fragments are not reassembled.
-      count(counters_->datagrams_too_large);
-    } else if (shared_->exception_path() && frame.kind != FrameKind::bad) {
+    } else if (kernel_reassembles_) {
+      // The kernel handles its own copy, even of a frame that the packet socket truncated.
+    } else if (frame.kind == FrameKind::bad) {
+      count(counters_->frames_damaged);
+    } else if (shared_->exception_path()) {
       others[other_packets++] = mbuf;
       continue;
-    } else if (discovery && !neighbours_->asks_kernel()) {
+    } else if (frame.kind == FrameKind::fragment) {
+      // Only the kernel reassembles fragments.
+      count(counters_->datagrams_too_large);
+    } else if (discovery && neighbours_) {
       on_discovery(MonotonicClock::now(), mbuf);
     }
     rte_pktmbuf_free(mbuf);
@@ -184,7 +194,8 @@ std::size_t DpdkDatagrams::receive(std::span<RxPacket> burst) {
     return 0;
   }
   const std::size_t requested = std::min(burst.size(), receive_slots_ - held_);
-  std::size_t received = 0;
+  // The kernel gets half of the burst at most, so that a flood on one path cannot block the other.
+  std::size_t received = kernel_ ? kernel_->receive(burst.first((requested + 1) / 2)) : 0;
   for (int bursts = 0; received < requested && bursts < bursts_max; ++bursts) {
     if (arrived_taken_ == arrived_packets_ && !gather()) break;
     const std::size_t now = std::min(requested - received, arrived_packets_ - arrived_taken_);
@@ -201,7 +212,13 @@ std::size_t DpdkDatagrams::receive(std::span<RxPacket> burst) {
 
 void DpdkDatagrams::release(std::span<const RxPacket> burst) {
   CHECK(held_ >= burst.size());
-  for (const RxPacket& packet : burst) rte_pktmbuf_free(mbuf_of(packet.user_data));
+  for (const RxPacket& packet : burst) {
+    if (KernelPath::owns(packet)) [[unlikely]] {
+      kernel_->release(packet);
+    } else {
+      rte_pktmbuf_free(mbuf_of(packet.user_data));
+    }
+  }
   held_ -= burst.size();
 }
 
@@ -214,6 +231,42 @@ std::size_t DpdkDatagrams::borrow(std::span<TxPacket> tx_buffers) {
 
 void DpdkDatagrams::send(std::span<const TxPacket> filled) {
   if (filled.empty()) return;
+  CHECK(lent_ >= filled.size());
+  lent_ -= filled.size();
+  if (routes_ != nullptr) return send_routed(filled);
+  send_on_link(filled);
+}
+
+void DpdkDatagrams::send_routed(std::span<const TxPacket> filled) {
+  routes_->update(route_view_);
+  for (const TxPacket& packet : filled) {
+    rte_mbuf* const mbuf = mbuf_of(packet.user_data);
+    if (packet.bytes == 0) {
+      rte_pktmbuf_free(mbuf);
+      continue;
+    }
+    CHECK(packet.bytes <= packet.buffer.size());
+    const Endpoint to{unmapped(packet.to.address), packet.to.port};
+    const std::size_t ip_bytes = headers_bytes(to.address) - ethernet_bytes + packet.bytes;
+    if (!reachable(to.address)) {
+      drop(mbuf);
+      continue;
+    }
+    const RouteTable::Match& route =
+        route_cache_.find(*route_view_.table, route_view_.version, to.address);
+    if (route.use(ip_bytes)) {
+      stage(mbuf, packet.bytes, to, route.hop);
+    } else if (kernel_ && kernel_->stage(packet)) {
+      rte_pktmbuf_free(mbuf);
+    } else {
+      drop(mbuf);
+    }
+  }
+  flush();
+  if (kernel_) kernel_->flush();
+}
+
+void DpdkDatagrams::send_on_link(std::span<const TxPacket> filled) {
   const Instant now = MonotonicClock::now();
   for (const TxPacket& packet : filled) {
     rte_mbuf* const mbuf = mbuf_of(packet.user_data);
@@ -226,8 +279,6 @@ void DpdkDatagrams::send(std::span<const TxPacket> filled) {
   }
   flush();
   send_requests();
-  CHECK(lent_ >= filled.size());
-  lent_ -= filled.size();
 }
 
 bool DpdkDatagrams::reachable(const IpAddress& to) const {

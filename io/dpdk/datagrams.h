@@ -1,8 +1,10 @@
 // DpdkDatagrams: sends and receives one shard's UDP datagrams on a DPDK device, in bursts.
 //
 // Received datagrams are views into mbufs, DPDK's packet buffers. Transmit buffers are mbufs with
-// headroom for the headers, which are written when the packet is sent. Up to `send_slots` packets
-// can wait for the MAC address of their next hop.
+// headroom for the headers, which are written when the packet is sent. If a kernel interface holds
+// the node's address, next hops come from the RouteTable, and the KernelPath carries the datagrams
+// that the table does not cover. Otherwise up to `send_slots` packets can wait for built-in
+// neighbor resolution.
 //
 // Received frames that are not this node's datagrams go to the kernel through the exception path
 // (exception_path.h). Without one, they are dropped, after built-in neighbor resolution has read
@@ -16,6 +18,7 @@
 #include <memory>
 #include <vector>
 
+#include "io/dpdk/kernel_path.h"
 #include "io/dpdk/neighbours.h"
 #include "io/dpdk/shared_device.h"
 #include "io/transport.h"
@@ -28,12 +31,13 @@ class DpdkDatagrams final : public DatagramTransport {
   // Returns the device options that all shards of a node with these `options` need.
   static Device::Options device_options(const TransportOptions& options);
   // Creates the datagram half for shard `options.shard` on `shared`. `bound` is the local address,
-  // the same one that the kernel's TCP listener uses. `counters` must outlive the result. Returns
-  // an error if `bound` is a wildcard and the device has no kernel interface, or if rtnetlink
-  // cannot be opened.
+  // the same one that the kernel's TCP listener uses. `kernel` is the UDP socket on that address;
+  // without it, datagrams that need the kernel are dropped and counted. `counters` and `kernel`
+  // must outlive the result. Returns an error if `bound` is a wildcard and the device has no kernel
+  // interface, or if the RouteMonitor cannot start.
   static std::expected<std::unique_ptr<DpdkDatagrams>, std::string> create(
       const TransportOptions& options, const Endpoint& bound, std::shared_ptr<SharedDevice> shared,
-      TransportCounters& counters);
+      TransportCounters& counters, DatagramTransport* kernel = nullptr);
   // Opens `device` for a single-shard node, with `tap` as the exception path if given. Also returns
   // an error if a device cannot be opened.
   static std::expected<std::unique_ptr<DpdkDatagrams>, std::string> create(
@@ -55,6 +59,12 @@ class DpdkDatagrams final : public DatagramTransport {
   // Describes the setup for the startup log: "net_af_packet0 (net_af_packet), kernel neighbor
   // resolution".
   std::string text() const;
+  // Returns the main device. Thread-safe.
+  const Device& device() const { return shared_->device(); }
+  // Calls SharedDevice::read_stats() if this is shard 0. Thread-safe.
+  void read_stats(TransportStats& stats) const {
+    if (shard_ == 0) shared_->read_stats(stats);
+  }
 
  private:
   struct Waiting {
@@ -68,7 +78,8 @@ class DpdkDatagrams final : public DatagramTransport {
   void take(std::span<rte_mbuf*> packets);
   void on_discovery(Instant now, rte_mbuf* mbuf);
   void drain_discoveries();
-  const Device& device() const { return shared_->device(); }
+  void send_routed(std::span<const TxPacket> filled);
+  void send_on_link(std::span<const TxPacket> filled);
   void send_requests();
   void send_waiting(Instant now);
   // Writes the headers and adds the packet to the outgoing burst, which is flushed when full.
@@ -85,7 +96,12 @@ class DpdkDatagrams final : public DatagramTransport {
   std::shared_ptr<SharedDevice> shared_;
   std::uint32_t shard_;
   LocalAddress local_;
-  std::optional<Neighbours> neighbours_;
+  bool kernel_reassembles_;               // see may_be_reassembled()
+  std::optional<Neighbours> neighbours_;  // set if and only if routes_ is null
+  const RouteMonitor* routes_ = nullptr;
+  RouteMonitor::View route_view_;
+  RouteCache route_cache_;
+  std::unique_ptr<KernelPath> kernel_;
 
   std::array<RxPacket, Device::burst_max> arrived_;
   std::size_t arrived_packets_ = 0, arrived_taken_ = 0;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <fstream>
 
 #include "io/errno_text.h"
 
@@ -22,11 +23,33 @@ bool is_tap(std::uint16_t number) {
          std::string_view(info.driver_name) == "net_tap";
 }
 
+std::vector<DeviceNumber> free_devices(bool tap) {
+  const auto next = [](std::uint64_t from) {
+    return rte_eth_find_next_owned_by(static_cast<std::uint16_t>(from), RTE_ETH_DEV_NO_OWNER);
+  };
+  std::vector<DeviceNumber> devices;
+  for (std::uint64_t number = next(0); number < RTE_MAX_ETHPORTS; number = next(number + 1)) {
+    const auto candidate = static_cast<std::uint16_t>(number);
+    if (is_tap(candidate) == tap) devices.push_back(DeviceNumber{candidate});
+  }
+  return devices;
+}
+
+std::optional<unsigned> numa_node_of(std::uint16_t device, InterfaceIndex interface) {
+  int node = rte_eth_dev_socket_id(device);
+  // For a virtual device on a kernel interface, DPDK reports the node of the thread that created
+  // it.
+  if (const auto link = kernel_link(interface)) {
+    if (!(std::ifstream("/sys/class/net/" + link->name + "/device/numa_node") >> node)) node = -1;
+  }
+  return node < 0 ? std::nullopt : std::optional(static_cast<unsigned>(node));
+}
+
 // Returns the device's mbuf pool, and creates it on first use. Pools are never freed, because
 // another device's rings can still hold their mbufs and free them later. A reopened device finds
 // its pool by name.
 rte_mempool* pool_of(std::uint16_t device, const Device::Options& options, std::size_t queues,
-                     std::size_t buffer_bytes) {
+                     std::size_t buffer_bytes, std::optional<unsigned> numa_node) {
   // Enough for full device rings, the packets that each shard holds, and one cache per shard plus
   // one. DPDK's optimal pool size is 2^n - 1.
   const std::size_t needed = queues * ring_packets + options.shards * options.packets_held_max +
@@ -35,22 +58,37 @@ rte_mempool* pool_of(std::uint16_t device, const Device::Options& options, std::
   const std::string name = "starling_" + std::to_string(device) + "_" +
                            std::to_string(buffer_bytes) + "_" + std::to_string(packets);
   if (rte_mempool* const known = rte_mempool_lookup(name.c_str())) return known;
-  return rte_pktmbuf_pool_create(name.c_str(), packets, cache_packets, 0,
-                                 static_cast<std::uint16_t>(buffer_bytes), SOCKET_ID_ANY);
+  const auto create = [&](int socket) {
+    return rte_pktmbuf_pool_create(name.c_str(), packets, cache_packets, 0,
+                                   static_cast<std::uint16_t>(buffer_bytes), socket);
+  };
+  rte_mempool* const near = numa_node ? create(static_cast<int>(*numa_node)) : nullptr;
+  return near != nullptr ? near : create(SOCKET_ID_ANY);
 }
 
 }  // namespace
 
 std::optional<DeviceNumber> Device::first_free(bool tap) {
-  const auto next = [](unsigned from) {
-    return rte_eth_find_next_owned_by(static_cast<std::uint16_t>(from), RTE_ETH_DEV_NO_OWNER);
-  };
-  for (std::uint64_t number = next(0); number < RTE_MAX_ETHPORTS;
-       number = next(static_cast<unsigned>(number) + 1)) {
-    const auto candidate = static_cast<std::uint16_t>(number);
-    if (is_tap(candidate) == tap) return DeviceNumber{candidate};
+  const std::vector<DeviceNumber> devices = free_devices(tap);
+  return devices.empty() ? std::nullopt : std::optional(devices.front());
+}
+
+std::expected<DeviceNumber, std::string> Device::select(const std::string& name) {
+  std::vector<DeviceNumber> devices = free_devices(false);
+  if (devices.empty() && !name.empty()) devices = free_devices(true);
+  if (devices.empty()) return std::unexpected("all DPDK devices are in use");
+  if (name.empty() && devices.size() == 1) return devices.front();
+  std::string listed;
+  for (const DeviceNumber device : devices) {
+    if (name_of(device) == name) return device;
+    if (!listed.empty()) listed += ',';
+    listed += name_of(device);
   }
-  return std::nullopt;
+  if (name.empty()) {
+    return std::unexpected("DPDK has several devices; select one with -dpdk-device: available=" +
+                           listed);
+  }
+  return std::unexpected("DPDK device not found: name=" + name + " available=" + listed);
 }
 
 std::expected<Device, std::string> Device::open(DeviceNumber number, const Options& options) {
@@ -95,11 +133,19 @@ std::string Device::configure(const Options& options) {
   if (const int result = configure_queues(options.shards, conf); result < 0) {
     return failed("configure queues", result);
   }
-  pool_ = pool_of(number_, options, std::size_t{receive_queues_} + send_queues_, buffer_bytes);
-  if (pool_ == nullptr) return failed("allocate packet pool", 0);
+  vlan_ = options.vlan;
+  numa_node_ = numa_node_of(number_, interface());
+  // net_af_xdp also keeps mbufs in a fill ring and a completion ring per queue.
+  const std::size_t rings =
+      (std::size_t{receive_queues_} + send_queues_) * (driver() == "net_af_xdp" ? 2 : 1);
+  pool_ = pool_of(number_, options, rings, buffer_bytes, numa_node_);
+  if (pool_ == nullptr) {
+    return failed("allocate packet pool", 0) +
+           "; reserve more huge pages, or raise the memory with -m MEGABYTES in -dpdk-args";
+  }
   std::uint16_t rx_ring = ring_packets, tx_ring = ring_packets;
   rte_eth_dev_adjust_nb_rx_tx_desc(number_, &rx_ring, &tx_ring);
-  const auto node = static_cast<unsigned>(std::max(rte_eth_dev_socket_id(number_), 0));
+  const auto node = static_cast<unsigned>(memory_socket());
   for (std::uint16_t queue = 0; queue < receive_queues_; ++queue) {
     const int result = rte_eth_rx_queue_setup(number_, queue, rx_ring, node, nullptr, pool_);
     if (result < 0) return failed("set up receive queue " + std::to_string(queue), result);
@@ -111,6 +157,7 @@ std::string Device::configure(const Options& options) {
   const int result = rte_eth_dev_start(number_);
   if (result < 0) return failed("start device", result);
   started_ = true;
+  if (driver().starts_with("net_af_")) sockets_ = DriverSockets::find(interface());
   // Neighbor solicitations go to a multicast address, which a device filters out by default.
   // Drivers without a filter receive all frames anyway.
   rte_eth_allmulticast_enable(number_);
@@ -156,10 +203,56 @@ Device::~Device() {
   rte_eth_dev_owner_unset(number_, owner_);
 }
 
-std::string Device::name() const {
+std::string Device::name_of(DeviceNumber number) {
+  const auto port = static_cast<std::uint16_t>(number);
   std::array<char, RTE_ETH_NAME_MAX_LEN> name{};
-  if (rte_eth_dev_get_name_by_port(number_, name.data()) != 0) return std::to_string(number_);
+  if (rte_eth_dev_get_name_by_port(port, name.data()) != 0) return std::to_string(port);
   return name.data();
+}
+
+void Device::read_stats(TransportStats& stats) const {
+  if (rte_eth_stats device{}; rte_eth_stats_get(number_, &device) == 0) {
+    stats.device_missed = sockets_.missed(device.imissed);
+    stats.device_no_buffer = device.rx_nombuf;
+    stats.device_rx_errors = device.ierrors;
+    stats.device_tx_errors = device.oerrors;
+  }
+  rte_eth_link link{};
+  stats.link_up =
+      rte_eth_link_get_nowait(number_, &link) != 0 || link.link_status == RTE_ETH_LINK_UP;
+  // Virtual devices report their link as up whatever the state of their kernel interface.
+  if (interface() == InterfaceIndex::none) return;
+  const std::optional<KernelLink> kernel = kernel_link(interface());
+  stats.link_up = stats.link_up && kernel && kernel->running;
+}
+
+std::size_t Device::tag(std::span<rte_mbuf*> frames) const {
+  std::size_t kept = 0;
+  for (rte_mbuf* frame : frames) {
+    frame->vlan_tci = vlan_;
+    if (rte_vlan_insert(&frame) == 0) {
+      frames[kept++] = frame;
+    } else {
+      rte_pktmbuf_free(frame);
+    }
+  }
+  return kept;
+}
+
+std::size_t Device::untag(std::span<rte_mbuf*> frames) const {
+  std::size_t kept = 0;
+  for (rte_mbuf* const frame : frames) {
+    const bool tagged = (frame->ol_flags & RTE_MBUF_F_RX_VLAN_STRIPPED) != 0 ||
+                        (rte_pktmbuf_data_len(frame) >= ethernet_bytes + sizeof(rte_vlan_hdr) &&
+                         rte_vlan_strip(frame) == 0);
+    // The upper four bits are the priority and the drop eligibility.
+    if (tagged && (frame->vlan_tci & 0xfff) == vlan_) {
+      frames[kept++] = frame;
+    } else {
+      rte_pktmbuf_free(frame);
+    }
+  }
+  return kept;
 }
 
 void Device::set_mac(const MacAddress& mac) {
@@ -169,6 +262,7 @@ void Device::set_mac(const MacAddress& mac) {
 }
 
 std::size_t Device::send(std::span<rte_mbuf*> packets, std::uint16_t queue) {
+  if (vlan_ != 0) packets = packets.first(tag(packets));
   // On hardware, a full transmit ring drains within microseconds. If the packets are still not
   // accepted after this many attempts, the link is assumed to be down.
   constexpr int tries_max = 16;

@@ -16,8 +16,10 @@
 #include <span>
 #include <string>
 
+#include "io/dpdk/driver_sockets.h"
 #include "io/dpdk/headers.h"
 #include "io/dpdk/rtnetlink.h"
+#include "io/transport.h"
 
 namespace starling::io {
 
@@ -34,11 +36,19 @@ class Device {
     std::size_t tx_buffer_bytes = 2048;   // payload capacity of an mbuf, after its headroom
     std::size_t packets_held_max = 1024;  // maximum mbufs that each shard holds at a time
     std::uint32_t shards = 1;             // number of threads that need their own queues
+    // If not 0, send() tags each frame with this IEEE 802.1Q VLAN, and receive() returns only the
+    // frames of this VLAN, without their tag.
+    std::uint16_t vlan = 0;
   };
 
   // Returns the first device that has no owner, or nullopt. Considers only TAP devices if `tap` is
   // true, and only other devices otherwise.
   static std::optional<DeviceNumber> first_free(bool tap);
+  // Returns the free device called `name`. If `name` is empty, returns the only free device other
+  // than a TAP device. The error lists the candidates.
+  static std::expected<DeviceNumber, std::string> select(const std::string& name);
+  // Returns DPDK's name of device `number`, or its port id as text if the name is unavailable.
+  static std::string name_of(DeviceNumber number);
   // Takes ownership of device `number`, sets up its queues and packet pool, and starts it. The
   // error names the device and the step that failed.
   static std::expected<Device, std::string> open(DeviceNumber number, const Options& options);
@@ -50,6 +60,9 @@ class Device {
         info_(other.info_),
         mac_(other.mac_),
         mtu_(other.mtu_),
+        vlan_(other.vlan_),
+        numa_node_(other.numa_node_),
+        sockets_(std::move(other.sockets_)),
         started_(other.started_),
         receive_queues_(other.receive_queues_),
         send_queues_(other.send_queues_),
@@ -62,8 +75,9 @@ class Device {
   // Stores packets from `queue` at the front of `packets` and returns their number. The caller owns
   // the mbufs. `packets` should have at most burst_max entries.
   std::size_t receive(std::span<rte_mbuf*> packets, std::uint16_t queue = 0) {
-    return rte_eth_rx_burst(number_, queue, packets.data(),
-                            static_cast<std::uint16_t>(packets.size()));
+    const std::size_t got = rte_eth_rx_burst(number_, queue, packets.data(),
+                                             static_cast<std::uint16_t>(packets.size()));
+    return vlan_ == 0 ? got : untag(packets.first(got));
   }
   // Sends `packets` on `queue` and takes ownership of all of them. Returns the number that the
   // device accepted; the rest are freed.
@@ -91,8 +105,17 @@ class Device {
   InterfaceIndex interface() const { return InterfaceIndex{info_.if_index}; }
   // Returns the driver's name, such as "net_af_packet".
   std::string_view driver() const { return info_.driver_name; }
-  // Returns the device's name, or its port id as text if the name is unavailable.
-  std::string name() const;
+  // Returns the device's name.
+  std::string name() const { return name_of(DeviceNumber{number_}); }
+  // Returns true if the kernel receives its own copy of each frame, as with a packet socket.
+  bool kernel_gets_copies() const { return driver() == "net_af_packet"; }
+  // Returns the NUMA node of the NIC, or nullopt if it is unknown. The pool and the queues are on
+  // that node if DPDK has memory there.
+  std::optional<unsigned> numa_node() const { return numa_node_; }
+  // Returns DPDK's socket id for memory that is used together with the pool.
+  int memory_socket() const { return pool_->socket_id; }
+  // Sets the device fields and the link state in `stats`. Any thread may call it, one at a time.
+  void read_stats(TransportStats& stats) const;
   // Returns where the checksums of outgoing packets are computed.
   Checksums checksums() const { return offload_ ? Checksums::hardware : Checksums::software; }
   // Returns true if the hardware verifies checksums and flags the result in received mbufs.
@@ -103,6 +126,9 @@ class Device {
 
   explicit Device(DeviceNumber number) : number_(static_cast<std::uint16_t>(number)) {}
   std::string configure(const Options& options);
+  // Both move the usable frames to the front, free the others, and return the number of the former.
+  std::size_t tag(std::span<rte_mbuf*> frames) const;
+  std::size_t untag(std::span<rte_mbuf*> frames) const;
   // Returns 0, or DPDK's negative error code.
   int configure_queues(std::uint32_t shards, rte_eth_conf& conf);
 
@@ -112,6 +138,9 @@ class Device {
   rte_eth_dev_info info_{};
   MacAddress mac_;
   std::size_t mtu_ = 0;
+  std::uint16_t vlan_ = 0;
+  std::optional<unsigned> numa_node_;
+  mutable DriverSockets sockets_;
   bool started_ = false;
   std::uint16_t receive_queues_ = 1, send_queues_ = 1;
   bool spreads_ = false;

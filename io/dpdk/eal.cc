@@ -21,7 +21,27 @@ namespace starling::io {
 
 namespace {
 
-constexpr std::uint64_t memory_mib = 64;
+// With huge pages, EAL allocates this much at startup and more on demand.
+std::uint64_t huge_mib(std::uint32_t shards) {
+  return 32 + 32 * std::uint64_t{shards};
+}
+
+// With ordinary pages, the size is final, and an mbuf takes a whole page. The queues are not known
+// yet, so this allows for the 16 of net_af_packet and a TAP device. Untouched pages cost no memory.
+std::uint64_t ordinary_mib(std::uint32_t shards) {
+  return 256 + 64 * std::uint64_t{shards};
+}
+
+// Returns true for each --proc-type other than "primary". A secondary process waits for its primary
+// without a timeout.
+bool may_be_secondary(const std::vector<std::string>& arguments) {
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    if (!arguments[i].starts_with("--proc")) continue;  // EAL accepts abbreviations
+    const bool separate = !arguments[i].contains('=') && i + 1 < arguments.size();
+    if (!arguments[separate ? i + 1 : i].ends_with("primary")) return true;
+  }
+  return false;
+}
 
 bool names(const std::string& argument, std::string_view option) {
   return argument == option ||
@@ -155,7 +175,7 @@ std::expected<std::vector<std::string>, std::string> split_arguments(std::string
 }
 
 std::vector<std::string> eal_arguments(const std::vector<std::string>& user_arguments,
-                                       bool huge_pages) {
+                                       bool huge_pages, std::uint32_t shards) {
   std::vector<std::string> all{"starling"};
   const auto unless = [&](std::initializer_list<std::string_view> decided,
                           std::initializer_list<std::string> defaults) {
@@ -172,7 +192,8 @@ std::vector<std::string> eal_arguments(const std::vector<std::string>& user_argu
            {"--in-memory"});
   }
   unless({"-a", "--allow", "-b", "--block", "--no-pci"}, {"--no-pci"});
-  unless({"-m", "--socket-mem"}, {"-m", std::to_string(memory_mib)});
+  unless({"-m", "--socket-mem"},
+         {"-m", std::to_string(ordinary ? ordinary_mib(shards) : huge_mib(shards))});
   unless({"--telemetry", "--no-telemetry"}, {"--no-telemetry"});
   unless({"-l", "-c", "--lcores", "-s", "-S"}, {"-l", first_core()});
   all.insert(all.end(), user_arguments.begin(), user_arguments.end());
@@ -212,7 +233,7 @@ bool eal_started() {
   return started().has_value();
 }
 
-std::expected<EalStart, std::string> start_eal(std::string_view arguments) {
+std::expected<EalStart, std::string> start_eal(std::string_view arguments, std::uint32_t shards) {
   if (started()) {
     if (started()->arguments == arguments) return started()->start;
     return std::unexpected("DPDK is already running with different arguments: " +
@@ -220,8 +241,13 @@ std::expected<EalStart, std::string> start_eal(std::string_view arguments) {
   }
   const auto user_arguments = split_arguments(arguments);
   if (!user_arguments) return std::unexpected("DPDK arguments: " + user_arguments.error());
+  if (may_be_secondary(*user_arguments)) {
+    return std::unexpected(
+        "DPDK arguments: only --proc-type=primary is supported, because a secondary process cannot "
+        "configure a device");
+  }
   const std::vector<std::string> words =
-      eal_arguments(*user_arguments, free_huge_mib() >= memory_mib);
+      eal_arguments(*user_arguments, free_huge_mib() >= huge_mib(shards), shards);
   // EAL reorders argv and keeps some of the pointers, so the strings must stay alive.
   static std::vector<std::string> kept;
   kept = words;

@@ -5,6 +5,7 @@
 // other threads write to stdout or stderr, because both are redirected during the call.
 #pragma once
 
+#include <cstdint>
 #include <expected>
 #include <string>
 #include <string_view>
@@ -18,10 +19,10 @@ namespace starling::io {
 std::expected<std::vector<std::string>, std::string> split_arguments(std::string_view text);
 
 // Returns EAL's argv: a program name, the defaults that `user_arguments` do not override, and then
-// `user_arguments`. The defaults are no PCI scan, no runtime files, no telemetry, 64 MiB and one
-// core. If `huge_pages` is false, the default is also --no-huge.
+// `user_arguments`. The defaults are no PCI scan, no runtime files, no telemetry, one core, and
+// memory for `shards` shards. If `huge_pages` is false, the default is also --no-huge.
 std::vector<std::string> eal_arguments(const std::vector<std::string>& user_arguments,
-                                       bool huge_pages);
+                                       bool huge_pages, std::uint32_t shards = 1);
 
 // Extracts the errors of EAL and its option parser from `printed`, the captured stderr. Drops
 // progress lines and duplicates, and joins the remaining lines with "; ".
@@ -35,8 +36,10 @@ struct EalStart {
 };
 // Starts EAL with `arguments` and the defaults of eal_arguments(). Preserves the calling thread's
 // CPU affinity. If EAL is already running, succeeds only if `arguments` is the same string. If EAL
-// fails to start, the error holds its full command line and its messages.
-std::expected<EalStart, std::string> start_eal(std::string_view arguments);
+// fails to start, the error holds its full command line and its messages. A secondary process is
+// an error, because it cannot configure a device.
+std::expected<EalStart, std::string> start_eal(std::string_view arguments,
+                                               std::uint32_t shards = 1);
 // Returns true if start_eal() has succeeded in this process, with any arguments.
 bool eal_started();
 

@@ -12,11 +12,6 @@
 
 namespace starling::io {
 
-// Attaches a filter that makes the kernel drop all datagrams for `udp_socket`. The socket still
-// reserves the port, and keeps the kernel from replying "port unreachable" to datagrams that DPDK
-// also receives. Returns false and sets errno on failure. Any thread may call this function.
-bool mute(int udp_socket);
-
 class ExceptionPath {
  public:
   // Takes ownership of the open device `tap` and gives it the MAC of `device`, which must outlive
@@ -29,16 +24,20 @@ class ExceptionPath {
   std::string name() const { return tap_.name(); }
 
   // Sends `packets` to the kernel and takes ownership of them.
-  void up(std::span<rte_mbuf*> packets) { tap_.send(packets); }
+  void up(std::span<rte_mbuf*> packets) { count(dropped_, packets.size() - tap_.send(packets)); }
   // Forwards up to four bursts from the kernel to queue 0 of the device. Returns the number of
   // frames.
   std::size_t pump();
+  // Returns the number of frames that either device did not accept. Thread-safe; the load pairs
+  // with count().
+  std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 
  private:
   static constexpr int bursts_max = 4;
 
   Device tap_;
   Device* device_;
+  std::atomic<std::uint64_t> dropped_ = 0;
 };
 
 }  // namespace starling::io

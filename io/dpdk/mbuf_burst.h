@@ -77,7 +77,7 @@ inline void finish_mbuf(rte_mbuf* mbuf, std::size_t bytes, const DatagramRoute& 
   if (checksums == Checksums::software) return;
   const bool ipv4 = route.destination.bytes().size() == 4;
   mbuf->l2_len = ethernet_bytes;
-  mbuf->l3_len = ipv4 ? ipv4_bytes : ipv6_bytes;
+  mbuf->l3_len = (ipv4 ? ipv4_bytes : ipv6_bytes) & 0xff;  // the field has nine bits
   mbuf->ol_flags |= RTE_MBUF_F_TX_UDP_CKSUM |
                     (ipv4 ? RTE_MBUF_F_TX_IPV4 | RTE_MBUF_F_TX_IP_CKSUM : RTE_MBUF_F_TX_IPV6);
 }

@@ -56,7 +56,7 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
 }
 
 [[gnu::weak]] std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
-    TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels) {
+    TransportOptions options, std::vector<KernelSockets> kernels) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
   return (*module)->open(std::move(options), std::move(kernels));
@@ -68,11 +68,6 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
   return (*module)->rings(transports_max, each, std::move(streams));
-}
-
-[[gnu::weak]] bool mute_datagrams(int udp_socket) {
-  const auto module = loaded_module();
-  return module && (*module)->mute(udp_socket);
 }
 
 }  // namespace starling::io

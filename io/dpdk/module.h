@@ -22,13 +22,13 @@ struct DpdkModule {
   struct Build {
     std::size_t transport_options_bytes = sizeof(TransportOptions);
     std::size_t transport_counters_bytes = sizeof(TransportCounters);
+    std::size_t transport_stats_bytes = sizeof(TransportStats);
     std::size_t opened_bytes = sizeof(OpenedDpdk);
     bool operator==(const Build&) const = default;
   };
   Build build;
   decltype(&start_dpdk) start;
   decltype(&open_dpdk) open;
-  decltype(&mute_datagrams) mute;
   decltype(&open_rings) rings;
 };
 // The name of the exported DpdkModule, for dlsym().

@@ -10,7 +10,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr Duration first_pause = milliseconds(1), longest_pause = milliseconds(50);
 constexpr Duration between_requests = milliseconds(250);
 // Minimum delay between a failed resolution and the next attempt.
 constexpr Duration failed_search_backoff = milliseconds(500);
@@ -26,16 +25,10 @@ std::uint64_t hash_of(const IpAddress& address) {
 
 }  // namespace
 
-std::expected<Neighbours, std::string> Neighbours::create(const Options& options) {
+Neighbours::Neighbours(const Options& options)
+    : options_(options), entries_(options.destinations_max) {
   CHECK(std::has_single_bit(options.destinations_max) && options.destinations_max >= ways);
-  if (options.interface == InterfaceIndex::none) return Neighbours(options, std::nullopt);
-  auto rtnetlink = Rtnetlink::open();
-  if (!rtnetlink) return std::unexpected(std::move(rtnetlink.error()));
-  return Neighbours(options, std::move(*rtnetlink));
 }
-
-Neighbours::Neighbours(const Options& options, std::optional<Rtnetlink> rtnetlink)
-    : options_(options), rtnetlink_(std::move(rtnetlink)), entries_(options.destinations_max) {}
 
 // Returns the index of the first entry in the set for `to`.
 std::size_t Neighbours::set_of(const IpAddress& to) const {
@@ -67,53 +60,18 @@ Neighbours::Found Neighbours::find(Instant now, const IpAddress& to) {
   if (entry.state == State::known && now < entry.until) return {Answer::known, entry.hop};
   if (entry.state == State::given_up && now < entry.until) return {Answer::unreachable, {}};
   if (entry.state != State::searching) {
-    // Start resolving. For an expired entry that the kernel still knows, this finishes immediately.
     entry.state = State::searching;
     entry.until = now + options_.search_max;
-    entry.ask_at = entry.solicit_at = now;
-    entry.pause = first_pause;
+    entry.solicit_at = now;
   }
-  if (now >= entry.ask_at || now >= entry.solicit_at) search(now, entry);
-  if (entry.state == State::searching && now >= entry.until) {
-    entry.state = State::given_up;
-    entry.until = now + failed_search_backoff;
-  }
-  if (entry.state == State::known) return {Answer::known, entry.hop};
-  return {entry.state == State::searching ? Answer::searching : Answer::unreachable, {}};
-}
-
-void Neighbours::search(Instant now, Entry& entry) {
-  if (!rtnetlink_) {
-    if (now < entry.solicit_at) return;
-    entry.solicit_at = entry.ask_at = now + between_requests;
-    return request(entry.to);
-  }
-  entry.ask_at = now + entry.pause;
-  entry.pause = std::min(entry.pause * 2, longest_pause);
-  ask_kernel(now, entry);
-}
-
-bool Neighbours::ask_kernel(Instant now, Entry& entry) {
-  const std::optional<KernelRoute> route = rtnetlink_->route(entry.to);
-  const bool usable = route && route->interface == options_.interface &&
-                      (!options_.local.any || !route->source.empty());
-  if (!usable) {
-    entry.state = State::given_up;
-    entry.until = now + failed_search_backoff;
-    return false;
-  }
-  const std::optional<KernelNeighbour> neighbour =
-      rtnetlink_->neighbour(route->interface, route->next_hop);
-  // The kernel does not see DPDK's outgoing packets, so it does not refresh the neighbor by itself.
-  if ((!neighbour || !neighbour->fresh) && now >= entry.solicit_at) {
+  if (now >= entry.solicit_at) {
     entry.solicit_at = now + between_requests;
-    rtnetlink_->trigger_resolution(route->next_hop, route->interface);
+    request(to);
   }
-  if (!neighbour) return false;
-  entry.state = State::known;
-  entry.until = now + options_.entry_ttl;
-  entry.hop = {neighbour->mac, options_.local.any ? route->source : options_.local.address};
-  return true;
+  if (now < entry.until) return {Answer::searching, {}};
+  entry.state = State::given_up;
+  entry.until = now + failed_search_backoff;
+  return {Answer::unreachable, {}};
 }
 
 void Neighbours::request(const IpAddress& to) {
@@ -129,7 +87,7 @@ std::size_t Neighbours::take_request(MutableBytes buffer) {
 }
 
 std::size_t Neighbours::on_discovery(Instant now, Bytes frame, MutableBytes buffer) {
-  if (rtnetlink_ || options_.local.any) return 0;
+  if (options_.local.any) return 0;
   const Neighbour own{options_.local.address, options_.local.mac};
   const bool arp = frame.size() >= ethernet_bytes && big16(frame, 12) == ethertype_arp;
   if (arp != (own.address.bytes().size() == 4)) return 0;

@@ -1,20 +1,16 @@
 // Neighbours: a fixed-size cache of the next-hop MAC and the source address for each destination.
 //
-// It resolves destinations in one of two ways. Kernel resolution applies if a kernel interface
-// holds the node's IP address, as with a packet socket or a TAP device. Routes and MACs then come
-// from rtnetlink, and the kernel is prompted to resolve unknown neighbors. Otherwise built-in
-// resolution applies: this class runs ARP and neighbor discovery itself and treats every
-// destination as on-link.
+// This is the built-in resolution, for a device without a kernel interface, such as a ring or
+// memif. It runs ARP and neighbor discovery itself and treats every destination as on-link. With a
+// kernel interface, RouteMonitor applies instead.
 //
 // Owned by DpdkDatagrams and used only by the shard's thread. Never blocks.
 #pragma once
 
-#include <optional>
 #include <vector>
 
 #include "core/base/time.h"
 #include "io/dpdk/discovery.h"
-#include "io/dpdk/rtnetlink.h"
 
 namespace starling::io {
 
@@ -26,12 +22,10 @@ struct NextHop {
 
 class Neighbours {
  public:
-  // Settings for create().
+  // Settings for the constructor.
   struct Options {
-    // The bound local address. With a wildcard, the source address comes from the kernel's route.
+    // The bound local address. A wildcard resolves no destination.
     LocalAddress local;
-    // The kernel interface that holds the addresses, or none for built-in resolution.
-    InterfaceIndex interface = InterfaceIndex::none;
     // Cache capacity: a power of two, at least 8. Each destination hashes to a set of eight
     // entries. If that set is full, the entry that expires first is evicted.
     std::size_t destinations_max = 4096;
@@ -46,7 +40,7 @@ class Neighbours {
   enum class Answer : std::uint8_t {
     known,        // resolved: send the packet
     searching,    // resolution is in progress: keep the packet and call find() again
-    unreachable,  // no route over this device, or no reply: drop the packet
+    unreachable,  // no reply: drop the packet
   };
   // The result of find(). `hop` is valid only if `answer` is `known`.
   struct Found {
@@ -54,25 +48,21 @@ class Neighbours {
     NextHop hop;
   };
 
-  // Creates an empty cache. Returns an error if `options.interface` is set and rtnetlink cannot be
-  // opened.
-  static std::expected<Neighbours, std::string> create(const Options& options);
+  // Creates an empty cache.
+  explicit Neighbours(const Options& options);
 
-  // Looks up `to`, and starts or continues its resolution on a cache miss. Queries the kernel at
-  // most once per millisecond per destination. A failure is cached for 500 ms.
+  // Looks up `to`, and starts or continues its resolution on a cache miss. A failure is cached for
+  // 500 ms.
   Found find(Instant now, const IpAddress& to);
 
   // Writes the next pending ARP request or neighbor solicitation to `buffer`, which must hold
   // discovery_bytes_max bytes. Returns its size, or 0 if none is pending. Call it after find() and
-  // send the frames. Always returns 0 with kernel resolution.
+  // send the frames.
   std::size_t take_request(MutableBytes buffer);
   // Learns from a received ARP or neighbor discovery frame. If the frame requests the local
   // address, writes the reply to `buffer`, which must hold discovery_bytes_max bytes. Returns the
-  // reply's size, or 0 for no reply. Does nothing with kernel resolution or a wildcard address.
+  // reply's size, or 0 for no reply. Does nothing with a wildcard address.
   std::size_t on_discovery(Instant now, Bytes frame, MutableBytes buffer);
-
-  // Returns true if the kernel resolves neighbors, and false for built-in resolution.
-  bool asks_kernel() const { return rtnetlink_.has_value(); }
 
  private:
   enum class State : std::uint8_t { empty, searching, known, given_up };
@@ -81,26 +71,19 @@ class Neighbours {
     State state = State::empty;
     NextHop hop;
     Instant until{};       // when the current state expires
-    Instant ask_at{};      // while searching: time of the next kernel query
     Instant solicit_at{};  // while searching: time of the next solicitation
-    Duration pause{};      // current interval between kernel queries
   };
   static constexpr std::size_t ways = 8;
 
-  Neighbours(const Options& options, std::optional<Rtnetlink> rtnetlink);
   std::size_t set_of(const IpAddress& to) const;
   Entry& entry_of(const IpAddress& to);
   Entry* existing(const IpAddress& to);
-  void search(Instant now, Entry& entry);
-  // Returns true if the entry is now resolved. Sets given_up if there is no usable route.
-  bool ask_kernel(Instant now, Entry& entry);
   void request(const IpAddress& to);
   void learn(Instant now, const Neighbour& neighbour, Entry* entry);
 
   Options options_;
-  std::optional<Rtnetlink> rtnetlink_;
   std::vector<Entry> entries_;
-  // Pending requests. A request that does not fit is dropped and repeated by the next search().
+  // Pending requests. A request that does not fit is dropped and repeated by a later find().
   std::array<IpAddress, 16> requests_;
   std::size_t requests_waiting_ = 0;
 };

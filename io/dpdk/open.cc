@@ -4,43 +4,56 @@
 #include "io/dpdk/module.h"
 #include "io/dpdk/ring_network.h"
 #include "io/dpdk/transport.h"
+#include "io/errno_text.h"
 
 namespace starling::io {
 
 std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
-  auto started = start_eal(options.dpdk_arguments);
+  auto started = start_eal(options.dpdk_arguments, options.shards);
   if (!started) return std::unexpected(std::move(started.error()));
-  if (Device::first_free(false) || Device::first_free(true)) return {};
+  // A lone TAP device usually means that the main device failed to start, so it must be named.
+  if (Device::first_free(false)) return {};
+  if (const auto tap = Device::first_free(true);
+      tap && Device::name_of(*tap) == options.dpdk_device)
+    return {};
   std::string why =
       "DPDK found no device: specify one with -dpdk-args, such as --vdev=net_af_packet0,iface=eth0";
   if (!started->warnings.empty()) why += " (" + started->warnings + ")";
   return std::unexpected(std::move(why));
 }
 
-std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
-    TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels) {
-  const auto started = start_eal(options.dpdk_arguments);
+std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions options,
+                                                              std::vector<KernelSockets> kernels) {
+  const auto started = start_eal(options.dpdk_arguments, options.shards);
   if (!started) return std::unexpected(started.error());
-  std::optional<DeviceNumber> main = Device::first_free(false);
-  std::optional<DeviceNumber> tap = Device::first_free(true);
-  if (!main) main = std::exchange(tap, std::nullopt);
-  if (!main) return std::unexpected("all DPDK devices are in use");
+  const auto main = Device::select(options.dpdk_device);
+  if (!main) return std::unexpected(main.error());
+  const std::optional<DeviceNumber> tap =
+      Device::first_free(false) ? Device::first_free(true) : std::nullopt;
   auto shared = SharedDevice::open(*main, tap, DpdkDatagrams::device_options(options));
   if (!shared) return std::unexpected(std::move(shared.error()));
+  const Device& device = (*shared)->device();
   std::vector<OpenedDpdk> all;
   for (options.shard = 0; options.shard < kernels.size(); ++options.shard) {
-    auto transport = DpdkTransport::create(options, *shared, std::move(kernels[options.shard]));
+    KernelSockets& kernel = kernels[options.shard];
+    if (device.kernel_gets_copies() &&
+        !filter_copies(kernel.udp_socket, device.interface(),
+                       tap ? KernelShare::none : KernelShare::reassembled)) {
+      return std::unexpected("attach a filter to the udp socket: " + errno_text(errno));
+    }
+    auto transport = DpdkTransport::create(options, *shared, std::move(kernel.transport));
     if (!transport) return std::unexpected(std::move(transport.error()));
     std::string text =
         (*transport)->text() + (started->huge_pages ? ", huge pages" : ", ordinary pages");
+    if (options.dpdk_vlan != 0) text += ", VLAN " + std::to_string(options.dpdk_vlan);
+    if (const auto node = device.numa_node()) {
+      text += ", NUMA node " + std::to_string(*node);
+      if (device.memory_socket() == SOCKET_ID_ANY) text += " has too little memory for the packets";
+    }
     if (!started->warnings.empty()) text += " (" + started->warnings + ")";
     all.push_back({std::move(*transport), std::move(text)});
   }
   return all;
-}
-
-bool mute_datagrams(int udp_socket) {
-  return mute(udp_socket);
 }
 
 std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
@@ -61,6 +74,6 @@ extern const starling::io::DpdkModule starling_dpdk_module;
 const starling::io::DpdkModule starling_dpdk_module{.build = {},
                                                     .start = &starling::io::start_dpdk,
                                                     .open = &starling::io::open_dpdk,
-                                                    .mute = &starling::io::mute_datagrams,
+
                                                     .rings = &starling::io::open_rings};
 }

@@ -21,6 +21,12 @@ struct OpenedDpdk {
   std::string text;
 };
 
+// One shard's socket transport, bound to the node's address.
+struct KernelSockets {
+  std::unique_ptr<Transport> transport;
+  int udp_socket = -1;  // owned by `transport`
+};
+
 // Starts EAL with `options.dpdk_arguments` unless it is running. Call it before binding the kernel
 // sockets, because their address can be on an interface that EAL creates. Returns an error if EAL
 // fails to start or has no free device.
@@ -31,17 +37,11 @@ std::expected<void, std::string> start_dpdk(const TransportOptions& options);
 std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
                                                         const TransportOptions& each,
                                                         TransportFactory streams);
-// Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the first
-// free non-TAP device, with a free TAP device as the exception path. If there is only a TAP device,
-// it becomes the main device.
-//
-// Takes ownership of `kernels`: one socket transport per shard, bound to the node's address, whose
-// UDP socket was passed to mute_datagrams(). Returns an error if no device is free or the setup
-// fails.
-std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
-    TransportOptions options, std::vector<std::unique_ptr<Transport>> kernels);
-// Makes the kernel drop all datagrams for `udp_socket`. Wraps mute() from exception_path.h, which
-// cannot be included without DPDK's headers.
-bool mute_datagrams(int udp_socket);
+// Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the device
+// that Device::select() returns for `options.dpdk_device`, with a free TAP device as the exception
+// path. Takes ownership of `kernels`, one per shard. Returns an error if no device can be selected
+// or the setup fails.
+std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions options,
+                                                              std::vector<KernelSockets> kernels);
 
 }  // namespace starling::io

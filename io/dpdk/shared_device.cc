@@ -27,12 +27,12 @@ SharedDevice::Frames::~Frames() {
   rte_ring_free(ring_);
 }
 
-bool SharedDevice::Frames::create(unsigned frames) {
+bool SharedDevice::Frames::create(unsigned frames, const Device& near) {
   // DPDK requires a unique ring name. Nothing looks these rings up by name.
   static std::atomic<unsigned> number = 0;
   const std::string name =
       "starling_ring_" + std::to_string(number.fetch_add(1, std::memory_order_relaxed));
-  ring_ = rte_ring_create(name.c_str(), frames, SOCKET_ID_ANY, RING_F_SC_DEQ);
+  ring_ = rte_ring_create(name.c_str(), frames, near.memory_socket(), RING_F_SC_DEQ);
   return ring_ != nullptr;
 }
 
@@ -50,6 +50,11 @@ std::expected<std::shared_ptr<SharedDevice>, std::string> SharedDevice::open(
     DeviceNumber number, std::optional<DeviceNumber> tap, const Device::Options& options) {
   auto device = Device::open(number, options);
   if (!device) return std::unexpected(std::move(device.error()));
+  if (options.vlan != 0 && !tap && device->interface() != InterfaceIndex::none) {
+    return std::unexpected("DPDK device " + device->name() +
+                           ": -dpdk-vlan requires a TAP device for the kernel's traffic; add one, "
+                           "or use a VLAN interface of the kernel instead");
+  }
   std::shared_ptr<SharedDevice> shared(new SharedDevice(std::move(*device), options.shards));
   if (tap) {
     auto path = Device::open(*tap, {});
@@ -57,10 +62,10 @@ std::expected<std::shared_ptr<SharedDevice>, std::string> SharedDevice::open(
     shared->exception_path_.emplace(std::move(*path), shared->device_);
   }
   if (options.shards == 1) return shared;
-  bool made = shared->outgoing_.create(outgoing_frames);
-  made = made && shared->for_kernel_.create(kernel_frames);
+  bool made = shared->outgoing_.create(outgoing_frames, shared->device_);
+  made = made && shared->for_kernel_.create(kernel_frames, shared->device_);
   for (std::uint32_t shard = 0; made && shard < options.shards; ++shard) {
-    made = shared->discoveries_.emplace_back().create(discovery_frames);
+    made = shared->discoveries_.emplace_back().create(discovery_frames, shared->device_);
   }
   if (!made) {
     return std::unexpected("DPDK device " + shared->device_.name() +
@@ -70,6 +75,29 @@ std::expected<std::shared_ptr<SharedDevice>, std::string> SharedDevice::open(
 }
 
 SharedDevice::~SharedDevice() = default;
+
+std::expected<const RouteMonitor*, std::string> SharedDevice::routes(const LocalAddress& local) {
+  if (routes_) return routes_.get();
+  auto started = RouteMonitor::start({.local = local,
+                                      .interface = interface(),
+                                      .mtu_max = static_cast<std::uint32_t>(device_.mtu())});
+  if (!started) return std::unexpected(std::move(started.error()));
+  routes_ = std::move(*started);
+  return routes_.get();
+}
+
+void SharedDevice::read_stats(TransportStats& stats) const {
+  // Pairs with the addition in count_unforwarded().
+  stats.forward_failed = forward_failed_.load(std::memory_order_relaxed);
+  if (exception_path_) stats.forward_failed += exception_path_->dropped();
+  const std::lock_guard lock(stats_mutex_);
+  device_.read_stats(stats);
+}
+
+void SharedDevice::count_unforwarded(std::size_t frames) {
+  // Pairs with the load in read_stats().
+  if (frames > 0) forward_failed_.fetch_add(frames, std::memory_order_relaxed);
+}
 
 std::size_t SharedDevice::receive(std::uint32_t shard, std::span<rte_mbuf*> packets) {
   std::size_t got = 0;
@@ -93,6 +121,7 @@ void SharedDevice::to_kernel(std::uint32_t shard, std::span<rte_mbuf*> packets) 
   if (shard == 0) return exception_path_->up(packets);
   const std::size_t put = for_kernel_.put(packets);
   if (put < packets.size()) {
+    count_unforwarded(packets.size() - put);
     rte_pktmbuf_free_bulk(packets.data() + put, static_cast<unsigned>(packets.size() - put));
   }
 }
@@ -103,7 +132,7 @@ std::size_t SharedDevice::pump() {
   std::array<rte_mbuf*, Device::burst_max> frames;
   for (int bursts = 0; bursts < moved_bursts_max; ++bursts) {
     const std::size_t got = outgoing_.take(frames);
-    if (got > 0) device_.send(std::span(frames).first(got), 0);
+    if (got > 0) count_unforwarded(got - device_.send(std::span(frames).first(got), 0));
     const std::size_t up = for_kernel_.take(frames);
     if (up > 0) exception_path_->up(std::span(frames).first(up));
     moved += got + up;

@@ -18,9 +18,11 @@
 #include <rte_ring.h>
 
 #include <memory>
+#include <mutex>
 #include <vector>
 
 #include "io/dpdk/exception_path.h"
+#include "io/dpdk/route_monitor.h"
 
 namespace starling::io {
 
@@ -39,6 +41,16 @@ class SharedDevice {
   const Device& device() const { return device_; }
   // Returns the exception path, which is empty if no TAP device was given.
   const std::optional<ExceptionPath>& exception_path() const { return exception_path_; }
+
+  // Returns the kernel interface that holds the node's addresses, or InterfaceIndex::none.
+  InterfaceIndex interface() const {
+    return exception_path_ ? exception_path_->interface() : device_.interface();
+  }
+  // Returns the monitor of interface(), which this object owns. The first call starts it for
+  // `local` and returns the errors of RouteMonitor::start(). Call it before the shards run.
+  std::expected<const RouteMonitor*, std::string> routes(const LocalAddress& local);
+  // Sets the device fields, `forward_failed` and the link state in `stats`. Thread-safe.
+  void read_stats(TransportStats& stats) const;
 
   // Stores packets from the shard's queues at the front of `packets` and returns their number. The
   // caller owns the mbufs. `packets` should have at most Device::burst_max entries.
@@ -72,7 +84,7 @@ class SharedDevice {
     Frames& operator=(Frames&&) = delete;
     ~Frames();
     // Returns false if DPDK cannot allocate the ring.
-    bool create(unsigned frames);
+    bool create(unsigned frames, const Device& near);
     // Returns the number of frames enqueued.
     std::size_t put(std::span<rte_mbuf*> frames);
     std::size_t take(std::span<rte_mbuf*> frames);
@@ -82,6 +94,7 @@ class SharedDevice {
   };
 
   SharedDevice(Device device, std::uint32_t shards) : device_(std::move(device)), shards_(shards) {}
+  void count_unforwarded(std::size_t frames);
   bool sends_itself(std::uint32_t shard) const {
     return shard == 0 || device_.send_queues() >= shards_;
   }
@@ -91,6 +104,9 @@ class SharedDevice {
   std::optional<ExceptionPath> exception_path_;
   Frames outgoing_, for_kernel_;     // from the other shards to shard 0
   std::vector<Frames> discoveries_;  // indexed by shard
+  std::unique_ptr<RouteMonitor> routes_;
+  std::atomic<std::uint64_t> forward_failed_ = 0;  // written by all shards
+  mutable std::mutex stats_mutex_;                 // DPDK's control functions are not thread-safe
 };
 
 }  // namespace starling::io

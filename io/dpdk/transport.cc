@@ -37,8 +37,8 @@ std::expected<std::unique_ptr<DpdkTransport>, std::string> DpdkTransport::create
     const TransportOptions& options, std::shared_ptr<SharedDevice> shared,
     std::unique_ptr<Transport> kernel) {
   std::unique_ptr<DpdkTransport> transport(new DpdkTransport(std::move(kernel)));
-  auto datagrams =
-      DpdkDatagrams::create(options, transport->bound(), std::move(shared), transport->counters_);
+  auto datagrams = DpdkDatagrams::create(options, transport->bound(), std::move(shared),
+                                         transport->counters_, &transport->kernel_->datagrams());
   if (!datagrams) return std::unexpected(std::move(datagrams.error()));
   transport->datagrams_ = std::move(*datagrams);
   return transport;
@@ -85,7 +85,7 @@ void DpdkTransport::wait(Duration at_most) {
       const Duration nap = std::min(datagrams_->searching() ? nap_min : nap_, until - now);
       kernel_->wait(nap);
       const Instant woke = MonotonicClock::now();
-      disturbed = woke - now < nap;
+      disturbed = woke - now < nap || kernel_->datagrams().may_receive();
       nap_ = std::min(nap_ * 2, nap_max);
       now = woke;
     }
@@ -105,6 +105,21 @@ void DpdkTransport::wake() {
   // Pairs with the exchange in wait().
   woken_.store(true, std::memory_order_release);
   kernel_->wake();
+}
+
+TransportStats DpdkTransport::stats() const {
+  TransportStats stats = Transport::stats();
+  const TransportStats kernel = kernel_->stats();
+  stats.send_failed += kernel.send_failed;
+  stats.too_large += kernel.too_large;
+  stats.accept_failed = kernel.accept_failed;
+  // The kernel counts the copies that filter_copies() discards together with the real losses.
+  if (!datagrams_->device().kernel_gets_copies()) stats.socket_drops = kernel.socket_drops;
+  // The loads pair with the store in count().
+  stats.kernel_sent = kernel_->counters().datagrams_sent;
+  stats.kernel_received = kernel_->counters().datagrams_received;
+  datagrams_->read_stats(stats);
+  return stats;
 }
 
 void DpdkTransport::copy_stream_counts() {

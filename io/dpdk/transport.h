@@ -1,7 +1,7 @@
 // DpdkTransport: a transport that carries datagrams through DPDK and streams through the kernel.
 //
 // It wraps a socket transport, which reserves the address and holds the TCP listener. That
-// transport's UDP socket is muted: it drops all datagrams (see mute()). DPDK must be polled, so
+// transport's UDP socket carries the datagrams of the KernelPath. DPDK must be polled, so
 // wait() is adaptive: it spins for 50 microseconds after the last packet, and then sleeps for
 // intervals that grow to 1 ms. A stream event or wake() ends a sleep. An idle node uses 1 to 2 % of
 // a core.
@@ -24,7 +24,7 @@ class DpdkTransport final : public Transport {
     std::optional<DeviceNumber> tap;  // the TAP device for the exception path, if any
   };
   // Opens `devices` for a single-shard node. Takes ownership of `kernel`, a transport that is bound
-  // to the node's address and has its datagrams muted. Returns the errors of SharedDevice::open()
+  // to the node's address. Returns the errors of SharedDevice::open()
   // and DpdkDatagrams::create().
   static std::expected<std::unique_ptr<DpdkTransport>, std::string> create(
       const TransportOptions& options, const Devices& devices, std::unique_ptr<Transport> kernel);
@@ -42,6 +42,8 @@ class DpdkTransport final : public Transport {
   Endpoint bound() const override { return kernel_->bound(); }
   std::string_view name() const override { return "dpdk"; }
   const TransportCounters& counters() const override { return counters_; }
+  TransportStats stats() const override;
+  std::optional<unsigned> numa_node() const override { return datagrams_->device().numa_node(); }
   void leave() override;
 
   // Describes the device and its setup for the startup log.

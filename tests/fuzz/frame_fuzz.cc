@@ -63,7 +63,12 @@ void check_frame(Bytes input) {
   if (const auto route = io::parse_route(input, 5, IpAddress::v4(192, 0, 2, 7))) {
     CHECK(route->interface != io::InterfaceIndex::none && !route->next_hop.empty());
   }
-  io::parse_neighbour(input, 5);
+  for (Bytes message; !(message = io::take_netlink_message(input)).empty();) {
+    io::parse_neighbour(message);
+    if (const auto prefix = io::parse_prefix(message)) {
+      CHECK(prefix->bits <= prefix->address.bytes().size() * 8);
+    }
+  }
 }
 
 }  // namespace

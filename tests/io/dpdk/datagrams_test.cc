@@ -129,6 +129,7 @@ TEST_F(DpdkDatagramsTest, ReceivesOnlyValidDatagramsForOwnAddressAndPort) {
   EXPECT_EQ(burst[0].from, (Endpoint{peer, 8000}));
   datagrams->release(std::span(burst).first(1));
   EXPECT_EQ(counters.datagrams_received, 1U);
+  EXPECT_EQ(counters.frames_damaged, 2U);
 }
 
 TEST_F(DpdkDatagramsTest, CountsAFragmentAsTooLarge) {

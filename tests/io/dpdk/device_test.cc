@@ -78,6 +78,54 @@ TEST(Device, SendsPacketsAndFreesThoseNotAccepted) {
   EXPECT_EQ(rte_mempool_avail_count(a->pool()), free_before);
 }
 
+TEST(Device, AllocatesPacketsOnItsNumaNode) {
+  NEED_EAL();
+  const auto device = Device::open(ring_pair().a, {});
+  ASSERT_TRUE(device);
+  EXPECT_EQ(device->numa_node(), 0U);
+  EXPECT_EQ(device->pool()->socket_id, 0);
+}
+
+TEST(Device, LackOfMemoryNamesTheRemedy) {
+  NEED_EAL();
+  const auto device = Device::open(ring_pair().a, {.packets_held_max = 100'000'000});
+  ASSERT_FALSE(device);
+  EXPECT_TRUE(device.error().contains("-m MEGABYTES")) << device.error();
+}
+
+TEST(Device, ReportsLinkState) {
+  NEED_EAL();
+  const auto device = Device::open(ring_pair().a, {});
+  TransportStats stats;
+  device->read_stats(stats);
+  EXPECT_TRUE(stats.link_up);
+  ASSERT_EQ(rte_eth_dev_set_link_down(static_cast<std::uint16_t>(ring_pair().a)), 0);
+  device->read_stats(stats);
+  EXPECT_FALSE(stats.link_up);
+}
+
+TEST(Device, ReceivesOnlyItsVlanAndTagsSentFrames) {
+  NEED_EAL();
+  WireTap wire;
+  auto device = Device::open(wire.device(), {.vlan = 5});
+  ASSERT_TRUE(device) << device.error();
+  const auto tagged = [](std::uint16_t tag) {
+    std::vector<std::byte> frame(64, std::byte{7});
+    put_big16(frame, 12, 0x8100);
+    put_big16(frame, 14, tag);
+    return frame;
+  };
+  wire.arrive(tagged(6));
+  wire.arrive(std::vector<std::byte>(60));
+  wire.arrive(Bytes(tagged(5)).first(16));
+  wire.arrive(tagged(0xe005));  // with a priority
+  std::array<rte_mbuf*, 4> frames;
+  ASSERT_EQ(device->receive(frames), 1U);
+  EXPECT_EQ(rte_pktmbuf_data_len(frames[0]), 60);
+  EXPECT_EQ(device->send(std::span(frames).first(1)), 1U);
+  EXPECT_EQ(wire.sent(), std::vector<std::vector<std::byte>>(1, tagged(5)));
+}
+
 }  // namespace
 
 }  // namespace starling::io

@@ -115,6 +115,15 @@ TEST(Eal, StartsOnceAndPreservesThreadAffinity) {
             0);
 }
 
+TEST(Eal, SecondaryProcessIsAnError) {
+  for (const char* const arguments :
+       {"--proc-type=secondary", "--proc-type secondary", "--proc=auto"}) {
+    const auto started = start_eal(arguments);
+    ASSERT_FALSE(started);
+    EXPECT_TRUE(started.error().contains("only --proc-type=primary")) << started.error();
+  }
+}
+
 }  // namespace
 
 }  // namespace starling::io

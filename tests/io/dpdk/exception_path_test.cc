@@ -1,34 +1,10 @@
 #include "io/dpdk/exception_path.h"
 
-#include <poll.h>
-
-#include "io/bind.h"
 #include "tests/io/dpdk/ring_pair.h"
 
 namespace starling::io {
 
 namespace {
-
-TEST(Mute, MutedSocketReceivesNothingAndKeepsItsPort) {
-  const TransportOptions loopback{.bind = loopback_v4()};
-  const auto muted = bind_sockets(loopback), sender = bind_sockets(loopback);
-  ASSERT_TRUE(muted && sender);
-  SocketAddress to;
-  ASSERT_TRUE(to_socket_address(muted->bound, AF_INET, Zone::none, to));
-  const auto received_within = [&](int milliseconds) {
-    EXPECT_EQ(::sendto(sender->datagrams.descriptor(), "x", 1, 0, to.get(), to.bytes), 1);
-    pollfd arrival{.fd = muted->datagrams.descriptor(), .events = POLLIN, .revents = 0};
-    if (::poll(&arrival, 1, milliseconds) != 1) return false;
-    std::array<char, 4> buffer;
-    return ::recv(muted->datagrams.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT) == 1;
-  };
-  EXPECT_TRUE(received_within(60'000));
-  ASSERT_TRUE(mute(muted->datagrams.descriptor()));
-  EXPECT_FALSE(received_within(0));
-  // No "port unreachable" was sent: it would leave an error in the sender's queue.
-  pollfd event{.fd = sender->datagrams.descriptor(), .events = 0, .revents = 0};
-  EXPECT_EQ(::poll(&event, 1, 0), 0);
-}
 
 TEST(ExceptionPath, MovesFramesBothWays) {
   NEED_EAL();
@@ -65,6 +41,20 @@ TEST(ExceptionPath, PumpForwardsFloodInBoundedBatches) {
   while (path.pump() > 0) {
   }
   EXPECT_EQ(wire.sent().size(), 200U);
+}
+
+TEST(ExceptionPath, CountsFramesThatTheTapDoesNotAccept) {
+  NEED_EAL();
+  auto device = Device::open(ring_pair().a, {});
+  WireTap kernel;
+  auto tap = Device::open(kernel.device(), {});
+  ASSERT_TRUE(device && tap);
+  ExceptionPath path(std::move(*tap), *device);
+  std::vector<rte_mbuf*> frames(2'100);  // more than the ring holds
+  ASSERT_EQ(rte_pktmbuf_alloc_bulk(device->pool(), frames.data(), 2'100), 0);
+  path.up(frames);
+  EXPECT_GT(path.dropped(), 0U);
+  EXPECT_EQ(path.dropped() + kernel.sent().size(), frames.size());
 }
 
 }  // namespace

@@ -19,8 +19,8 @@ constexpr MacAddress peer_mac{{std::byte{2}, {}, {}, {}, {}, std::byte{2}}};
 
 class NeighborResolution : public testing::Test {
  protected:
-  Neighbours neighbours = std::move(*Neighbours::create(
-      {.local = LocalAddress::from(own_mac, {own_address, 7946}), .destinations_max = 16}));
+  Neighbours neighbours{Neighbours::Options{
+      .local = LocalAddress::from(own_mac, {own_address, 7946}), .destinations_max = 16}};
   Instant now = Instant(seconds(1));
   std::array<std::byte, discovery_bytes_max> buffer;
 
@@ -114,19 +114,6 @@ TEST_F(NeighborResolution, FullCacheEvictsOldestEntries) {
   }
   EXPECT_GE(known, 8U);
   EXPECT_LE(known, 16U);
-}
-
-// The loopback interface has no Ethernet neighbors: all of its addresses are local.
-TEST(KernelNeighborResolution, LocalAddressesAndOtherInterfacesAreUnreachable) {
-  auto neighbours = Neighbours::create(
-      {.local = LocalAddress::from(own_mac, {own_address, 7946}), .interface = InterfaceIndex{1}});
-  ASSERT_TRUE(neighbours) << neighbours.error();
-  EXPECT_TRUE(neighbours->asks_kernel());
-  const Instant now(seconds(1));
-  EXPECT_EQ(neighbours->find(now, IpAddress::v4(127, 0, 0, 1)).answer, Answer::unreachable);
-  EXPECT_EQ(neighbours->find(now, IpAddress::v4(203, 0, 113, 5)).answer, Answer::unreachable);
-  std::array<std::byte, discovery_bytes_max> buffer;
-  EXPECT_EQ(neighbours->take_request(buffer), 0U);
 }
 
 }  // namespace

@@ -104,9 +104,9 @@ void WireTap::arrive(Bytes frame, std::size_t queue) {
   put_on(to_device_[queue], frame);
 }
 
-std::unique_ptr<Transport> muted_kernel(const TransportOptions& options) {
+std::unique_ptr<Transport> kernel_transport(const TransportOptions& options) {
   auto sockets = bind_sockets(options);
-  if (!sockets || !mute(sockets->datagrams.descriptor())) return nullptr;
+  if (!sockets) return nullptr;
   auto kernel = SocketTransport::create(options, std::move(*sockets));
   return kernel ? std::move(*kernel) : nullptr;
 }
@@ -122,7 +122,7 @@ TransportKind dpdk_kind() {
             const RingPair pair = ring_pair();
             const auto device = Device::first_free(false);
             CHECK(device.has_value());
-            auto kernel = muted_kernel(options);
+            auto kernel = kernel_transport(options);
             CHECK(kernel != nullptr);
             auto transport = DpdkTransport::create(options, {.main = *device}, std::move(kernel));
             EXPECT_TRUE(transport) << transport.error();

@@ -36,8 +36,8 @@ class WireTap {
   std::vector<rte_ring*> to_device_, from_device_;
 };
 
-// Opens a socket transport with muted datagrams, as io/open.cc does.
-std::unique_ptr<Transport> muted_kernel(const TransportOptions& options);
+// Opens a socket transport, as io/open.cc does.
+std::unique_ptr<Transport> kernel_transport(const TransportOptions& options);
 // Opens transports of one RingNetwork.
 TransportKind rings_kind();
 // Opens transports on the free end of the shared pair. Each already knows the other end's MAC,

@@ -90,17 +90,17 @@ TEST(Rtnetlink, RejectsNonUnicastMismatchedAndErrorResponses) {
 TEST(Rtnetlink, ParsesNeighborInEveryState) {
   for (const int flag : {NUD_REACHABLE, NUD_DELAY, NUD_PROBE, NUD_PERMANENT, NUD_NOARP}) {
     const auto state = static_cast<std::uint16_t>(flag);
-    const auto neighbour = parse_neighbour(neighbour_answer(state), 6);
+    const auto neighbour = parse_neighbour(neighbour_answer(state));
     ASSERT_TRUE(neighbour) << state;
     EXPECT_TRUE(neighbour->fresh);
     EXPECT_EQ(neighbour->mac, MacAddress{mac});
   }
-  const auto stale = parse_neighbour(neighbour_answer(NUD_STALE), 6);
+  const auto stale = parse_neighbour(neighbour_answer(NUD_STALE));
   ASSERT_TRUE(stale);
   EXPECT_FALSE(stale->fresh);
-  EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_INCOMPLETE, {}), 6));
-  EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_FAILED), 6));
-  EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_REACHABLE, Bytes(mac).first(4)), 6));
+  EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_INCOMPLETE, {}))->mac);
+  EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_FAILED))->mac);
+  EXPECT_FALSE(parse_neighbour(neighbour_answer(NUD_REACHABLE, Bytes(mac).first(4)))->mac);
 }
 
 TEST(Rtnetlink, RejectsEveryTruncation) {
@@ -108,7 +108,8 @@ TEST(Rtnetlink, RejectsEveryTruncation) {
     for (std::size_t size = 0; size < whole.size(); ++size) {
       const Packet cut(whole.begin(), whole.begin() + static_cast<std::ptrdiff_t>(size));
       EXPECT_FALSE(parse_route(cut, 5, far));
-      EXPECT_FALSE(parse_neighbour(cut, 6));
+      EXPECT_FALSE(parse_neighbour(cut));
+      EXPECT_FALSE(parse_prefix(cut));
     }
   }
 }
@@ -124,7 +125,8 @@ TEST(Rtnetlink, RandomCorruptionStaysInBounds) {
     packet.resize(next_random() % (packet.size() + 1));
     const Packet own_copy(packet);
     parse_route(own_copy, 5, far);
-    parse_neighbour(own_copy, 6);
+    parse_neighbour(own_copy);
+    parse_prefix(own_copy);
   }
 }
 
@@ -133,10 +135,8 @@ TEST(Rtnetlink, RequestsFitTheirBuffer) {
   raw[0] = std::byte{0xfd};
   std::array<std::byte, netlink_request_bytes_max> buffer;
   for (const IpAddress& address : {far, IpAddress(raw)}) {
-    const std::size_t route = write_route_request(buffer, 1, address);
-    EXPECT_EQ(route, 16 + 12 + 4 + address.bytes().size());
-    const std::size_t neighbour = write_neighbour_request(buffer, 1, InterfaceIndex{1}, address);
-    EXPECT_EQ(neighbour, 16 + 12 + 4 + address.bytes().size());
+    const std::size_t route = write_route_request(buffer, 1, {address, address, 7946});
+    EXPECT_EQ(route, 16 + 12 + 2 * (4 + address.bytes().size()) + 8 + 8);
   }
 }
 
@@ -144,9 +144,9 @@ TEST(Rtnetlink, RequestsFitTheirBuffer) {
 TEST(Rtnetlink, KernelReturnsNoRouteForLocalAddress) {
   auto netlink = Rtnetlink::open();
   ASSERT_TRUE(netlink) << netlink.error();
-  EXPECT_FALSE(netlink->route(IpAddress::v4(127, 0, 0, 1)));
-  EXPECT_FALSE(netlink->neighbour(InterfaceIndex{1}, IpAddress::v4(203, 0, 113, 77)));
-  netlink->trigger_resolution(IpAddress::v4(127, 0, 0, 1), InterfaceIndex{1});
+  EXPECT_FALSE(netlink->route({IpAddress::v4(127, 0, 0, 1)}));
+  EXPECT_FALSE(netlink->prefixes(0));
+  EXPECT_TRUE(netlink->prefixes(1'000'000)) << "a canceled dump must not affect the next";
 }
 
 }  // namespace

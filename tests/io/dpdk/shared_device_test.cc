@@ -177,6 +177,7 @@ TEST(SharedDevice, ShardTransportsShareOneDevice) {
                                       .choice = TransportChoice::dpdk,
                                       .shards = 2,
                                       .dpdk_arguments = test_eal_arguments,
+                                      .dpdk_device = Device::name_of(ring_pair().a),
                                       .receive_slots = 32,
                                       .send_slots = 8});
   ASSERT_TRUE(opened) << opened.error();

@@ -1,0 +1,61 @@
+#include "io/dpdk/driver_sockets.h"
+
+#include <dirent.h>
+#include <linux/if_packet.h>
+#include <linux/if_xdp.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+namespace starling::io {
+
+namespace {
+
+// Returns zeros if the query fails.
+template <class Value>
+Value read_socket_option(int socket, int level, int name) {
+  Value value{};
+  socklen_t bytes = sizeof value;
+  ::getsockopt(socket, level, name, &value, &bytes);
+  return value;
+}
+
+}  // namespace
+
+DriverSockets DriverSockets::find(InterfaceIndex interface) {
+  DriverSockets found;
+  DIR* const directory = ::opendir("/proc/self/fd");
+  if (directory == nullptr) return found;
+  while (const dirent* const entry = ::readdir(directory)) {
+    if (entry->d_name[0] == '.') continue;
+    const int socket = std::atoi(entry->d_name);
+    const int domain = read_socket_option<int>(socket, SOL_SOCKET, SO_DOMAIN);
+    if (domain == AF_XDP) found.xdp_sockets_.push_back(socket);
+    sockaddr_ll address{};
+    socklen_t bytes = sizeof address;
+    if (domain == AF_PACKET &&
+        ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &bytes) == 0 &&
+        address.sll_ifindex == static_cast<int>(interface)) {
+      found.packet_sockets_.push_back(socket);
+    }
+  }
+  ::closedir(directory);
+  return found;
+}
+
+std::uint64_t DriverSockets::missed(std::uint64_t by_driver) {
+  // Each query resets this count, so a driver that also reads it never reports the same drop.
+  for (const int socket : packet_sockets_) {
+    packet_drops_ +=
+        read_socket_option<tpacket_stats>(socket, SOL_PACKET, PACKET_STATISTICS).tp_drops;
+  }
+  std::uint64_t xdp_drops = 0;  // includes those that the driver reports
+  for (const int socket : xdp_sockets_) {
+    const auto stats = read_socket_option<xdp_statistics>(socket, SOL_XDP, XDP_STATISTICS);
+    xdp_drops += stats.rx_dropped + stats.rx_ring_full;
+  }
+  return packet_drops_ + std::max(by_driver, xdp_drops);
+}
+
+}  // namespace starling::io
