@@ -1,11 +1,13 @@
 // Tests of outgoing packets (protocol/memberlist sections 4.3, 4.6, 14.1-14.3).
 #include <gtest/gtest.h>
 
+#include "core/base/hash.h"
 #include "core/swim/versions.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/node_helpers.h"
 #include "tests/support/peer_messages.h"
 #include "wire/compound.h"
+#include "wire/log_messages.h"
 
 namespace starling::test {
 namespace {
@@ -41,6 +43,24 @@ TEST(Packets, AreUngroupedOnlyForMemberThatAnnouncesIt) {
     ++seen[packet.ungrouped];
   }
   EXPECT_GT(std::ranges::min(seen), 0u);
+}
+
+// Serf's push/pull drops the abilities, so a peer learns them from the response to its hello.
+TEST(Packets, AreUngroupedForMemberKnownOnlyThroughSerf) {
+  EngineOptions options = LoneNode::options_named("dpdk");
+  options.ungrouped = true;
+  LoneNode node(LoneNode::options_named("me")), dpdk(options);
+  const Peer peer{.name = "dpdk", .host = 2};
+  node.receive_message(peer.alive(1));
+  std::array<std::byte, 64> buffer;
+  Writer hello(buffer);
+  encode_log_message(
+      LogSummary{.stage = LogSummary::Stage::hello, .other = to_number(hash_name("dpdk"))}, hello);
+  dpdk.receive(hello.written());
+  node.receive(dpdk.take_packets().at(0).bytes, peer.endpoint());
+  node.take_packets();
+  node.advance(1s);
+  EXPECT_TRUE(node.take_packets().at(0).ungrouped);
 }
 
 TEST(GossipPackets, FillButDoNotExceedSizeLimit) {
