@@ -149,13 +149,17 @@ bool Agent::start_engine() {
   // Validate before opening sockets, so that a port in use does not hide an invalid option.
   const auto checked = settings(addresses_.bind);
   if (!checked) return failed(checked.error());
+  const auto vlan = static_cast<std::uint16_t>(config_.dpdk_vlan);
   auto opened = io::open_shard_transport({.bind = addresses_.bind,
                                           .choice = *io::transport_choice_from(config_.io),
                                           .shards = checked->shards,
                                           .dpdk_arguments = config_.dpdk_args,
+                                          .dpdk_device = config_.dpdk_device,
+                                          .dpdk_vlan = vlan,
                                           .tx_buffer_bytes = checked->tx_buffer_bytes(),
                                           .streams_max = checked->capacity.streams_max});
   if (!opened) return failed(opened.error());
+  for (const io::Opened& each : *opened) transport_monitor_.add(*each.transport);
   io_reason_ = opened->front().reason;
   if (checked->shards > 1) io_reason_ += fmt::format(", {} shards", checked->shards);
   addresses_.bind = opened->front().transport->bound();
@@ -218,6 +222,7 @@ void Agent::start_components(const EngineOptions& options) {
       options.keyring, std::exchange(files_.map, std::nullopt));
   join_manager_->joiner().on_success([this] { ordered_broadcast_->map().on_joined(); });
   const auto add_stats = [this](Tags& numbers) {
+    transport_monitor_.add_stats(numbers);
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
     const auto* const http = servers_ ? servers_->http() : nullptr;
     if (http != nullptr) numbers["http_clients"] = std::to_string(http->clients());
@@ -270,6 +275,7 @@ void Agent::start_components(const EngineOptions& options) {
                          .on_stats = [this](const starling::Stats& stats) {
                            const Instant now = EventLoop::now();
                            health_.shards_responded(now);
+                           transport_monitor_.check(now, log_);
                            service_manager_.alive(now, health_.readiness_error(now), stats);
                            if (servers_) servers_->on_stats(stats);
                          }});
@@ -323,7 +329,8 @@ bool Agent::start_servers() {
                                           .io = std::string(engine_->transport().name()),
                                           .shards = shards_,
                                           .memory_reserved = memory_.reserved_bytes()},
-                                .handler_stats = [this] { return router_->handler_stats(); }});
+                                .handler_stats = [this] { return router_->handler_stats(); },
+                                .transport_stats = [this] { return transport_monitor_.total(); }});
   if (!servers) {
     output(servers.error());
     return false;

@@ -31,6 +31,7 @@
 #include "agent/members/history.h"
 #include "agent/members/mirror.h"
 #include "agent/metrics/metrics.h"
+#include "agent/metrics/transport_monitor.h"
 #include "agent/ordered_broadcast.h"
 #include "agent/rpc/server.h"
 #include "agent/servers.h"
@@ -95,6 +96,7 @@ class Agent {
   Endpoint advertise_;
   unsigned shards_ = 1;
   std::string io_reason_;
+  TransportMonitor transport_monitor_;
   MemoryBudget memory_;
   Health health_{EventLoop::now()};
   ServiceManager service_manager_{ServiceManager::settings_from_environment()};

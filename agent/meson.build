@@ -97,6 +97,7 @@ agent_sources = files(
   'metrics/stats_history.cc',
   'metrics/stats_sink.cc',
   'metrics/top_stats.cc',
+  'metrics/transport_monitor.cc',
   'rpc/members_decoder.cc',
   'rpc/messages.cc',
   'rpc/order_messages.cc',

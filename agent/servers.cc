@@ -136,7 +136,7 @@ void Servers::add_metrics() {
                        order_metrics(parts_.backend.ordering().status(EventLoop::now()),
                                      handlers.lags) +
                        propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
-                       process_metrics(),
+                       transport_metrics(parts_.transport_stats()) + process_metrics(),
                .type = metrics_type});
        }});
 }

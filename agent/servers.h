@@ -28,6 +28,7 @@
 #include "agent/members/history.h"
 #include "agent/metrics/metrics.h"
 #include "agent/metrics/stats_history.h"
+#include "io/transport.h"
 
 namespace starling::agent {
 
@@ -45,6 +46,7 @@ class Servers {
     Metrics& metrics;
     AgentProperties facts;
     std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
+    std::function<io::TransportStats()> transport_stats = [] { return io::TransportStats(); };
   };
   // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);

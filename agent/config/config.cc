@@ -226,6 +226,8 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
            ", or auto: " + config.shards;
   }
   if (!config.dpdk_args.empty() && config.io != "dpdk") return "-dpdk-args requires -io=dpdk";
+  if (!config.dpdk_device.empty() && config.io != "dpdk") return "-dpdk-device requires -io=dpdk";
+  if (config.dpdk_vlan != 0 && config.io != "dpdk") return "-dpdk-vlan requires -io=dpdk";
   if (!socket_mode_from(config.rpc_socket_mode)) {
     return "rpc_socket_mode must be an octal mode such as 0660, not " + config.rpc_socket_mode;
   }

@@ -55,6 +55,8 @@ struct Config {
   std::string wait = "block";
   std::string io = "auto";
   std::string dpdk_args;
+  std::string dpdk_device;
+  int dpdk_vlan = 0;
   std::string encrypt_key;
   std::string keyring_file;
   std::string label;  // see LabelPolicy
@@ -326,7 +328,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::pin_shards,
      {"pin-shards", "",
       "Pin each shard to its own physical core, starting with the\n"
-      "first. Do not use with several agents on one host."}},
+      "first, or on the NUMA node of the DPDK device. Do not use\n"
+      "with several agents on one host."}},
     {"wait",
      &Config::wait,
      {"wait", "block|adaptive|busy",
@@ -345,6 +348,17 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"dpdk-args", "arguments",
       "DPDK startup arguments for -io=dpdk, such as\n"
       "\"--vdev=net_af_packet0,iface=eth0\"."}},
+    {"dpdk_device",
+     &Config::dpdk_device,
+     {"dpdk-device", "name",
+      "DPDK device to use, such as 0000:3b:00.0 or net_bonding0.\n"
+      "Required if there are several besides a TAP device."}},
+    {"dpdk_vlan",
+     &Config::dpdk_vlan,
+     {"dpdk-vlan", "id",
+      "VLAN tag of all frames on the DPDK device, from 1 to 4094.\n"
+      "Default: 0, untagged."},
+     {.min = 0, .max = 4094}},
     {"encrypt_key",
      &Config::encrypt_key,
      {"encrypt", "key",

@@ -13,6 +13,7 @@
 
 #include "agent/base/durations.h"
 #include "agent/base/go_text.h"
+#include "agent/metrics/transport_monitor.h"
 
 namespace starling::agent {
 namespace {
@@ -256,6 +257,17 @@ std::string missed_event_metrics(const MissedEvents& missed) {
                 "Events for which no handler ran because the handler queue was full, or because "
                 "an ordered event's name was too long for the environment.",
                 static_cast<double>(missed.by_handlers));
+  return page;
+}
+
+std::string transport_metrics(const io::TransportStats& stats) {
+  std::string page;
+  for (const TransportStatistic& each : transport_statistics()) {
+    append_scalar(page, fmt::format("starling_{}_total", each.name), "counter", each.help,
+                  static_cast<double>(stats.*each.field));
+  }
+  append_scalar(page, "starling_transport_link_up", "gauge",
+                "0 if the link of the DPDK device is down, otherwise 1.", stats.link_up ? 1 : 0);
   return page;
 }
 

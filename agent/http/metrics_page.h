@@ -15,6 +15,7 @@
 #include "agent/metrics/metrics.h"
 #include "core/api/counters.h"
 #include "core/serf/member_event.h"
+#include "io/transport.h"
 
 namespace starling::agent {
 
@@ -40,6 +41,8 @@ struct MissedEvents {
   std::uint64_t by_streams = 0, by_handlers = 0;
 };
 std::string missed_event_metrics(const MissedEvents& missed);
+// Returns the series of the losses and the link state of the transport.
+std::string transport_metrics(const io::TransportStats& stats);
 // Returns the standard process metrics: resident memory, CPU time, open files and start time.
 std::string process_metrics();
 // Returns the agent's statsd metrics under the names that the Prometheus statsd exporter would give

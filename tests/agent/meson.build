@@ -127,6 +127,7 @@ agent_test_sources = files(
   'metrics/metrics_test.cc',
   'metrics/stats_sink_test.cc',
   'metrics/top_stats_test.cc',
+  'metrics/transport_monitor_test.cc',
   'rpc/fields_test.cc',
   'rpc/members_decoder_test.cc',
   'rpc/messages_test.cc',

@@ -79,14 +79,18 @@ def pair(stage, dpdk, first, tap=False, **options):
     return star, serf
 
 
-def client_in(agent):
-    """Connects to the agent's RPC address from a thread that has entered the agent's network namespace."""
-    def connect():
-        with open(f"/run/netns/{agent.prefix[3]}") as space:
+def in_namespace(name, function):
+    """Returns the result of `function`, called on a thread that has entered the network namespace `name`."""
+    def call():
+        with open(f"/run/netns/{name}") as space:
             expect_equal(ctypes.CDLL(None).setns(space.fileno(), 0), 0, "result of setns")
-        return rpc.Rpc(agent.rpc)
+        return function()
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
-        return thread.submit(connect).result()
+        return thread.submit(call).result()
+
+
+def client_in(agent):
+    return in_namespace(agent.prefix[3], lambda: rpc.Rpc(agent.rpc))
 
 
 def counters(star):
