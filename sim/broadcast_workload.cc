@@ -108,10 +108,10 @@ void BroadcastWorkload::schedule_for(Duration length) {
   // Random faults rarely hit a burst, which lasts only milliseconds. These faults are aimed at one.
   for (std::uint64_t left = random_.below(4); left > 0; --left) {
     const Instant burst = times[random_.below(times.size())];
-    const Instant from =
-        std::min(burst + random_.across(std::chrono::microseconds(10), std::chrono::seconds(1)) -
-                     std::chrono::milliseconds(random_.below(2)),
-                 begin + length);
+    // Separate statements, because compilers evaluate the operands of an expression in any order.
+    const Duration earlier = std::chrono::milliseconds(random_.below(2));
+    const Duration later = random_.across(std::chrono::microseconds(10), std::chrono::seconds(1));
+    const Instant from = std::min(burst + later - earlier, begin + length);
     const Instant until =
         std::min(from + random_.across(std::chrono::milliseconds(5), length), begin + length);
     const NodeId node = random_.chance(0.3) ? senders.front() : pick_node();
