@@ -87,7 +87,7 @@ TEST_F(DetectorMessages, FullSampleOfVotersArrivesIntact) {
 
 TEST_F(DetectorMessages, DroppedVotersRequestIsRepeated) {
   refresh_voters(zero.detector, now);
-  one.bare.state().queues.drain(SIZE_MAX, [](ShardId, const ShardMessage&) {});
+  one.bare.state().queues.drain(SIZE_MAX, [](ShardId, Bytes) {});
   refresh_voters(zero.detector, now + 50ms);
   EXPECT_FALSE(voters_are_current(zero.detector, now));
   one.drain(now + 50ms);

@@ -49,7 +49,7 @@ std::vector<SentTraceRequest> trace_requests(AnyNode& node) {
 }
 
 // Returns a node that knows `members` starling peers and one Serf peer.
-LoneNode node_among(int members) {
+LoneNode tracer_among(int members) {
   LoneNode node = quiet_node();
   const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (int i = 0; i <= members; ++i) {
@@ -78,7 +78,7 @@ bool ended(const std::vector<CapturedEvent>& events) {
 }
 
 TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
-  LoneNode node = node_among(3);
+  LoneNode node = tracer_among(3);
   node.advance(5s);
   node.take_packets();
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 10}});
@@ -120,7 +120,7 @@ TEST(EventTrace, QueriesStarlingPeersAndEndsWithLastResponse) {
 }
 
 TEST(EventTrace, RetriesUnresponsivePeerThenEnds) {
-  LoneNode node = node_among(2);
+  LoneNode node = tracer_among(2);
   node.command({.request_id = 9, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
   EXPECT_EQ(trace_requests(node).size(), 1u);
   node.command({.request_id = 10, .what = commands::TraceEvent{.name = "deploy", .sample = 1}});
@@ -162,7 +162,7 @@ TEST(EventTrace, QueriesEachAddressOnceAcrossShards) {
 }
 
 TEST(EventTrace, ListsNewestEventsWhenNameIsEmpty) {
-  LoneNode node = node_among(2);
+  LoneNode node = tracer_among(2);
   for (const std::uint64_t time : {2, 3}) node.receive(user_datagram(deploy(time)));
   node.take_events();
   node.take_packets();

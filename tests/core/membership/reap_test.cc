@@ -31,7 +31,7 @@ TEST(SerfReap, ForgetsFailedMembersAfterTheReconnectTimeout) {
   EXPECT_EQ(member_changes(node, "a"), (std::vector<std::string>{"member-reap"}));
 }
 
-Peer numbered(const std::string& name, std::uint32_t number) {
+Peer peer_number(const std::string& name, std::uint32_t number) {
   return {.name = name,
           .address = IpAddress::v4(10, 0, static_cast<std::uint8_t>(number >> 8),
                                    static_cast<std::uint8_t>(number))};
@@ -48,7 +48,7 @@ TEST(SwimReap, NearlyFullTableReapsBeforeProbeRoundEnds) {
     LoneNode node(options);
     for (std::uint32_t i = 0; i < 100; ++i) {
       const std::string name = "n" + std::to_string(i);
-      node.receive_message(numbered(name, i).alive(1));
+      node.receive_message(peer_number(name, i).alive(1));
       if (i >= 50) node.receive_message(dead(name, 1, "n1"));
     }
     EXPECT_EQ(node.stats().nodes, 101u);
@@ -70,7 +70,7 @@ TEST(SwimReap, LongListIsSweptInBatches) {
   LoneNode node(options);
   for (std::uint32_t i = 0; i < 10'000; ++i) {
     const std::string name = "n" + std::to_string(i);
-    node.receive_message(numbered(name, i).alive(1));
+    node.receive_message(peer_number(name, i).alive(1));
     if (i % 2 == 0) node.receive_message(dead(name, 1, "n1"));
   }
   node.take_events();
@@ -101,7 +101,7 @@ TEST(SerfReap, RowsAreFreedDespiteSlowApplication) {
   HandNode node(options);
   for (std::uint32_t i = 0; i < members; ++i) {
     const std::string name = "worker-" + std::to_string(i);
-    node.receive(0, datagram_of(numbered(name, i).alive(1)));
+    node.receive(0, datagram_of(peer_number(name, i).alive(1)));
     node.receive(0, datagram_of(dead(name, 1, "x")));
     node.drain();
   }
@@ -118,7 +118,7 @@ TEST(SerfReap, RowsAreFreedDespiteSlowApplication) {
   pass(30s, 1);
   EXPECT_EQ(node.stats().members, 1u);
   for (std::uint32_t i = 0; i < members; ++i) {
-    node.receive(0, datagram_of(numbered("new-" + std::to_string(i), i).alive(1)));
+    node.receive(0, datagram_of(peer_number("new-" + std::to_string(i), i).alive(1)));
     node.drain();
   }
   EXPECT_EQ(node.stats().counters.members_refused, 0u);
@@ -154,13 +154,13 @@ TEST_P(ShardedReap, ReapedMemberRejoinsAtNewAddress) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
   for (std::uint8_t i = 0; i < 4; ++i) {
-    node.receive_message(0, numbered("peer" + std::to_string(i), i).alive(1));
+    node.receive_message(0, peer_number("peer" + std::to_string(i), i).alive(1));
   }
   for (std::uint8_t i = 0; i < 4; ++i) {
     const std::string name = "peer" + std::to_string(i);
     node.receive_message(0, dead(name, 1, "accuser"));
     cluster.run(60s);
-    node.receive_message(0, numbered(name, 100u + i).alive(2));
+    node.receive_message(0, peer_number(name, 100u + i).alive(2));
   }
   EXPECT_EQ(node.stats().members_alive, 5u);
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
@@ -169,7 +169,7 @@ TEST_P(ShardedReap, ReapedMemberRejoinsAtNewAddress) {
 TEST_P(ShardedReap, VersionsOfReapedMemberDoNotBlockPushPull) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
-  node.receive_message(0, numbered("old", 1).alive(1));
+  node.receive_message(0, peer_number("old", 1).alive(1));
   const auto odd = write_versions({.protocol_min = 1, .protocol_max = 9, .protocol_current = 9});
   const Peer odd_peer{.name = "odd"};
   Alive alive = odd_peer.alive(1);

@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-Peer numbered(const std::string& name, std::uint32_t number) {
+Peer nth_peer(const std::string& name, std::uint32_t number) {
   return {.name = name,
           .address = IpAddress::v4(10, 0, static_cast<std::uint8_t>(number >> 8),
                                    static_cast<std::uint8_t>(number))};
@@ -28,7 +28,7 @@ TEST(SerfPrune, ReaperRemovesMembersBeyondPruneLimit) {
   LoneNode node(options);
   for (std::uint32_t i = 0; i < members; ++i) {
     const std::string name = "n" + std::to_string(i);
-    node.receive_message(numbered(name, i).alive(1));
+    node.receive_message(nth_peer(name, i).alive(1));
     node.receive(user_datagram(LeaveIntent{.time = LamportTime{5}, .node = name, .prune = true}));
   }
   node.advance(1s);
