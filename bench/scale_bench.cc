@@ -16,9 +16,8 @@
 #include "bench/samples.h"
 #include "core/api/event_reader.h"
 #include "core/engine/memory_budget.h"
-#include "core/gossip/state.h"
+#include "core/gossip/gossip.h"
 #include "core/membership/membership.h"
-#include "core/membership/reap.h"
 #include "core/node/shard_state.h"
 #include "core/shard/components.h"
 #include "core/swim/versions.h"
@@ -282,7 +281,8 @@ void churn(benchmark::State& state) {
     Rng rng(5);
     double longest = 0;
     std::uint32_t deepest = 0, incarnation = 2;
-    world->wheel.arm(world.components().gossip->timer(GossipTimer::gossip), world.now + 200ms);
+    GossipState& gossip = *world.components().gossip;
+    const TimerLayout& timers = world.components().timers;
     const std::uint64_t bytes_before = world->counters.bytes_out;
     const std::uint64_t dropped_before = world->broadcasts.dropped();
     for (int ms = 0; ms < 60'000; ++ms) {
@@ -292,14 +292,12 @@ void churn(benchmark::State& state) {
                   Member(rng.below(members_of(state))).alive(incarnation++), {});
       const std::int64_t began = cpu_nanoseconds();
       world->wheel.advance(world.now, [&](TimerId id) {
-        if (id == world.components().gossip->timer(GossipTimer::gossip)) {
-          world->wheel.arm(id, world.now + 200ms);
-          gossip_tick(*world.components().gossip, world.now);
-        } else if (id == world.components().gossip->timer(GossipTimer::gossip_surplus)) {
-          gossip_surplus_tick(*world.components().gossip, world.now);
+        if (id >= TimerId{timers.gossip} && id < TimerId{timers.membership}) {
+          on_timer(gossip, world.now, id);
         }
         return true;
       });
+      arm_gossip(gossip, world.now);
       longest = std::max(longest, microseconds(began));
       deepest = std::max(deepest, world->broadcasts.size());
       if (ms % 10'000 == 9'999) {

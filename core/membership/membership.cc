@@ -3,7 +3,6 @@
 #include "core/membership/hosting.h"
 #include "core/membership/leave.h"
 #include "core/membership/member_fetch.h"
-#include "core/membership/reap.h"
 #include "core/membership/remove.h"
 #include "core/membership/state.h"
 #include "core/membership/status.h"

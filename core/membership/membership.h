@@ -4,7 +4,7 @@
 // It applies memberlist's alive, suspect and dead messages (alive.h, suspect.cc, dead.cc) and
 // Serf's intents (status.h), and fetches updates that were announced by id (member_fetch.h). It
 // adds hosted members (hosting.h), makes them leave (leave.h), and removes the rows of members that
-// are gone (reap.h, remove.h). The table is part of ShardState, because every protocol reads it.
+// are gone (reap.cc, remove.h). The table is part of ShardState, because every protocol reads it.
 #pragma once
 
 #include "core/api/commands.h"
@@ -127,6 +127,8 @@ void reap_nodes(MembershipState& membership, Instant now);
 // Continues the sweep on a probe tick. If the table is nearly full, starts a sweep without waiting
 // for the end of the probe round, which takes days in a cluster of a million.
 void reap_more_nodes(MembershipState& membership, Instant now);
+// Runs Serf's reaper and rearms the timer.
+void reap_tick(MembershipState& membership, Instant now);
 // Arms the timer of Serf's reaper. Call once.
 void start_reaper(MembershipState& membership, Instant now);
 

@@ -1,7 +1,10 @@
-#include "core/membership/reap.h"
-
+// Reaping: removes dead and left nodes from memberlist's node list, and expires Serf's members and
+// intents. See protocol/memberlist section 9 and protocol/serf sections 6 and 8.
+//
+// A row of the member table stays allocated while either layer knows the member.
 #include "core/coordinates/coordinates.h"
 #include "core/membership/remove.h"
+#include "core/membership/state.h"
 
 namespace starling {
 

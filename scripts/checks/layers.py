@@ -3,7 +3,7 @@
 
 A file belongs to the layer whose directory is the longest prefix of its path. It may include files of its own layer and of
 layers earlier in LAYERS. It may include a sibling layer, one on the same line, only if the pair is in SIBLINGS_ALLOWED.
-Of a layer in PUBLIC_HEADERS, other layers may include only the listed header. Tests and benchmarks may include any header.
+Of a layer in PUBLIC_HEADERS, other layers may include only the listed header. Tests may include any header.
 
     scripts/checks/layers.py [ROOT]     prints one line per violation and exits with status 1
 """
@@ -120,7 +120,7 @@ def violations(root):
                       and (here, there) not in SIBLINGS_ALLOWED
                       and RANK[here] != len(LAYERS) - 1):
                     yield name, number, f"{here} must not include {target}: it is in a sibling layer"
-                elif here not in (there, "tests", "bench") and target != PUBLIC_HEADERS.get(there, target):
+                elif here not in (there, "tests") and target != PUBLIC_HEADERS.get(there, target):
                     yield name, number, f"{here} must not include {target}: it is private; include {PUBLIC_HEADERS[there]}"
 
 

@@ -8,7 +8,6 @@
 #include "core/membership/alive.h"
 #include "core/membership/hosting.h"
 #include "core/membership/membership.h"
-#include "core/membership/reap.h"
 #include "core/membership/status.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
