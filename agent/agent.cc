@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "agent/base/container_limits.h"
-#include "agent/base/go_text.h"
 #include "agent/base/random_seed.h"
 #include "agent/config/changes.h"
 #include "agent/config/shard_choice.h"
@@ -16,6 +15,7 @@
 #include "io/errno_text.h"
 #include "io/open.h"
 #include "io/thread/core_map.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
@@ -40,7 +40,7 @@ Agent::Agent(LoadedConfig loaded, std::vector<std::string> arguments, std::ostre
       log_(log_level_from(config_.log_level).value_or(LogLevel::info),
            [this](std::string_view line) { info(line); }),
       log_limiter_([this] { loop_.after(summary_delay, [this] { log_suppressed(); }); }),
-      members_(static_cast<std::uint32_t>(config_.members_max)) {
+      members_(static_cast<std::uint32_t>(config_.members_max), random_seed()) {
   log_.limit_by(&log_limiter_);
 }
 
@@ -177,12 +177,12 @@ bool Agent::start_engine() {
   std::vector<std::unique_ptr<io::Transport>> transports;
   for (io::Opened& each : *opened) transports.push_back(std::move(each.transport));
   auto engine = EngineRunner::start(
-      *options, std::move(transports), loop_,
-      [this](const Event& event) {
-        router_->on_event(event);
-        if (servers_) servers_->on_event(event);
-      },
-      {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}});
+      *options, std::move(transports),
+      {.loop = loop_,
+       .log = log_,
+       .members = members_,
+       .member = {.resolve_name_conflicts = !config_.disable_name_resolution},
+       .threads = {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
   if (const std::string error = engine_->pin_error(); !error.empty()) {
@@ -194,12 +194,14 @@ bool Agent::start_engine() {
 
 // Creates the components above the engine. No engine event is delivered until the loop runs.
 void Agent::start_components(const EngineOptions& options) {
-  resolver_ = std::make_unique<Resolver>(loop_);
+  engine_->hooks().on_event = [this](const Event& event, MemberStatus before) {
+    router_->on_event(event, before);
+    if (servers_) servers_->on_event(event);
+  };
+  engine_->hooks().on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); };
   join_manager_ = std::make_unique<JoinManager>(JoinManager::Parts{.config = config_,
                                                                    .log = log_,
-                                                                   .members = members_,
                                                                    .engine = *engine_,
-                                                                   .resolver = *resolver_,
                                                                    .snapshot = snapshot_.get(),
                                                                    .bind = addresses_.bind,
                                                                    .advertise = options.advertise,
@@ -209,18 +211,14 @@ void Agent::start_components(const EngineOptions& options) {
           .config = config_,
           .engine = *engine_,
           .log = log_,
-          .members = members_,
           .on_ordered = [this](const HandlerEvent& event) { router_->on_ordered(event); },
           .on_change =
               [this](const KvChange& change) {
                 if (rpc_) rpc_->publish(change);
               },
-          .is_hosted_member =
-              [this](std::string_view name) { return backend_->is_hosted_member(name); },
           .rejoins = join_manager_->rejoins(),
           .seed = random_seed()},
-      options.keyring, std::exchange(files_.map, std::nullopt));
-  join_manager_->joiner().on_success([this] { ordered_broadcast_->map().on_joined(); });
+      options, std::exchange(files_.map, std::nullopt));
   const auto add_stats = [this](Tags& numbers) {
     transport_monitor_.add_stats(numbers);
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
@@ -231,46 +229,38 @@ void Agent::start_components(const EngineOptions& options) {
   const auto on_leave = [this] {
     health_.leaving();
     if (snapshot_) snapshot_->leave();
-    join_manager_->stop();
   };
   backend_ = std::make_unique<AgentBackend>(
-      AgentBackend::Parts{
-          .config = config_,
-          .log = log_,
-          .metrics = metrics_,
-          .members = members_,
-          .history = history_,
-          .engine = *engine_,
-          .joiner = join_manager_->joiner(),
-          .ordered_broadcast = *ordered_broadcast_,
-          .on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); },
-          .add_stats = add_stats,
-          .on_leave = on_leave,
-          .on_end = [this] { stop_with(leave_refused_ ? 1 : 0); }},
+      AgentBackend::Parts{.config = config_,
+                          .log = log_,
+                          .metrics = metrics_,
+                          .members = members_,
+                          .history = history_,
+                          .engine = *engine_,
+                          .ordered_broadcast = *ordered_broadcast_,
+                          .add_stats = add_stats,
+                          .on_leave = on_leave,
+                          .on_end = [this] { stop_with(leave_refused_ ? 1 : 0); }},
       options, files_, scripts_of(config_.event_handlers));
-  router_ = std::make_unique<EventRouter>(EventRouter::Parts{
-      .config = config_,
-      .loop = loop_,
-      .log = log_,
-      .metrics = metrics_,
-      .members = members_,
-      .history = history_,
-      .query_manager = backend_->query_manager(),
-      .conflict_resolver = backend_->conflict_resolver(),
-      .ordered_broadcast = *ordered_broadcast_,
-      .bench_tally = backend_->bench_tally(),
-      .snapshot = snapshot_.get(),
-      .tags = [this]() -> const Tags& { return backend_->tags(); },
-      .on_lost =
-          [this](const Endpoint& address) { join_manager_->remember(EventLoop::now(), address); }});
+  router_ = std::make_unique<EventRouter>(
+      EventRouter::Parts{.config = config_,
+                         .loop = loop_,
+                         .log = log_,
+                         .metrics = metrics_,
+                         .members = members_,
+                         .history = history_,
+                         .query_manager = engine_->member().queries(),
+                         .ordered_broadcast = *ordered_broadcast_,
+                         .bench_tally = backend_->bench_tally(),
+                         .snapshot = snapshot_.get(),
+                         .tags = [this]() -> const Tags& { return backend_->tags(); }});
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,
                          .loop = loop_,
                          .log = log_,
                          .metrics = metrics_,
                          .engine = *engine_,
-                         .resolver = *resolver_,
-                         .join_manager = *join_manager_,
+                         .resolver = engine_->resolver(),
                          .snapshot = snapshot_.get(),
                          .on_stats = [this](const starling::Stats& stats) {
                            const Instant now = EventLoop::now();
@@ -382,10 +372,10 @@ bool Agent::start_join() {
     std::string error;
   };
   const auto outcome = std::make_shared<Outcome>();
-  join_manager_->joiner().join(config_.start_join, config_.replay_on_join,
-                               [outcome](std::size_t count, const std::string& error) {
-                                 *outcome = {.done = true, .reached = count, .error = error};
-                               });
+  engine_->member().joiner().join(config_.start_join, config_.replay_on_join,
+                                  [outcome](std::size_t count, const std::string& error) {
+                                    *outcome = {.done = true, .reached = count, .error = error};
+                                  });
   while (!outcome->done && !stopping_) loop_.run_once(std::chrono::seconds(1));
   if (!outcome->done) return false;
   if (!outcome->error.empty()) {

@@ -17,19 +17,16 @@
 #include "agent/cluster/engine_runner.h"
 #include "agent/config/config.h"
 #include "agent/config/node_addresses.h"
-#include "agent/dns/resolver.h"
 #include "agent/engine_settings.h"
 #include "agent/event_router.h"
 #include "agent/health.h"
 #include "agent/join_manager.h"
 #include "agent/log/async_output.h"
-#include "agent/log/limiter.h"
 #include "agent/log/log.h"
 #include "agent/log/syslog.h"
 #include "agent/loop/event_loop.h"
 #include "agent/loop/signals.h"
 #include "agent/members/history.h"
-#include "agent/members/mirror.h"
 #include "agent/metrics/metrics.h"
 #include "agent/metrics/transport_monitor.h"
 #include "agent/ordered_broadcast.h"
@@ -38,6 +35,8 @@
 #include "agent/snapshot/snapshot.h"
 #include "agent/stats_poller.h"
 #include "core/engine/memory_budget.h"
+#include "member/log/limiter.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 
@@ -104,7 +103,6 @@ class Agent {
   // Each component depends only on those above it.
   std::unique_ptr<EngineRunner> engine_;
   std::unique_ptr<Snapshot> snapshot_;  // null if no snapshot is configured
-  std::unique_ptr<Resolver> resolver_;
   std::unique_ptr<JoinManager> join_manager_;
   std::unique_ptr<OrderedBroadcast> ordered_broadcast_;
   std::unique_ptr<AgentBackend> backend_;

@@ -6,22 +6,23 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "agent/base/go_text.h"
 #include "agent/base/version.h"
-#include "agent/cluster/command_error.h"
 #include "agent/cluster/event_trace.h"
 #include "agent/config/changes.h"
 #include "agent/config/event_rules.h"
+#include "agent/config/keyring_file.h"
 #include "agent/config/services.h"
 #include "agent/config/tags_file.h"
 #include "agent/dns/addresses.h"
 #include "agent/members/explain.h"
 #include "agent/members/service_tag.h"
-#include "agent/members/tag_text.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/scaling.h"
 #include "core/swim/tree_position.h"
+#include "member/base/go_text.h"
+#include "member/commands/command_error.h"
+#include "member/mirror/tag_text.h"
 
 namespace starling::agent {
 namespace {
@@ -44,40 +45,13 @@ Tags with_services_down(Tags tags, const Config& config) {
 AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
                            std::vector<EventScript> scripts)
     : parts_(std::move(parts)),
-      query_manager_(parts_.engine, parts_.members, parts_.log,
-                     {.own_name = options.name,
-                      .protocol = parts_.config.protocol,
-                      .query_bytes_max = options.serf.query_bytes_max,
-                      .response_bytes_max = options.serf.query_response_bytes_max,
-                      .hosted = [this] { return hosting_.names(); }},
-                     parts_.on_query),
-      conflict_resolver_(query_manager_, parts_.members, parts_.log,
-                         {.own_name = options.name,
-                          .own = options.advertise,
-                          .enabled = !parts_.config.disable_name_resolution,
-                          .hosts = [this](std::string_view name) { return hosting_.hosts(name); }},
-                         [this](const std::string& name) {
-                           if (name == parts_.config.node_name) return parts_.on_end();
-                           hosting_.abandon(name);
-                         }),
-      keys_(query_manager_, parts_.members, parts_.log,
-            [this](KeyChange change, const AesKey& key, KeyManager::Applied done) {
-              change_own_keys(parts_.engine, change, key,
-                              [this, done = std::move(done)](const std::string& error) {
-                                done(error);
-                                parts_.ordered_broadcast.rekey(keys_.keyring());
-                              });
-            },
-            {.own_name = options.name,
-             .keyring = options.keyring,
-             .keyring_file = parts_.config.keyring_file,
-             .response_bytes_max = options.serf.query_response_bytes_max}),
+      member_(parts_.engine.member()),
       hosting_(parts_.engine, parts_.log,
                {.own_name = options.name,
                 .own_advertise = options.advertise,
                 .protocol = options.versions.delegate_current},
                std::move(files.hosted)),
-      path_query_(parts_.engine, parts_.ordered_broadcast.dispatcher()),
+      path_query_(parts_.engine, member_.direct()),
       backpressure_(parts_.engine.loop(), parts_.log,
                     [this](bool paused) { parts_.engine.pause_logs(paused); }),
       event_requests_(parts_.engine.loop(), event_request_lines_max,
@@ -92,7 +66,17 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
       swim_(options.swim),
       tags_(std::move(files.tags)),
       scripts_(std::move(scripts)) {
-  parts_.engine.user_events().on_warning([this](std::string_view warning) {
+  EngineRunner::Hooks& hooks = parts_.engine.hooks();
+  hooks.hosted = [this] { return hosting_.names(); };
+  hooks.hosts = [this](std::string_view name) { return hosting_.is_hosted_member(name); };
+  hooks.on_name_lost = [this](const std::string& name) {
+    if (name == parts_.config.node_name) return parts_.on_end();
+    hosting_.abandon(name);
+  };
+  if (!parts_.config.keyring_file.empty()) {
+    hooks.on_keyring = std::bind_front(write_keyring_file, parts_.config.keyring_file);
+  }
+  parts_.engine.commands().user_events().on_warning([this](std::string_view warning) {
     if (event_warnings_.add()) parts_.log.warn("agent: {}", warning);
   });
   parts_.ordered_broadcast.on_advertise([this](const TagsRequest& change) {
@@ -104,13 +88,13 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
 }
 
 void AgentBackend::join(const JoinRequest& request, JoinDone done) {
-  parts_.joiner.join(request.existing, request.replay, std::move(done));
+  member_.joiner().join(request.existing, request.replay, std::move(done));
 }
 
 void AgentBackend::leave_cluster(Done done) {
   parts_.log.routine("leave").info("agent: requesting graceful leave from Serf");
   parts_.on_leave();
-  parts_.engine.send(commands::Leave{}, [this, done = std::move(done)](const events::Done& answer) {
+  member_.leave([this, done = std::move(done)](const events::Done& answer) {
     const std::string error = command_error(answer, "timeout while waiting for graceful leave");
     left_ = left_ || error.empty();
     done(error);
@@ -130,7 +114,7 @@ void AgentBackend::leave(Done done) {
 void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
   parts_.log.routine("force-leave").info("agent: Force leaving node: {}", request.node);
   const commands::ForceLeave command{.name = request.node, .prune = request.prune};
-  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+  parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timed out broadcasting node removal"));
   });
 }
@@ -149,7 +133,7 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
                                     .gossip = *rule,
                                     .starling_only = event.starling_only,
                                     .benchmark = event.benchmark};
-  if (!parts_.engine.user_events().submit(command, sender)) return {Status::full};
+  if (!parts_.engine.commands().user_events().submit(command, sender)) return {Status::full};
   if (!event.benchmark && event_requests_.add()) {
     parts_.log.debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}",
                      event.name.substr(0, user_event_bytes_sane), event.coalesce,
@@ -166,11 +150,11 @@ std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view eve
 }
 
 void AgentBackend::change_keys(KeyChange change, const std::string& base64_key, KeysDone done) {
-  keys_.change(change, base64_key, std::move(done));
+  member_.keys().change(change, base64_key, std::move(done));
 }
 
 void AgentBackend::list_keys(KeysDone done) {
-  keys_.list(std::move(done));
+  member_.keys().list(std::move(done));
 }
 
 QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks callbacks,
@@ -189,17 +173,17 @@ QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks
   parts_.log.routine("query-request")
       .debug("agent: Requesting query send: {}. Payload: {}", params.name,
              go_quote(params.payload));
-  return query_manager_.send_query(std::move(params), std::move(callbacks),
-                                   [this, done = std::move(done)](const std::string& error) {
-                                     if (!error.empty())
-                                       parts_.log.refused("query-request-failed")
-                                           .warn("agent: failed to start user query: {}", error);
-                                     done(error);
-                                   });
+  return member_.queries().send_query(std::move(params), std::move(callbacks),
+                                      [this, done = std::move(done)](const std::string& error) {
+                                        if (!error.empty())
+                                          parts_.log.refused("query-request-failed")
+                                              .warn("agent: failed to start user query: {}", error);
+                                        done(error);
+                                      });
 }
 
 void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Done done) {
-  query_manager_.respond(query, std::move(payload), std::move(done));
+  member_.queries().respond(query, std::move(payload), std::move(done));
 }
 
 void AgentBackend::change_tags(const TagsRequest& request, Done done) {
@@ -253,7 +237,7 @@ void AgentBackend::set_tags(Tags tags, Done done) {
   }
   tags_ = std::move(tags);
   const commands::SetMeta command{.name = {}, .meta = as_bytes(*meta)};
-  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+  parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timeout waiting for update broadcast"));
   });
 }
@@ -285,9 +269,10 @@ void AgentBackend::change_member_tags(const MemberTagsRequest& request, Done don
 }
 
 void AgentBackend::stats(StatsDone done) {
-  parts_.engine.request_stats([this, done = std::move(done)](const starling::Stats* stats) {
-    done(stats_from(stats == nullptr ? starling::Stats{} : *stats));
-  });
+  parts_.engine.commands().request_stats(
+      [this, done = std::move(done)](const starling::Stats* stats) {
+        done(stats_from(stats == nullptr ? starling::Stats{} : *stats));
+      });
 }
 
 Stats AgentBackend::stats_from(const starling::Stats& engine) const {
@@ -335,7 +320,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["query_queue_age_ms"] = text(engine.query_age_ms);
   own["broadcasts_dropped"] = text(engine.broadcasts_dropped);
   own["streams"] = text(engine.streams);
-  own["keys"] = text(keys_.keyring().keys().size());
+  own["keys"] = text(member_.keys().keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);
   own["paths_degraded"] = text(engine.paths_degraded);
   own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
@@ -368,7 +353,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
 
 void AgentBackend::coordinate(const CoordinateRequest& request, CoordinateDone done) {
   const commands::Coordinate command{.name = request.node};
-  parts_.engine.send(command, [done = std::move(done)](const events::Done& answer) {
+  parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
     if (answer.payload.empty()) return done(std::nullopt);
     const auto known = decode_ping_payload(answer.payload);
     done(known ? std::optional(*known) : std::nullopt);
@@ -378,7 +363,7 @@ void AgentBackend::coordinate(const CoordinateRequest& request, CoordinateDone d
 void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
   // No member name is longer than this, so reject it before it takes space in the command ring.
   if (request.node.size() > 255) return done({}, "node name is too long");
-  parts_.engine.send(
+  parts_.engine.commands().send(
       commands::Explain{.name = request.node},
       [this, name = request.node, done = std::move(done)](const events::Done& answer) {
         const auto explanation = decode_explanation(answer.payload);

@@ -1,7 +1,7 @@
 // The agent's implementation of Backend, shared by the RPC and HTTP servers.
 //
 // Translates requests into engine commands, and the results into Serf's error messages. Also owns
-// the local member's tags and the components that handle queries, name conflicts and key changes.
+// the local member's tags and the hosted members, and writes the keyring file.
 //
 // Owned by the agent; control thread only.
 #pragma once
@@ -18,20 +18,16 @@
 #include "agent/cluster/backend.h"
 #include "agent/cluster/engine_runner.h"
 #include "agent/cluster/hosting.h"
-#include "agent/cluster/joiner.h"
-#include "agent/cluster/key_manager.h"
-#include "agent/cluster/name_conflict.h"
 #include "agent/cluster/path_query.h"
-#include "agent/cluster/query_manager.h"
 #include "agent/config/config.h"
 #include "agent/engine_settings.h"
 #include "agent/events/filter.h"
 #include "agent/members/history.h"
-#include "agent/members/mirror.h"
 #include "agent/members/name_search.h"
 #include "agent/metrics/burst_counter.h"
 #include "agent/metrics/metrics.h"
 #include "agent/ordered_broadcast.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 
@@ -45,11 +41,9 @@ class AgentBackend : public Backend {
     MembersMirror& members;
     MemberHistory& history;
     EngineRunner& engine;
-    Joiner& joiner;
     OrderedBroadcast& ordered_broadcast;
-    std::function<void(SeenQuery)> on_query;  // receives queries that match the local member
-    std::function<void(Tags&)> add_stats;     // adds other components' counters to stats()
-    std::function<void()> on_leave;           // called when a leave starts
+    std::function<void(Tags&)> add_stats;  // adds other components' counters to stats()
+    std::function<void()> on_leave;        // called when a leave starts
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
     // conflict.
     std::function<void()> on_end;
@@ -69,12 +63,9 @@ class AgentBackend : public Backend {
   void reload_tags(Tags before, const Tags& now, Done done);
   const Tags& tags() const { return tags_; }
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
-  QueryManager& query_manager() { return query_manager_; }
-  NameConflictResolver& conflict_resolver() { return conflict_resolver_; }
   BenchTally& bench_tally() { return bench_participant_.tally(); }
 
   MembersMirror& members() override { return parts_.members; }
-  bool is_hosted_member(std::string_view name) const { return hosting_.is_hosted_member(name); }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
   Log& log() override { return parts_.log; }
   void count(std::string_view metric, std::uint64_t times) override {
@@ -84,9 +75,9 @@ class AgentBackend : public Backend {
 
   EventAdmission submit_event(const EventView& event,
                               const std::shared_ptr<EventSender>& sender) override;
-  void flush_events() override { parts_.engine.flush(); }
+  void flush_events() override { parts_.engine.commands().flush(); }
   std::shared_ptr<void> permit_large_request(const std::shared_ptr<EventSender>& sender) override {
-    return parts_.engine.user_events().permit_large_request(sender);
+    return parts_.engine.commands().user_events().permit_large_request(sender);
   }
 
   order::Ordering& ordering() override { return parts_.ordered_broadcast.ordering(); }
@@ -101,7 +92,7 @@ class AgentBackend : public Backend {
   void list_keys(KeysDone done) override;
 
   QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
-  void forget_query(QueryTicket ticket) override { query_manager_.forget(ticket); }
+  void forget_query(QueryTicket ticket) override { member_.queries().forget(ticket); }
   void respond_to_query(std::uint64_t query, std::string payload, Done done) override;
 
   void change_tags(const TagsRequest& request, Done done) override;
@@ -132,20 +123,18 @@ class AgentBackend : public Backend {
   void respond_with_paths(Stats explained, std::vector<ObserverPath> paths, ExplainDone done);
 
   const Parts parts_;
-  QueryManager query_manager_;
-  NameConflictResolver conflict_resolver_;
-  KeyManager keys_;
+  member::Member& member_;
   Hosting hosting_;
   PathQuery path_query_;
   Backpressure backpressure_;
   BurstCounter event_requests_, event_warnings_;  // limit the log lines
   BenchParticipant bench_participant_{{.engine = parts_.engine,
-                                       .dispatcher = parts_.ordered_broadcast.dispatcher(),
+                                       .dispatcher = member_.direct(),
                                        .members = parts_.members,
                                        .own_name = parts_.config.node_name,
                                        .disabled = parts_.config.disable_bench}};
   BenchCoordinator bench_coordinator_{{.loop = parts_.engine.loop(),
-                                       .dispatcher = parts_.ordered_broadcast.dispatcher(),
+                                       .dispatcher = member_.direct(),
                                        .members = parts_.members,
                                        .participant = bench_participant_}};
   const SwimOptions swim_;

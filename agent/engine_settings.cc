@@ -10,8 +10,8 @@
 #include "agent/config/keyring_file.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tags_file.h"
-#include "agent/members/tag_text.h"
 #include "core/serf/event_limits.h"
+#include "member/mirror/tag_text.h"
 #include "order/host.h"
 
 namespace starling::agent {

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/events/trace_log.h"
+#include "member/log/trace_log.h"
 #include "wire/tags.h"
 
 namespace starling::agent {
@@ -136,8 +136,11 @@ EventHandlers::Options EventRouter::handler_options() {
   return options;
 }
 
-void EventRouter::on_event(const Event& event) {
+void EventRouter::on_event(const Event& event, MemberStatus before) {
   parts_.history.apply(event);
+  if (const auto* row = event.as<events::Member>()) {
+    return on_member(*row, before == MemberStatus::failed);
+  }
   std::visit([this, &event](const auto& kind) { take(event.at, kind); }, event.what);
 }
 
@@ -158,7 +161,6 @@ void EventRouter::start_queued_handlers(Duration limit) {
 
 void EventRouter::take(Instant at, const events::User& event) {
   if (event.benchmark) return parts_.bench_tally.take(at, event);
-  if (parts_.ordered_broadcast.take(event)) return;
   record_user_event(event.name, event.time);
   user_event_.kind = HandlerEvent::Kind::user;
   if (user_event_.name != event.name) user_event_.name = event.name;
@@ -186,7 +188,6 @@ void EventRouter::count_user_events(std::string_view name, std::uint64_t count) 
 
 void EventRouter::take(Instant, const events::Gap& gap) {
   parts_.bench_tally.take(gap);
-  parts_.ordered_broadcast.take(gap);
   parts_.log.refused("event-gap")
       .warn("agent: Missed user events: sender={} count={}",
             gap.name.empty() ? "unknown" : gap.name, gap.count);
@@ -201,37 +202,13 @@ void EventRouter::take(Instant, const events::Gap& gap) {
 void EventRouter::take(Instant, const events::Query& event) {
   count_query(event.name);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_query(to_number(event.time));
-  parts_.query_manager.on_event(event);
 }
 
-void EventRouter::take(Instant, const events::QueryAck& event) {
-  parts_.query_manager.on_event(event);
-}
-
-void EventRouter::take(Instant, const events::QueryResponse& event) {
-  parts_.query_manager.on_event(event);
-}
-
-void EventRouter::take(Instant, const events::QueryDone& event) {
-  parts_.query_manager.on_event(event);
-}
-
-void EventRouter::take(Instant, const events::Conflict& event) {
-  parts_.conflict_resolver.on_conflict(event);
-}
-
-void EventRouter::take(Instant, const events::Member& event) {
-  const std::optional<MemberView> before = parts_.members.find(event.name);
-  const bool was_failed = before && before->status == MemberStatus::failed;
-  const bool was_live = before && is_live_status(before->status);
+void EventRouter::on_member(const events::Member& event, bool was_failed) {
   const auto line = member_line(event, was_failed);
   if (line) parts_.log.routine("member-event").write(line->level, line->text);
-  parts_.members.apply(event);
   if (!is_live_status(event.status)) path_log_.forget(event.name);
-  parts_.ordered_broadcast.on_member(event);
-  parts_.query_manager.on_member(event.name, was_live);
   if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
-  if (was_failed && event.change == MemberEventKind::reap) parts_.on_lost(event.endpoint);
   if (!event.change) return;
   if (event.change == MemberEventKind::join || event.change == MemberEventKind::update) {
     if (const std::string value = invalid_detect_tag(event.meta); !value.empty()) {

@@ -1,5 +1,4 @@
-// Routes engine events to the log, the members mirror (the control thread's copy of the member
-// list), the snapshot, the metrics, the event handlers and the clients.
+// Routes engine events to the log, the snapshot, the metrics, the event handlers and the clients.
 //
 // Also runs the handlers and buffers events for coalescing. Owned by the agent; control thread
 // only.
@@ -10,8 +9,6 @@
 #include <vector>
 
 #include "agent/bench/tally.h"
-#include "agent/cluster/name_conflict.h"
-#include "agent/cluster/query_manager.h"
 #include "agent/config/config.h"
 #include "agent/events/delayed_events.h"
 #include "agent/events/handlers.h"
@@ -20,12 +17,13 @@
 #include "agent/events/pipeline.h"
 #include "agent/log/log.h"
 #include "agent/members/history.h"
-#include "agent/members/mirror.h"
 #include "agent/metrics/burst_counter.h"
 #include "agent/metrics/metrics.h"
 #include "agent/ordered_broadcast.h"
 #include "agent/snapshot/snapshot.h"
 #include "core/swim/detect_time.h"
+#include "member/mirror/mirror.h"
+#include "member/query/query_manager.h"
 
 namespace starling::agent {
 
@@ -45,12 +43,10 @@ class EventRouter {
     MembersMirror& members;
     MemberHistory& history;
     QueryManager& query_manager;
-    NameConflictResolver& conflict_resolver;
     OrderedBroadcast& ordered_broadcast;
     BenchTally& bench_tally;
-    Snapshot* snapshot;                                     // nullptr if not configured
-    std::function<const Tags&()> tags;                      // the local member's current tags
-    std::function<void(const Endpoint& endpoint)> on_lost;  // a failed member was reaped
+    Snapshot* snapshot;                 // nullptr if not configured
+    std::function<const Tags&()> tags;  // the local member's current tags
   };
   explicit EventRouter(Parts parts);
   EventRouter(const EventRouter&) = delete;
@@ -58,8 +54,8 @@ class EventRouter {
 
   void listen(Listener listener) { listeners_.push_back(std::move(listener)); }
 
-  // Handles an event from the engine.
-  void on_event(const Event& event);
+  // Handles an event from the member. See member::Host::on_member() for `before`.
+  void on_event(const Event& event, MemberStatus before);
   // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
   // Passes an ordered event to the clients and handlers of ordinary user events.
@@ -78,25 +74,13 @@ class EventRouter {
   }
 
  private:
-  void take(Instant at, const events::Member& event);
+  void on_member(const events::Member& event, bool was_failed);
   void take(Instant at, const events::User& event);
   void take(Instant at, const events::Gap& gap);
   void take(Instant at, const events::Query& event);
-  void take(Instant at, const events::QueryAck& event);
-  void take(Instant at, const events::QueryResponse& event);
-  void take(Instant at, const events::QueryDone& event);
-  void take(Instant at, const events::Conflict& event);
   void take(Instant at, const events::Trace& event);
-  // EngineRunner routes this and the next two kinds to the command's callbacks
-  void take(Instant, const events::Done&) {}
-  void take(Instant, const events::Stats&) {}
-  void take(Instant, const events::DeliveryReport&) {}
-  // The agent's engine options enable neither of these two kinds.
-  void take(Instant, const events::Message&) {}
-  void take(Instant, const events::PeerState&) {}
-  void take(Instant, const events::DirectMessage& message) {
-    parts_.ordered_broadcast.take(message);
-  }
+  // member::Member handles the other kinds, or the agent has no use for them.
+  void take(Instant, const auto&) {}
   // Returns the longest time for which coalescing may delay this event. Zero selects Serf's default
   // periods.
   Duration coalesce_delay(const events::Member& event, bool was_failed) const;

@@ -10,10 +10,7 @@
 
 namespace starling::agent {
 
-JoinManager::JoinManager(const Parts& parts)
-    : parts_(parts),
-      rng_(parts.seed),
-      joiner_(parts.engine, parts.resolver, parts.log, parts.bind.port) {
+JoinManager::JoinManager(const Parts& parts) : parts_(parts), rng_(parts.seed) {
   start_rejoin();
   start_auto_rejoin();
 }
@@ -25,7 +22,7 @@ std::expected<void, std::string> JoinManager::start_mdns() {
   auto started = Mdns::start(
       parts_.engine.loop(), parts_.log,
       [this](std::vector<std::string> addresses) {
-        joiner_.join(
+        parts_.engine.member().joiner().join(
             std::move(addresses), parts_.config.replay_on_join,
             [this](std::size_t count, const std::string& error) {
               if (error.empty())
@@ -50,23 +47,15 @@ std::expected<void, std::string> JoinManager::start_mdns() {
 
 void JoinManager::start_retry_join(std::function<void()> exhausted) {
   if (parts_.config.retry_join.empty()) return;
-  retry_join_ = std::make_unique<RetryJoin>(
-      parts_.engine.loop(), parts_.log,
-      [this](std::vector<std::string> targets, bool replay, RetryJoin::Done done) {
-        joiner_.join(std::move(targets), replay,
-                     [this, done = std::move(done)](std::size_t count, const std::string& error) {
-                       finish_attempt(retry_join_pending_);
-                       done(count, error);
-                     });
-      },
-      RetryJoin::Options{.targets = parts_.config.retry_join,
-                         .replay = parts_.config.replay_on_join,
-                         .interval = parts_.config.retry_interval,
-                         .tries_max = parts_.config.retry_max_attempts,
-                         .seed = rng_.next()},
-      std::move(exhausted));
   retry_join_pending_ = true;
-  retry_join_->start();
+  parts_.engine.member().start_retry_join(
+      {.targets = parts_.config.retry_join,
+       .replay = parts_.config.replay_on_join,
+       .interval = parts_.config.retry_interval,
+       .tries_max = parts_.config.retry_max_attempts,
+       .seed = rng_.next()},
+      [this](std::size_t, const std::string&) { finish_attempt(retry_join_pending_); },
+      std::move(exhausted));
 }
 
 void JoinManager::when_tried(std::function<void()> tried) {
@@ -108,7 +97,11 @@ void JoinManager::start_auto_rejoin() {
                             parts_.config.start_join.end());
   if (parts_.snapshot != nullptr) {
     for (const SnapshotNode& node : parts_.snapshot->recovered().nodes) {
-      if (node.name != parts_.config.node_name) options.earlier.push_back(node.address);
+      const auto split = split_host_port(node.address);
+      if (!split || node.name == parts_.config.node_name) continue;
+      const auto address = parse_address(split->host);
+      const auto port = parse_port(split->port);
+      if (address && port) options.earlier.push_back({*address, *port});
     }
   }
   options.default_port = parts_.bind.port;
@@ -119,25 +112,9 @@ void JoinManager::start_auto_rejoin() {
   options.pause_alone_max = parts_.config.retry_interval;
   options.remembered_for = parts_.config.reconnect_timeout;
   options.seed = rng_.next();
-  auto_rejoin_resolver_ =
-      std::make_unique<Resolver>(parts_.engine.loop(), AutoRejoin::concurrent_lookups);
-  auto_rejoin_ = std::make_unique<AutoRejoin>(parts_.engine, *auto_rejoin_resolver_, parts_.members,
-                                              parts_.log, std::move(options), [this] {
-                                                if (parts_.snapshot != nullptr)
-                                                  parts_.snapshot->on_rejoined();
-                                              });
-}
-
-void JoinManager::tick(Instant now, std::size_t others) {
-  if (auto_rejoin_) auto_rejoin_->tick(now, others);
-}
-
-void JoinManager::remember(Instant now, const Endpoint& endpoint) {
-  if (auto_rejoin_) auto_rejoin_->remember(now, endpoint);
-}
-
-void JoinManager::stop() {
-  if (auto_rejoin_) auto_rejoin_->stop();
+  parts_.engine.member().start_auto_rejoin(std::move(options), [this] {
+    if (parts_.snapshot != nullptr) parts_.snapshot->on_rejoined();
+  });
 }
 
 }  // namespace starling::agent

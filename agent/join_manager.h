@@ -10,15 +10,10 @@
 #include <memory>
 #include <string>
 
-#include "agent/cluster/auto_rejoin.h"
 #include "agent/cluster/engine_runner.h"
-#include "agent/cluster/joiner.h"
-#include "agent/cluster/retry_join.h"
 #include "agent/config/config.h"
 #include "agent/dns/mdns.h"
-#include "agent/dns/resolver.h"
 #include "agent/log/log.h"
-#include "agent/members/mirror.h"
 #include "agent/snapshot/rejoin.h"
 #include "agent/snapshot/snapshot.h"
 #include "core/base/rng.h"
@@ -31,9 +26,7 @@ class JoinManager {
   struct Parts {
     const Config& config;
     Log& log;
-    const MembersMirror& members;
     EngineRunner& engine;
-    Resolver& resolver;
     Snapshot* snapshot;  // nullptr if not configured
     Endpoint bind;
     Endpoint advertise;
@@ -44,7 +37,6 @@ class JoinManager {
   JoinManager(const JoinManager&) = delete;
   JoinManager& operator=(const JoinManager&) = delete;
 
-  Joiner& joiner() { return joiner_; }
   // Whether the snapshot names other members to rejoin.
   bool rejoins() const;
   // Starts mDNS discovery if it is configured. Returns an error if multicast is unavailable.
@@ -54,13 +46,6 @@ class JoinManager {
   // Calls `tried` once every configured join method has been attempted, successfully or not.
   void when_tried(std::function<void()> tried);
 
-  // Call about once per second. `others` is the number of live members not hosted by this node.
-  void tick(Instant now, std::size_t others);
-  // Records the endpoint of a failed member that the engine has reaped.
-  void remember(Instant now, const Endpoint& endpoint);
-  // Stops auto-rejoin. Called when the agent leaves.
-  void stop();
-
  private:
   void start_rejoin();
   void start_auto_rejoin();
@@ -68,11 +53,7 @@ class JoinManager {
 
   const Parts parts_;
   Rng rng_;
-  Joiner joiner_;
-  std::unique_ptr<RetryJoin> retry_join_;
   std::unique_ptr<SnapshotRejoin> rejoin_;
-  std::unique_ptr<Resolver> auto_rejoin_resolver_;
-  std::unique_ptr<AutoRejoin> auto_rejoin_;  // null if disabled
   std::unique_ptr<Mdns> mdns_;
   // True until the first attempt of retry-join, or of the rejoin from the snapshot, has finished.
   bool retry_join_pending_ = false, rejoin_pending_ = false;

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "agent/base/go_text.h"
 #include "agent/base/random_seed.h"
 #include "agent/base/text_file.h"
 #include "agent/base/version.h"
@@ -13,6 +12,7 @@
 #include "agent/http/order_routes.h"
 #include "agent/http/topics.h"
 #include "agent/web/page.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

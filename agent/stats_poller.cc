@@ -26,18 +26,17 @@ void StatsPoller::measure() {
   meter_.read_process();
   if (parts_.snapshot != nullptr) meter_.read_snapshot(parts_.snapshot->timings());
   if (std::exchange(measuring_, true)) return;
-  parts_.engine.request_stats([this](const starling::Stats* stats) {
+  parts_.engine.commands().request_stats([this](const starling::Stats* stats) {
     measuring_ = false;
     if (stats == nullptr) return;
     meter_.read_engine(*stats);
     if (parts_.on_stats) parts_.on_stats(*stats);
-    parts_.join_manager.tick(EventLoop::now(), stats->members_alive - stats->hosted_alive);
   });
 }
 
 void StatsPoller::poll_for_snapshot() {
   if (std::exchange(snapshot_pending_, true)) return;
-  parts_.engine.request_stats([this](const starling::Stats* stats) {
+  parts_.engine.commands().request_stats([this](const starling::Stats* stats) {
     snapshot_pending_ = false;
     if (stats == nullptr) return;
     parts_.snapshot->on_numbers({.member_time = stats->member_time,

@@ -1,8 +1,7 @@
 // Periodically requests the engine's statistics and passes them to their consumers.
 //
-// Once per second the statistics go to the metrics and their sinks, and to the JoinManager, which
-// needs the number of live peers. The poller also fetches the Lamport clocks whenever the snapshot
-// requests them. Owned by the agent; control thread only.
+// Once per second the statistics go to the metrics and their sinks. The poller also fetches the
+// Lamport clocks whenever the snapshot requests them. Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -12,7 +11,6 @@
 #include "agent/cluster/engine_runner.h"
 #include "agent/config/config.h"
 #include "agent/dns/resolver.h"
-#include "agent/join_manager.h"
 #include "agent/log/log.h"
 #include "agent/metrics/meter.h"
 #include "agent/metrics/metrics.h"
@@ -31,7 +29,6 @@ class StatsPoller {
     Metrics& metrics;
     EngineRunner& engine;
     Resolver& resolver;
-    JoinManager& join_manager;
     Snapshot* snapshot;  // nullptr if not configured
     // Receives the engine's statistics once all shards have responded.
     std::function<void(const starling::Stats&)> on_stats = {};

@@ -174,7 +174,7 @@ class LatencyProbe {
   std::thread thread_;
 };
 
-std::unique_ptr<agent::EngineRunner> start_engine(EventLoop& loop) {
+std::unique_ptr<agent::EngineRunner> start_engine(const agent::EngineRunner::Parts& parts) {
   EngineOptions options;
   options.name = "bench";
   options.seed = 7;
@@ -186,7 +186,7 @@ std::unique_ptr<agent::EngineRunner> start_engine(EventLoop& loop) {
   options.advertise = opened->transport->bound();
   std::vector<std::unique_ptr<io::Transport>> transport;
   transport.push_back(std::move(opened->transport));
-  auto host = agent::EngineRunner::start(options, std::move(transport), loop, [](const Event&) {});
+  auto host = agent::EngineRunner::start(options, std::move(transport), parts);
   CHECK(host.has_value());
   return std::move(*host);
 }
@@ -278,7 +278,9 @@ class Rounds {
     for (std::uint32_t number = 0; number < options_.members; ++number) {
       mirror.apply(members_.event(number, MemberEventKind::join));
     }
-    const auto engine = start_engine(loop);
+    agent::Log engine_log(agent::LogLevel::err, [](std::string_view) {});
+    agent::MembersMirror engine_members;
+    const auto engine = start_engine({loop, engine_log, engine_members});
     const auto snapshot = open(loop, mirror);
     LatencyProbe probe(loop, engine->transport().bound());
     std::uint64_t changes = 0;

@@ -5,7 +5,7 @@ capi_sources = files(
 )
 install_headers('starling.h')
 
-library_parts = [wire_lib, core_lib, kv_lib, order_lib, io_base_lib]
+library_parts = [wire_lib, core_lib, kv_lib, order_lib, member_lib, member_services_lib, io_base_lib]
 library_dependencies = [openssl, threads]
 if get_option('accelerated_library')
   library_parts += backends_lib

@@ -1,5 +1,5 @@
 // The environment that a simulated application provides to the state machines of order/: a clock, a
-// timer, and direct messages sent through its engine, as in agent/cluster/direct_dispatcher.h.
+// timer, and direct messages sent through its engine, as in member/direct/direct_dispatcher.h.
 //
 // Owned by the simulated application; single-threaded. After its process has exited, it sends no
 // messages and runs no callbacks.

@@ -40,7 +40,13 @@ void Machine::start(const EngineOptions& options, Instant now) {
   }
 }
 
+Engine& Machine::attach(std::function<void()> application) {
+  application_ = std::move(application);
+  return process_->engine();
+}
+
 void Machine::stop() {
+  application_ = nullptr;
   process_.reset();
   slots_.clear();
   unsent_.clear();
@@ -173,6 +179,7 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
     slots_[i].dirty |= (result.shards_to_wake >> i & 1) != 0;
   unread_ = stalled() ? 0 : slot.rx_queue.size();
   if (application_slow_) return;
+  if (application_) return application_();
   engine.events().drain(events_drained_max,
                         [&](const Event& event) { output_.on_event(id_, event); });
 }

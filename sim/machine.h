@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -34,6 +35,13 @@ class Machine {
   bool paused() const { return paused_ > 0; }
   void start(const EngineOptions& options, Instant now);
   void stop();
+  // Until the process stops, `application` runs after each poll and drains the events in place of
+  // the machine. Returns the engine. Requires a running process.
+  Engine& attach(std::function<void()> application);
+  // Makes shard 0, and thus the application, due.
+  void wake() {
+    if (running()) slots_.front().dirty = true;
+  }
   // pause() suspends the process and resume() continues it. Calls nest. Both return true if the
   // state changed.
   bool pause();
@@ -83,6 +91,7 @@ class Machine {
   MachineOutput& output_;
   double short_polls_;
   std::unique_ptr<Process> process_;
+  std::function<void()> application_;
   std::uint32_t paused_ = 0;
   bool application_slow_ = false;
   std::size_t unread_ = 0;

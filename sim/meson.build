@@ -7,6 +7,7 @@ world_sources = files(
   'forger.cc',
   'hosted_members.cc',
   'machine.cc',
+  'member_host.cc',
   'key_rotation.cc',
   'links.cc',
   'network.cc',
@@ -33,8 +34,8 @@ world_sources = files(
   'lab/wire_sizes.cc',
 )
 world_lib = static_library('starling_world', world_sources, include_directories: root,
-  dependencies: [core], override_options: simulated_options)
-sim_world = declare_dependency(link_with: world_lib, include_directories: root, dependencies: [core])
+  dependencies: [member], override_options: simulated_options)
+sim_world = declare_dependency(link_with: world_lib, include_directories: root, dependencies: [member])
 
 # Campaigns and experiments that drive the simulated cluster.
 campaign_sources = files(

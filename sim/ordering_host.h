@@ -1,5 +1,5 @@
 // OrderingHost runs the shipped order::Ordering in one simulated process, as
-// agent/ordered_broadcast.h does in an agent.
+// member/services/order_service.h does in an agent.
 //
 // The owner creates it before the process reports its first event, and passes it every event of
 // that process. It polls the Ordering by itself, except while the process is paused or after it has

@@ -113,6 +113,16 @@ void World::start(NodeId node) {
   }
 }
 
+Engine& World::start_application(NodeId node, const EngineOptions& options,
+                                 std::function<void()> application) {
+  CHECK(!checkers_);
+  links_.set_powered_off(node, false);
+  ++records_[index_of(node)].number;
+  touch(node).start(options, now_);
+  streams_.set_running(now_, node, true);
+  return touch(node).attach(std::move(application));
+}
+
 void World::stop(NodeId node, bool dark) {
   if (!running(node)) return;
   trace_.note(now_, (dark ? "power loss " : "crash ") + name_of(node));
@@ -317,7 +327,7 @@ bool World::isolated(NodeId node) const {
 
 // Detects a split cluster. Nodes that changed address may form their own cluster while the other
 // nodes keep trying the old addresses. So each node periodically joins a contact at whose address
-// it knows no live member, as agents do (agent/cluster/auto_rejoin.h).
+// it knows no live member, as agents do (member/join/auto_rejoin.h).
 void World::check_partition(NodeId node, std::uint32_t node_generation) {
   NodeRecord& of = records_[index_of(node)];
   if (!checkers_ || !running(node) || of.number != node_generation) return;

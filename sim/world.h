@@ -54,6 +54,14 @@ class World : private MachineOutput {
   void stall(NodeId node);  // holds back messages while timers run; nests
   void unstall(NodeId node);
 
+  // Starts a stopped node whose commands and events belong to `application`; see MemberHost. The
+  // world does not join for it. Requires that WorldOptions::checked is false.
+  Engine& start_application(NodeId node, const EngineOptions& options,
+                            std::function<void()> application);
+  void wake(NodeId node) { touch(node).wake(); }
+  // Returns the default options for the node's engine.
+  EngineOptions engine_options(NodeId node) const;
+
   bool running(NodeId node) const { return machines_[index_of(node)]->running(); }
   bool paused(NodeId node) const { return machines_[index_of(node)]->paused(); }
   bool stalled(NodeId node) const { return machines_[index_of(node)]->stalled(); }
@@ -140,7 +148,6 @@ class World : private MachineOutput {
   void on_stream_ops(NodeId from, std::span<const StreamOp> ops) override;
   void on_event(NodeId from, const Event& event) override;
 
-  EngineOptions engine_options(NodeId node) const;
   std::string meta_of(NodeId node) const;
   void forge(NodeId from, NodeId to, Bytes bytes);
   // Returns the machine for a call that may change when it is due.

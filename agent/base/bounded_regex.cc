@@ -99,4 +99,15 @@ std::expected<BoundedRegex, std::string> RegexBudget::compile(std::string_view t
   return expression;
 }
 
+TagCompiler regex_tag_compiler() {
+  return [budget = RegexBudget(tag_instructions_max)](
+             std::string_view text) mutable -> std::expected<TagExpression, std::string> {
+    auto compiled = budget.compile(text);
+    if (!compiled) return std::unexpected(compiled.error());
+    const auto regex = std::make_shared<BoundedRegex>(std::move(*compiled));
+    return TagExpression{.partial_match = std::bind_front(&BoundedRegex::partial_match, regex),
+                         .size = regex->size()};
+  };
+}
+
 }  // namespace starling::agent

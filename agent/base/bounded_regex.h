@@ -12,6 +12,9 @@
 #include <string>
 #include <string_view>
 
+#include "agent/base/member_names.h"
+#include "member/base/tag_expression.h"
+
 namespace re2 {
 class RE2;
 }
@@ -52,5 +55,8 @@ class RegexBudget {
   std::size_t instructions_max_;
   std::size_t instructions_ = 0, work_ = 0;
 };
+
+// Returns a compiler for the tag filters of one query, with a fresh budget.
+TagCompiler regex_tag_compiler();
 
 }  // namespace starling::agent

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "agent/base/deprecated_names.h"
-#include "agent/base/go_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -13,7 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/base/durations.h"
+#include "agent/base/member_names.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 

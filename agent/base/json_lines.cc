@@ -4,7 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/base/random_seed.h"
 #include "core/swim/versions.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -42,9 +42,9 @@ void BenchGenerator::send_due() {
   const std::uint64_t due = schedule_.due_by(now);
   for (; sent_ < due; ++sent_) {
     schedule_.header(sent_).write(std::as_writable_bytes(std::span(payload_)));
-    if (!engine_.user_events().submit(event, self)) break;
+    if (!engine_.commands().user_events().submit(event, self)) break;
   }
-  engine_.flush();
+  engine_.commands().flush();
   if (sent_ == schedule_.events()) return stop();
   // If the queue is full, on_space() continues before the deadline.
   wake_at(sent_ < due ? schedule_.deadline()

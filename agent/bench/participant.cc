@@ -35,12 +35,14 @@ void BenchParticipant::execute(const BenchCall& call, Respond respond) {
                     .report = {.member = parts_.own_name}});
   }
   ++calls_;
-  parts_.engine.request_stats([this, id = call.id, run = call.run, operation = call.operation,
-                               respond = std::move(respond)](const starling::Stats* stats) {
-    --calls_;
-    if (!run_ || run_->id != run) return respond({.id = id, .status = BenchStatus::unknown_run});
-    if (stats != nullptr) respond({.id = id, .report = report(*stats, operation)});
-  });
+  parts_.engine.commands().request_stats(
+      [this, id = call.id, run = call.run, operation = call.operation,
+       respond = std::move(respond)](const starling::Stats* stats) {
+        --calls_;
+        if (!run_ || run_->id != run)
+          return respond({.id = id, .status = BenchStatus::unknown_run});
+        if (stats != nullptr) respond({.id = id, .report = report(*stats, operation)});
+      });
 }
 
 BenchStatus BenchParticipant::apply(const BenchCall& call) {

@@ -15,8 +15,9 @@
 #include "agent/bench/generator.h"
 #include "agent/bench/messages.h"
 #include "agent/bench/tally.h"
-#include "agent/cluster/direct_dispatcher.h"
-#include "agent/members/mirror.h"
+#include "agent/cluster/engine_runner.h"
+#include "member/direct/direct_dispatcher.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

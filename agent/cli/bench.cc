@@ -3,13 +3,13 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/base/humanize.h"
 #include "agent/cli/bench_run.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <re2/re2.h>
 
-#include "agent/base/go_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

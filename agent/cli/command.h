@@ -18,7 +18,7 @@
 
 #include "agent/base/flags.h"
 #include "agent/cli/rpc_client.h"
-#include "agent/members/tag_text.h"
+#include "member/mirror/tag_text.h"
 
 namespace starling::agent::cli {
 

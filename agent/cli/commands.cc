@@ -1,9 +1,9 @@
 #include <algorithm>
 #include <iterator>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/cli/lab_program.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,9 +1,9 @@
 #include <iostream>
 #include <iterator>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/decode/capture.h"
+#include "member/base/go_text.h"
 #include "wire/label.h"
 
 namespace starling::agent::cli {

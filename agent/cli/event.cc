@@ -1,8 +1,8 @@
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/config/event_rules.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/members/explain.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

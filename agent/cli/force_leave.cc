@@ -1,5 +1,5 @@
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -5,7 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
+#include "member/base/go_text.h"
 #include "wire/msgpack.h"
 #include "wire/value_scanner.h"
 

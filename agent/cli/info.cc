@@ -1,6 +1,6 @@
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/cli/json_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,7 +1,7 @@
 #include "agent/cli/json_text.h"
 
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <sys/random.h>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
+#include "member/base/go_text.h"
 #include "order/token.h"
 
 namespace starling::agent::cli {

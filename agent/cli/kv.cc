@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

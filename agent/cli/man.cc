@@ -2,10 +2,10 @@
 #include <filesystem>
 #include <fstream>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/cli/lab_program.h"
 #include "agent/cli/man_page.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/base/version.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,9 +1,9 @@
-#include "agent/base/go_text.h"
 #include "agent/cli/color.h"
 #include "agent/cli/command.h"
 #include "agent/cli/go_value.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

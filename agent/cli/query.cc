@@ -1,10 +1,10 @@
 #include <map>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <set>
 
-#include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
@@ -15,6 +14,7 @@
 #include "agent/render/swap.h"
 #include "agent/render/template.h"
 #include "core/base/endpoint.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

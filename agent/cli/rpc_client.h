@@ -16,9 +16,9 @@
 #include <string>
 #include <string_view>
 
-#include "agent/cluster/key_change.h"
 #include "agent/members/bench_requests.h"
 #include "agent/rpc/order_messages.h"
+#include "member/keys/key_change.h"
 
 namespace starling::agent::cli {
 

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
 #include "agent/cli/command.h"
 #include "core/serf/coordinate.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

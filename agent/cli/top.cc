@@ -5,10 +5,10 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "agent/base/durations.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/top_view.h"
+#include "member/base/durations.h"
 
 namespace starling::agent::cli {
 namespace {

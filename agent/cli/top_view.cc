@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/durations.h"
 #include "agent/base/humanize.h"
 #include "agent/cli/color.h"
 #include "agent/members/degraded_paths.h"
+#include "member/base/durations.h"
 
 namespace starling::agent::cli {
 namespace {

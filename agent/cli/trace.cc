@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "agent/base/go_text.h"
 #include "agent/base/humanize.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -15,15 +15,15 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/cluster/event_sender.h"
-#include "agent/cluster/key_change.h"
-#include "agent/cluster/query_manager.h"
 #include "agent/events/backpressure.h"
 #include "agent/events/event.h"
 #include "agent/log/log.h"
 #include "agent/members/bench_requests.h"
-#include "agent/members/mirror.h"
 #include "agent/members/requests.h"
+#include "member/commands/event_sender.h"
+#include "member/keys/key_change.h"
+#include "member/mirror/mirror.h"
+#include "member/query/query_manager.h"
 #include "order/ordering.h"
 #include "wire/ping_payload.h"
 

@@ -1,57 +1,63 @@
-// Owns the engine, its memory, its transports and its threads, and is the control thread's
-// interface to them.
+// Owns the engine with its memory, transports and threads, and the member::Member on top of it.
 //
-// Each command is sent with a completion callback. All other events go to `on_event`. The event
-// loop runs both callbacks on the control thread. Owned by the agent.
+// Implements member::Host with the event loop, the log, resolver threads and RE2. Owned by the
+// agent; control thread only.
 #pragma once
 
-#include <deque>
 #include <expected>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "agent/cluster/event_queue.h"
+#include "agent/base/bounded_regex.h"
+#include "agent/dns/resolver.h"
+#include "agent/log/log.h"
 #include "agent/loop/event_loop.h"
 #include "core/engine/engine.h"
 #include "io/mapped_memory.h"
 #include "io/thread/doorbell.h"
 #include "io/thread/shard_group.h"
 #include "io/transport.h"
+#include "member/member.h"
 
 namespace starling::agent {
 
-class EngineRunner {
+class EngineRunner final : private member::Host {
  public:
-  using OnEvent = std::function<void(const Event&)>;
-  using OnDone = std::function<void(const events::Done& answer)>;
-  using OnReport = std::function<void(const events::DeliveryReport& delivery_report)>;
-  using OnStats = std::function<void(const starling::Stats* stats)>;  // nullptr: too many requests
+  // All references must outlive the runner.
+  struct Parts {
+    EventLoop& loop;
+    Log& log;
+    MembersMirror& members;
+    MemberOptions member = {};
+    io::ShardGroup::Options threads = {};
+  };
+  // The functions of member::Host that other components implement. Set them before the loop runs.
+  struct Hooks {
+    // `before` is set only for a member event.
+    std::function<void(const Event&, MemberStatus before)> on_event = [](const Event&,
+                                                                         MemberStatus) {};
+    std::function<void(SeenQuery)> on_query = [](const SeenQuery&) {};
+    std::function<std::expected<void, std::string>(const Keyring&)> on_keyring =
+        [](const Keyring&) { return std::expected<void, std::string>(); };
+    std::function<void(const std::string&)> on_name_lost = [](const std::string&) {};
+    std::function<std::vector<std::string>()> hosted = [] { return std::vector<std::string>(); };
+    std::function<bool(std::string_view)> hosts = [](std::string_view) { return false; };
+  };
 
   static std::expected<std::unique_ptr<EngineRunner>, std::string> start(
       const EngineOptions& options, std::vector<std::unique_ptr<io::Transport>> transport,
-      EventLoop& loop, OnEvent on_event, const io::ShardGroup::Options& threads = {});
-  ~EngineRunner();
+      const Parts& parts);
+  ~EngineRunner() override;
   EngineRunner(const EngineRunner&) = delete;
   EngineRunner& operator=(const EngineRunner&) = delete;
 
-  // Sends a command. The command and the data that it refers to are copied, and wait in this object
-  // while the command ring is full. Returns the request id, which related events carry. `on_report`
-  // receives any delivery reports before `on_done` is called.
-  std::uint64_t send(commands::Any command, OnDone on_done, OnReport on_report = {});
-  // Sends a command without a completion callback, ahead of any queued commands. The command is
-  // dropped and counted if the ring is full. The shard is woken by flush(), or at the latest when
-  // the event loop has handled its current input.
-  void send_best_effort(const commands::Any& command);
-  std::uint64_t best_effort_dropped() const { return best_effort_dropped_; }
-  void request_stats(OnStats on_stats);
-  // The queue for clients' user events. A batch of them must end with flush().
-  EventQueue& user_events() { return *user_events_; }
-  // Wakes the shard if user events or best-effort commands have been written since the last call.
-  void flush();
+  Hooks& hooks() { return hooks_; }
+  member::Member& member() { return *member_; }
+  CommandQueue& commands() { return member_->commands(); }
+  Resolver& resolver() { return resolver_; }
   // See EventReader::pause_logs. Delivery continues in the next loop iteration after a pause.
   void pause_logs(bool paused);
   // Returns why a shard could not be pinned to its core, or an empty string.
@@ -66,30 +72,44 @@ class EngineRunner {
   void stop();
 
  private:
-  EngineRunner(EventLoop& loop, OnEvent on_event) : loop_(loop), on_event_(std::move(on_event)) {}
+  explicit EngineRunner(const Parts& parts) : loop_(parts.loop), log_(parts.log) {}
   void drain();
-  void send_waiting();
+
+  Instant now() override { return EventLoop::now(); }
+  std::uint64_t wall_us() override;
+  void wake_shard() override { transport_.front()->wake(); }
+  void request_poll(Instant due) override;
+  void resolve(Lookup lookup) override;
+  bool admit_log(std::string_view kind, unsigned lines_per_second) override {
+    return log_.limited(kind, lines_per_second).admitted();
+  }
+  void log(LogLevel level, std::string_view text) override { log_.write(level, text); }
+  void on_event(const Event& event) override { hooks_.on_event(event, MemberStatus::none); }
+  void on_member(const Event& event, MemberStatus before) override {
+    hooks_.on_event(event, before);
+  }
+  void on_query(SeenQuery query) override { hooks_.on_query(std::move(query)); }
+  std::expected<void, std::string> on_keyring(const Keyring& keyring) override {
+    return hooks_.on_keyring(keyring);
+  }
+  void on_name_lost(const std::string& name) override { hooks_.on_name_lost(name); }
+  TagCompiler tag_compiler() override { return regex_tag_compiler(); }
+  std::vector<std::string> hosted() override { return hooks_.hosted(); }
+  bool hosts(std::string_view name) override { return hooks_.hosts(name); }
 
   EventLoop& loop_;
-  OnEvent on_event_;
+  Log& log_;
+  Hooks hooks_;
+  Resolver resolver_{loop_};
+  Resolver background_resolver_{loop_, AutoRejoin::concurrent_lookups};
   std::vector<std::unique_ptr<io::Transport>> transport_;  // by shard
   io::MappedMemory memory_;
   std::unique_ptr<Engine> engine_;
-  std::optional<EventQueue> user_events_;  // set by start()
+  std::optional<member::Member> member_;  // set by start()
   io::Doorbell bell_;
   std::unique_ptr<io::ShardGroup> threads_;
-
-  void enqueue(const Command& command);
-  void answer(const events::Done& done);
-  void complete_stats(std::uint64_t request_id, const starling::Stats* stats);
-
-  EventLoop::TimerId flush_timer_ = 0;  // set while best-effort commands await a flush
-  std::uint64_t best_effort_dropped_ = 0;
-  std::uint64_t last_request_id_ = 0;
-  std::map<std::uint64_t, OnDone> waiting_for_done_;
-  std::map<std::uint64_t, OnReport> waiting_for_reports_;
-  std::map<std::uint64_t, OnStats> waiting_for_stats_;
-  std::deque<std::vector<std::byte>> waiting_;  // serialized commands other than user events
+  EventLoop::TimerId timer_ = 0;  // runs the timers of `member_`
+  Instant timer_due_ = Instant::max();
 };
 
 }  // namespace starling::agent

@@ -4,9 +4,9 @@
 #include <map>
 #include <memory>
 
-#include "agent/base/go_text.h"
-#include "agent/cluster/command_error.h"
 #include "core/serf/event_limits.h"
+#include "member/base/go_text.h"
+#include "member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {
@@ -106,7 +106,7 @@ void trace_event(EngineRunner& engine, TraceParts parts, const TraceEventRequest
   const auto gathered = std::make_shared<Gathered>();
   const auto sample = static_cast<std::uint32_t>(
       std::min<std::uint64_t>(request.sample, commands::delivery_reports_max));
-  engine.send(
+  engine.commands().send(
       commands::TraceEvent{.name = request.name, .sample = sample},
       [gathered, &loop = engine.loop(), &members = parts.members, named = !request.name.empty(),
        unknown, done = std::move(done)](const events::Done& answer) {

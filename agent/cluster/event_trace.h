@@ -1,16 +1,16 @@
 // Implements the RPC command `trace-event`, which reports how an event reached the members.
 //
-// The engine collects the delivery reports (core/exchange/event_trace.h). This code resolves their
-// addresses to member names, and converts each receive time to an age at the time of the request.
-// Control thread only.
+// The engine collects the delivery reports (core/event_gossip/event_trace.h). This code resolves
+// their addresses to member names, and converts each receive time to an age at the time of the
+// request. Control thread only.
 #pragma once
 
 #include <functional>
 #include <string>
 
 #include "agent/cluster/engine_runner.h"
-#include "agent/members/mirror.h"
 #include "agent/members/requests.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -4,9 +4,9 @@
 #include <memory>
 #include <utility>
 
-#include "agent/base/go_text.h"
-#include "agent/cluster/command_error.h"
-#include "agent/members/tag_text.h"
+#include "member/base/go_text.h"
+#include "member/commands/command_error.h"
+#include "member/mirror/tag_text.h"
 
 namespace starling::agent {
 namespace {
@@ -87,13 +87,15 @@ void Hosting::add_member(const HostMemberRequest& request, Done done) {
 
   const commands::Host host{.advertise = *endpoint, .name = request.name, .meta = as_bytes(*meta)};
   adding_.insert(request.name);
-  engine_.send(host, [this, request, done = std::move(done)](const events::Done& answer) {
-    adding_.erase(adding_.find(request.name));
-    std::string error = command_error(answer, "");
-    if (answer.result == CommandResult::hosting_full) error += hosted_max_hint;
-    if (error.empty()) members_[request.name] = {.tags = request.tags};
-    done(error);
-  });
+  engine_.commands().send(host,
+                          [this, request, done = std::move(done)](const events::Done& answer) {
+                            adding_.erase(adding_.find(request.name));
+                            std::string error = command_error(answer, "");
+                            if (answer.result == CommandResult::hosting_full)
+                              error += hosted_max_hint;
+                            if (error.empty()) members_[request.name] = {.tags = request.tags};
+                            done(error);
+                          });
 }
 
 void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
@@ -107,24 +109,24 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
   if (member == members_.end()) {
     if (!application) return done(not_hosted(request.name));
     // The process is not running, so peers list the member as failed, if at all.
-    engine_.send(commands::ForceLeave{.name = request.name},
-                 [done = std::move(done)](const events::Done& answer) {
-                   done(command_error(answer, "timed out broadcasting node removal"));
-                 });
+    engine_.commands().send(commands::ForceLeave{.name = request.name},
+                            [done = std::move(done)](const events::Done& answer) {
+                              done(command_error(answer, "timed out broadcasting node removal"));
+                            });
     return;
   }
   if (member->second.leaving) return done("Leave already in progress");
   member->second.leaving = true;
 
-  engine_.send(commands::Unhost{.name = request.name},
-               [this, name = request.name, done = std::move(done)](const events::Done& answer) {
-                 const std::string error =
-                     command_error(answer, "timeout while waiting for graceful leave");
-                 // The engine rejects Unhost only while all its members, including this one, are
-                 // leaving.
-                 if (error.empty()) members_.erase(name);
-                 done(error);
-               });
+  engine_.commands().send(
+      commands::Unhost{.name = request.name},
+      [this, name = request.name, done = std::move(done)](const events::Done& answer) {
+        const std::string error = command_error(answer, "timeout while waiting for graceful leave");
+        // The engine rejects Unhost only while all its members, including this one, are
+        // leaving.
+        if (error.empty()) members_.erase(name);
+        done(error);
+      });
 }
 
 void Hosting::started(const std::string& name) {
@@ -151,7 +153,7 @@ void Hosting::ended(const std::string& name) {
 }
 
 void Hosting::fail(const std::string& name) {
-  engine_.send(commands::Fail{.name = name}, [this, name](const events::Done& answer) {
+  engine_.commands().send(commands::Fail{.name = name}, [this, name](const events::Done& answer) {
     const auto member = members_.find(name);
     if (member == members_.end()) return;
     if (answer.result != CommandResult::ok && answer.result != CommandResult::not_hosted) {
@@ -173,9 +175,10 @@ void Hosting::abandon(const std::string& name) {
   applications_.erase(name);
   member->second.leaving = true;
 
-  engine_.send(commands::Abandon{.name = name}, [this, name](const events::Done& answer) {
-    if (answer.result == CommandResult::ok) members_.erase(name);
-  });
+  engine_.commands().send(commands::Abandon{.name = name},
+                          [this, name](const events::Done& answer) {
+                            if (answer.result == CommandResult::ok) members_.erase(name);
+                          });
 }
 
 void Hosting::change_tags(const MemberTagsRequest& request, Done done) {
@@ -190,7 +193,7 @@ void Hosting::change_tags(const MemberTagsRequest& request, Done done) {
   member->second.tags = std::move(tags);
 
   const commands::SetMeta change{.name = request.member, .meta = as_bytes(*meta)};
-  engine_.send(change, [done = std::move(done)](const events::Done& answer) {
+  engine_.commands().send(change, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timeout waiting for update broadcast"));
   });
 }

@@ -2,9 +2,9 @@
 
 #include <set>
 
-#include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
 #include "agent/config/journal_options.h"
+#include "member/base/go_text.h"
 #include "order/directory.h"
 #include "order/journals/etcd_store.h"
 #include "order/journals/file_store.h"

@@ -1,19 +1,10 @@
 #include "agent/cluster/kv_manager.h"
 
-#include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <utility>
 
 namespace starling::agent {
 namespace {
-
-kv::KvReplica::Time map_time() {
-  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-  const auto us = std::chrono::duration_cast<std::chrono::microseconds>(since_1970).count();
-  return {.now = EventLoop::now(),
-          .clock = kv::Timestamp{static_cast<std::uint64_t>(std::max<std::int64_t>(us, 0))}};
-}
 
 KvEntry entry_of(const kv::MapEntry& entry) {
   return {.key = std::string(entry.key),
@@ -39,65 +30,19 @@ kv::KvReplica::Options replica_options(const KvManager::Parts& parts) {
 KvManager::KvManager(Parts parts, std::optional<kv::MapFile> file)
     : parts_(std::move(parts)),
       path_(parts_.config.kv_file),
-      replica_(replica_options(parts_), parts_.post, *this, std::move(file), map_time()),
+      service_(parts_.member, replica_options(parts_),
+               {.on_change =
+                    [this](const kv::MapEntry& entry) {
+                      notify(KvChange::of(entry_of(entry), entry.deleted));
+                    },
+                .on_ready = [this] { notify({.live = true}); },
+                .on_file_discarded = [this] { on_file_discarded(); }},
+               std::move(file)),
       saver_(path_) {
   if (!path_.empty()) save_timer_ = parts_.loop.after(save_interval, [this] { save(); });
-  after_input();
-}
-
-void KvManager::set_members(std::size_t living) {
-  replica_.set_members(living, EventLoop::now());
-  after_input();
-}
-
-void KvManager::on_joined() {
-  replica_.on_joined(EventLoop::now());
-  after_input();
-}
-
-void KvManager::take(const ReplyTo& from, Bytes message) {
-  replica_.take(from, message, map_time());
-  after_input();
-}
-
-void KvManager::take(const events::User& event) {
-  replica_.take_broadcast(event.payload, map_time());
-  after_input();
-}
-
-void KvManager::after_input() {
-  const std::uint64_t refused = replica_.counters().entries_refused;
-  if (std::exchange(refused_logged_, refused) < refused) {
-    parts_.log.refused("kv-full").warn(
-        "agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
-  }
-  const Instant next = replica_.next_deadline();
-  if (next == Instant::max() || (tick_timer_ != 0 && tick_at_ <= next)) return;
-  parts_.loop.cancel(tick_timer_);
-  tick_at_ = next;
-  tick_timer_ = parts_.loop.at(next, [this] {
-    tick_timer_ = 0;
-    replica_.poll(map_time());
-    after_input();
-  });
-}
-
-void KvManager::broadcast(const commands::UserEvent& event) {
-  parts_.broadcast(event, [this](bool ok) {
-    replica_.on_broadcast_done(ok);
-    after_input();
-  });
 }
 
 // ---- clients ------------------------------------------------------------------------------------
-
-void KvManager::on_change(const kv::MapEntry& entry) {
-  notify(KvChange::of(entry_of(entry), entry.deleted));
-}
-
-void KvManager::on_ready() {
-  notify({.live = true});
-}
 
 void KvManager::notify(const KvChange& change) {
   parts_.on_change(change);
@@ -106,15 +51,13 @@ void KvManager::notify(const KvChange& change) {
 
 std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request) {
   const std::string& what = request.operation;
-  KvResponse answer{.ready = replica_.ready()};
+  KvResponse answer{.ready = service_.replica().ready()};
   if (what == "set" || what == "delete") {
     const bool deletes = what == "delete";
-    const auto entry = replica_.write({.key = request.key,
+    const auto entry = service_.write({.key = request.key,
                                        .value = deletes ? std::string_view() : request.value,
                                        .deletes = deletes,
-                                       .ttl = Duration(request.ttl_ns)},
-                                      map_time());
-    after_input();
+                                       .ttl = Duration(request.ttl_ns)});
     if (!entry) return std::unexpected(entry.error());
     answer.entries.push_back(entry_of(*entry));
     return answer;
@@ -125,13 +68,13 @@ std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request)
   if (const auto readable = prepare_read(request.stale); !readable)
     return std::unexpected(readable.error());
   if (what == "get") {
-    const auto found = replica_.map().find(request.key);
+    const auto found = service_.replica().map().find(request.key);
     if (!found || found->deleted) return std::unexpected(kv::key_not_found(request.key));
     answer.entries.push_back(entry_of(*found));
   } else if (what == "list") {
     answer.entries = list(request.key, {}, SIZE_MAX);
   } else {
-    const kv::LwwMap::Sum sum = replica_.map().sum(request.key);
+    const kv::LwwMap::Sum sum = service_.replica().map().sum(request.key);
     answer.total = sum.total;
     answer.numbers = sum.numbers;
     answer.others = sum.others;
@@ -140,7 +83,7 @@ std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request)
 }
 
 std::expected<void, kv::Error> KvManager::prepare_read(bool stale) {
-  const auto readable = replica_.prepare_read(EventLoop::now());
+  const auto readable = service_.prepare_read();
   return stale ? std::expected<void, kv::Error>() : readable;
 }
 
@@ -148,16 +91,16 @@ std::vector<KvEntry> KvManager::list(std::string_view prefix, std::string_view a
                                      std::size_t count) const {
   std::vector<KvEntry> entries;
   const auto add = [&entries](const kv::MapEntry& entry) { entries.push_back(entry_of(entry)); };
-  replica_.map().list(prefix, add, after, count);
+  service_.replica().map().list(prefix, add, after, count);
   return entries;
 }
 
 void KvManager::add_stats(Tags& numbers) const {
-  const kv::KvReplica::Counters& counters = replica_.counters();
-  numbers["kv_ready"] = replica_.ready() ? "true" : "false";
-  numbers["kv_keys"] = std::to_string(replica_.map().keys());
-  numbers["kv_keys_deleted"] = std::to_string(replica_.map().tombstones());
-  numbers["kv_bytes"] = std::to_string(replica_.map().bytes());
+  const kv::KvReplica::Counters& counters = service_.replica().counters();
+  numbers["kv_ready"] = service_.replica().ready() ? "true" : "false";
+  numbers["kv_keys"] = std::to_string(service_.replica().map().keys());
+  numbers["kv_keys_deleted"] = std::to_string(service_.replica().map().tombstones());
+  numbers["kv_bytes"] = std::to_string(service_.replica().map().bytes());
   numbers["kv_entries_in"] = std::to_string(counters.entries_in);
   numbers["kv_entries_refused"] = std::to_string(counters.entries_refused);
   numbers["kv_messages_sent"] = std::to_string(counters.direct_messages_sent);
@@ -183,18 +126,18 @@ void KvManager::check_save() {
   if (error.empty()) return;
   ++file_errors_;
   parts_.log.refused("kv-file").err("agent: kv: {}", error);
-  replica_.on_save_failed();
+  service_.replica().on_save_failed();
 }
 
 void KvManager::save() {
   save_timer_ = parts_.loop.after(save_interval, [this] { save(); });
   if (saver_.busy()) return;
   check_save();
-  if (replica_.needs_saving(EventLoop::now())) saver_.save(replica_.snapshot(map_time()));
+  if (service_.replica().needs_saving(EventLoop::now()))
+    saver_.save(service_.replica().snapshot(service_.time()));
 }
 
 void KvManager::stop() {
-  parts_.loop.cancel(std::exchange(tick_timer_, 0));
   if (save_timer_ == 0) return;
   parts_.loop.cancel(save_timer_);
   saver_.finish();

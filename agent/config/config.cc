@@ -6,7 +6,6 @@
 #include <cctype>
 
 #include "agent/base/deprecated_names.h"
-#include "agent/base/go_text.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
 #include "agent/config/journal_options.h"
@@ -22,6 +21,7 @@
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
 #include "kv/lww_map.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 

@@ -12,10 +12,10 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/deprecated_names.h"
-#include "agent/base/go_text.h"
 #include "agent/base/json_lines.h"
 #include "agent/base/text_file.h"
 #include "io/errno_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -12,7 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 

@@ -4,8 +4,8 @@
 
 #include <unistd.h>
 
-#include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
+#include "member/base/go_text.h"
 #include "order/journals/server_url.h"
 
 namespace starling::agent {

@@ -2,18 +2,10 @@
 
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
-
-std::expected<AesKey, std::string> decode_key(std::string_view base64) {
-  const auto raw = base64_decode(base64);
-  if (!raw) return std::unexpected(raw.error());
-  const auto key = AesKey::from(as_bytes(*raw));
-  if (!key) return std::unexpected("key size must be 16, 24 or 32 bytes");
-  return *key;
-}
 
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path) {
   // Serf calls stat before open, so its error names stat.

@@ -5,12 +5,11 @@
 #include <string>
 #include <string_view>
 
+#include "agent/base/member_names.h"
+#include "member/keys/key_change.h"
 #include "wire/keyring.h"
 
 namespace starling::agent {
-
-// Decodes a base64 key of 16, 24 or 32 bytes.
-std::expected<AesKey, std::string> decode_key(std::string_view base64);
 
 // Reads a JSON array of base64 keys; the first is the primary. Errors name the file and the key.
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path);

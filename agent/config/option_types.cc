@@ -9,8 +9,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
-#include "agent/members/tag_text.h"
+#include "member/base/go_text.h"
+#include "member/mirror/tag_text.h"
 
 namespace starling::agent {
 

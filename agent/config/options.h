@@ -13,9 +13,9 @@
 #include <variant>
 #include <vector>
 
-#include "agent/base/durations.h"
 #include "agent/base/flags.h"
-#include "agent/members/info.h"
+#include "member/base/durations.h"
+#include "member/mirror/info.h"
 #include "wire/label.h"
 
 namespace starling::agent {

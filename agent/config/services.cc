@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 #include "agent/members/service_tag.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -14,8 +14,9 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
 #include "core/base/time.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 

@@ -2,8 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
 #include "agent/base/text_file.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 

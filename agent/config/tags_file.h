@@ -4,7 +4,8 @@
 #include <expected>
 #include <string>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 

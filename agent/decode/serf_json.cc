@@ -1,7 +1,8 @@
 #include "agent/decode/serf_json.h"
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
 #include "agent/decode/log_json.h"
+#include "member/base/go_text.h"
 #include "wire/extension.h"
 #include "wire/serf_state.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "agent/base/go_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 

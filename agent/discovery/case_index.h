@@ -10,7 +10,8 @@
 #include <string_view>
 #include <utility>
 
-#include "agent/members/mirror.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "core/base/endpoint.h"
 #include "core/base/hash.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

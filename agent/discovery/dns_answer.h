@@ -18,8 +18,8 @@
 #include "agent/discovery/case_index.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
-#include "agent/members/mirror.h"
 #include "core/base/rng.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/cluster/command_error.h"
 #include "agent/events/shell.h"
 #include "agent/members/service_tag.h"
+#include "member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {

@@ -15,9 +15,10 @@
 #include <utility>
 #include <vector>
 
+#include "agent/base/member_names.h"
 #include "agent/discovery/row_set.h"
-#include "agent/members/mirror.h"
 #include "agent/members/service_tag.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -8,12 +8,12 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 #include "agent/http/member_cursor.h"
 #include "agent/http/member_json.h"
 #include "core/base/endpoint.h"
 #include "core/base/hash.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "agent/discovery/service_index.h"
 #include "agent/http/routes.h"
-#include "agent/members/mirror.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

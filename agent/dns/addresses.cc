@@ -13,16 +13,6 @@
 
 namespace starling::agent {
 
-std::string format_address(const IpAddress& address) {
-  if (address.empty()) return "<nil>";
-  return io::to_text(unmapped(address));
-}
-
-std::string format_endpoint(const Endpoint& endpoint) {
-  if (endpoint.address.empty()) return ":" + std::to_string(endpoint.port);
-  return io::to_text(Endpoint{unmapped(endpoint.address), endpoint.port});
-}
-
 std::optional<IpAddress> parse_address(std::string_view text) {
   const auto parsed = io::address_from(text);
   if (!parsed || parsed->zone != io::Zone::none) return std::nullopt;

@@ -11,15 +11,12 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/base/member_names.h"
+#include "member/base/address_text.h"
+#include "member/base/join_target.h"
 #include "wire/base/types.h"
 
 namespace starling::agent {
-
-// Formats an address like Go's net.IP.String. IPv4 and IPv4-mapped addresses are dotted, and an
-// empty address is "<nil>".
-std::string format_address(const IpAddress& address);
-// Formats an endpoint as "1.2.3.4:7946" or "[::1]:7946", or as ":7946" if its address is empty.
-std::string format_endpoint(const Endpoint& endpoint);
 
 // A literal IPv4 (4 bytes) or IPv6 (16 bytes) address.
 std::optional<IpAddress> parse_address(std::string_view text);
@@ -43,13 +40,8 @@ std::expected<std::uint16_t, std::string> parse_port(std::string_view text);
 // Blocks. The error is "lookup HOST: no such host" or the resolver's own text.
 std::expected<std::vector<IpAddress>, std::string> resolve(std::string_view host);
 
-// A join target: "host", "host:port" or "name/host:port". A service name ("_serf._tcp.example.com")
-// expands to all its SRV records (srv_lookup.h), each with its own port.
-struct JoinTarget {
-  std::string text;       // as given
-  std::string node_name;  // may be empty
-  std::vector<Endpoint> endpoints;
-};
+// Resolves a join target: "host", "host:port" or "name/host:port". A service name
+// ("_serf._tcp.example.com") expands to all its SRV records (srv_lookup.h), each with its own port.
 std::expected<JoinTarget, std::string> resolve_join_target(std::string_view text,
                                                            std::uint16_t default_port);
 

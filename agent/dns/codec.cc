@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -7,10 +7,10 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 #include "io/address.h"
 #include "io/errno_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "agent/base/deprecated_names.h"
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 #include "io/clock.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 

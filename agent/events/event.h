@@ -9,9 +9,10 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
 #include "core/base/time.h"
 #include "core/serf/member_event.h"
+#include "member/mirror/info.h"
 #include "order/api.h"
 
 namespace starling::agent {

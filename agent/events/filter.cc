@@ -4,7 +4,7 @@
 #include <array>
 #include <optional>
 
-#include "agent/base/durations.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 

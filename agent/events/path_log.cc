@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "agent/events/trace_log.h"
 #include "agent/members/degraded_paths.h"
+#include "member/log/trace_log.h"
 
 namespace starling::agent {
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
 #include "agent/rpc/auth_throttle.h"
 #include "core/base/endpoint.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -8,11 +8,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
-#include "agent/cluster/command_error.h"
 #include "agent/cluster/single_event.h"
 #include "agent/http/member_json.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
+#include "member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {

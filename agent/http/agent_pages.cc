@@ -8,12 +8,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
 #include "agent/base/random_seed.h"
 #include "agent/base/version.h"
 #include "agent/http/member_json.h"
 #include "agent/metrics/top_stats.h"
 #include "core/base/rng.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 namespace {

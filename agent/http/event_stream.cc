@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "agent/base/go_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

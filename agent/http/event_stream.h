@@ -4,7 +4,7 @@
 // initial state, in batches and as fast as the client reads. It then sends changes until the client
 // disconnects. There is no gap between the initial state and the changes, and buffers do not grow
 // with the cluster. To add a topic, derive from StreamTopic, register a callback with the event
-// source (agent/base/callback_list.h), and add the topic in Servers.
+// source (member/base/callback_list.h), and add the topic in Servers.
 //
 // Bounds: streams_max clients, and waiting_bytes_max buffered for each. On overflow the buffer is
 // dropped, the client receives a `reload` event, and the stream ends. A client that reconnects

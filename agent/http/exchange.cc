@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/durations.h"
 #include "agent/http/member_json.h"
 #include "agent/http/metrics_page.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 namespace {

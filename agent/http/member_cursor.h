@@ -12,7 +12,7 @@
 #include "agent/http/exchange.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/filter.h"
-#include "agent/members/mirror.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
 #include "agent/dns/addresses.h"
+#include "member/base/go_text.h"
 #include "wire/msgpack.h"
 
 namespace starling::agent {

@@ -8,7 +8,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 

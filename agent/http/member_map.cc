@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/http/member_json.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

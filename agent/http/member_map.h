@@ -28,7 +28,7 @@
 #include "agent/http/event_stream.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/history.h"
-#include "agent/members/mirror.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -11,9 +11,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/metrics/transport_monitor.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/cluster/ordered_requests.h"
 #include "agent/http/event_stream.h"
 #include "agent/http/member_json.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

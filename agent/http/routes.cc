@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
+#include "member/base/go_text.h"
 #include "wire/base/check.h"
 
 namespace starling::agent {

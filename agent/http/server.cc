@@ -13,11 +13,11 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
 #include "agent/config/acceptor.h"
 #include "agent/rpc/auth_throttle.h"
 #include "io/address.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

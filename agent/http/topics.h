@@ -3,13 +3,13 @@
 // docs/reference/http-api.md describes the events of each topic. Control thread only.
 #pragma once
 
-#include "agent/base/callback_list.h"
 #include "agent/events/event.h"
 #include "agent/http/agent_pages.h"
 #include "agent/http/event_stream.h"
 #include "agent/members/accusations.h"
-#include "agent/members/mirror.h"
 #include "agent/metrics/stats_history.h"
+#include "member/base/callback_list.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

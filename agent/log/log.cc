@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <ctime>
 
-#include "agent/base/go_text.h"
 #include "agent/loop/event_loop.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
@@ -22,12 +22,6 @@ std::string time_text() {
 std::string log_line(LogLevel level, std::string_view text) {
   const std::string_view name = log_level_names[static_cast<std::size_t>(level)];
   return fmt::format("{} [{}] {}", time_text(), name, printable_lines(text));
-}
-
-std::optional<LogLevel> log_level_from(std::string_view text) {
-  const auto at = std::ranges::find(log_level_names, to_upper(text));
-  if (at == log_level_names.end()) return std::nullopt;
-  return static_cast<LogLevel>(at - log_level_names.begin());
 }
 
 void Log::write(LogLevel level, std::string_view text) {

@@ -18,15 +18,11 @@
 
 #include <fmt/format.h>
 
-#include "agent/log/limiter.h"
+#include "agent/base/member_names.h"
+#include "member/log/level.h"
+#include "member/log/limiter.h"
 
 namespace starling::agent {
-
-enum class LogLevel : std::uint8_t { trace, debug, info, warn, err };
-inline constexpr std::array<std::string_view, 5> log_level_names{"TRACE", "DEBUG", "INFO", "WARN",
-                                                                 "ERR"};
-// Case-insensitive. Returns nullopt for an unknown name.
-std::optional<LogLevel> log_level_from(std::string_view text);
 
 // Formats a log line with time and level.
 std::string log_line(LogLevel level, std::string_view text);

@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

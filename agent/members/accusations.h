@@ -13,8 +13,9 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/base/callback_list.h"
+#include "agent/base/member_names.h"
 #include "core/api/events.h"
+#include "member/base/callback_list.h"
 
 namespace starling::agent {
 

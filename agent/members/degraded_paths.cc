@@ -1,9 +1,5 @@
 #include "agent/members/degraded_paths.h"
 
-#include <chrono>
-
-#include "agent/base/durations.h"
-
 namespace starling::agent {
 
 bool DegradedPaths::report(Instant at, const events::Trace& trace) {
@@ -43,14 +39,6 @@ std::vector<DegradedPath> DegradedPaths::list(Instant now) const {
   return current;
 }
 
-std::optional<PathState> path_state_from(std::string_view text) {
-  for (const PathState state : {PathState::healthy, PathState::lossy, PathState::slow,
-                                PathState::indirect, PathState::tcp_only, PathState::unreachable}) {
-    if (to_text(state) == text) return state;
-  }
-  return std::nullopt;
-}
-
 std::string_view path_description(PathState state) {
   switch (state) {
     case PathState::healthy:
@@ -67,11 +55,6 @@ std::string_view path_description(PathState state) {
       return "the member acks no ping, and the observer does not reach a majority";
   }
   return "";
-}
-
-std::string detection_text(Duration detect_in_effect) {
-  if (detect_in_effect == Duration::zero()) return "SWIM";
-  return format_duration(std::chrono::ceil<std::chrono::milliseconds>(detect_in_effect));
 }
 
 }  // namespace starling::agent

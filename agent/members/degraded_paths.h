@@ -15,8 +15,10 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/base/member_names.h"
 #include "core/api/detection.h"
 #include "core/api/events.h"
+#include "member/log/trace_log.h"
 
 namespace starling::agent {
 
@@ -50,11 +52,7 @@ class DegradedPaths {
   std::uint64_t reports_dropped_ = 0;
 };
 
-// The inverse of to_text(PathState). Returns nullopt for any other text.
-std::optional<PathState> path_state_from(std::string_view text);
 // Describes a state for an operator, e.g. "the member acks only pings over TCP".
 std::string_view path_description(PathState state);
-// Formats a detection time in effect, rounded up to milliseconds. Zero is "SWIM".
-std::string detection_text(Duration detect_in_effect);
 
 }  // namespace starling::agent

@@ -8,10 +8,10 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
 #include "agent/dns/addresses.h"
 #include "agent/members/degraded_paths.h"
 #include "core/base/hash.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 namespace {
@@ -216,16 +216,6 @@ Stats explain(std::string_view name, const Explanation& explanation,
   }
   if (history != nullptr) add_history(result, explanation.now, *history);
   return result;
-}
-
-PathReport path_report_of(const Explanation& explanation) {
-  if (!explanation.observed) return {};
-  return {.observed = true,
-          .state = explanation.path,
-          .detect_in_effect = explanation.detect_in_effect,
-          .round_trip = explanation.round_trip,
-          .heartbeat_loss_percent = explanation.heartbeat_loss_percent,
-          .relay = explanation.path == PathState::indirect ? explanation.relay : Endpoint{}};
 }
 
 void add_paths(Stats& result, const std::vector<ObserverPath>& paths, Duration swim_time) {

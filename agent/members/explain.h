@@ -31,6 +31,7 @@
 #include "agent/members/history.h"
 #include "agent/members/requests.h"
 #include "core/shard/explain.h"
+#include "member/direct/path_responder.h"
 
 namespace starling::agent {
 
@@ -42,18 +43,6 @@ using NameOf = std::function<std::string(NameHash)>;
 Stats explain(std::string_view name, const Explanation& explanation,
               const MemberHistory::Member* history, const NameOf& name_of,
               const std::vector<std::string>& observers = {});
-
-// An observer's measurements of its path to a member; see Explanation.
-struct PathReport {
-  bool observed = false;  // if false, the other fields are unset
-  PathState state = PathState::healthy;
-  Duration detect_in_effect{};
-  Duration round_trip{};
-  std::uint32_t heartbeat_loss_percent = 0;
-  Endpoint relay;  // set only if the path is indirect
-  friend bool operator==(const PathReport&, const PathReport&) = default;
-};
-PathReport path_report_of(const Explanation& explanation);
 
 struct ObserverPath {
   std::string observer;

@@ -1,6 +1,6 @@
 #include "agent/members/filter.h"
 
-#include "agent/members/mirror.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 namespace {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "agent/base/bounded_regex.h"
-#include "agent/members/info.h"
 #include "agent/members/requests.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 

@@ -13,8 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "agent/members/mirror.h"
+#include "agent/base/member_names.h"
 #include "core/api/detection.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -10,7 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
+#include "member/keys/key_change.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 
@@ -164,14 +166,6 @@ struct KvChange {
     return {entry.key, entry.value, entry.writer, entry.id, entry.ttl_ns, deleted};
   }
   KvEntry entry() const { return {key, value, writer, id, ttl_ns}; }
-};
-
-// The members' responses to a key change or list-keys. Valid even if the request reports an error.
-struct KeyOutcome {
-  // for list-keys only: each base64 key, and the number of members that have it
-  std::optional<std::map<std::string, std::uint64_t>> keys;
-  Tags messages;  // by member
-  std::uint64_t num_err = 0, num_nodes = 0, num_resp = 0;
 };
 
 // Sections of string keys and values.

@@ -7,7 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "agent/members/info.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/info.h"
 #include "wire/msgpack.h"
 
 namespace starling::agent {

@@ -7,7 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -8,9 +8,10 @@
 #include <deque>
 #include <optional>
 
-#include "agent/base/callback_list.h"
+#include "agent/base/member_names.h"
 #include "core/api/counters.h"
 #include "core/base/time.h"
+#include "member/base/callback_list.h"
 
 namespace starling::agent {
 

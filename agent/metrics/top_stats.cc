@@ -4,8 +4,8 @@
 #include <charconv>
 #include <chrono>
 
-#include "agent/base/durations.h"
-#include "agent/base/go_text.h"
+#include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "agent/log/log.h"
-#include "agent/members/info.h"
 #include "io/transport.h"
+#include "member/mirror/info.h"
 
 namespace starling::agent {
 

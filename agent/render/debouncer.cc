@@ -1,6 +1,7 @@
 #include "agent/render/debouncer.h"
 
-#include "agent/base/durations.h"
+#include "agent/base/member_names.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 

@@ -8,12 +8,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/base/go_text.h"
+#include "agent/base/member_names.h"
 #include "agent/base/text_file.h"
 #include "agent/events/script.h"
 #include "agent/events/shell.h"
 #include "agent/loop/event_loop.h"
 #include "io/file.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -28,9 +28,9 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/members/info.h"
 #include "agent/members/requests.h"
 #include "agent/rpc/fields.h"
+#include "member/mirror/info.h"
 #include "wire/base/types.h"
 #include "wire/ping_payload.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <array>
 
-#include "agent/base/go_text.h"
 #include "agent/loop/event_loop.h"
 #include "agent/rpc/bench_messages.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

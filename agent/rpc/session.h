@@ -36,10 +36,10 @@
 #include "agent/events/event.h"
 #include "agent/events/filter.h"
 #include "agent/log/log.h"
-#include "agent/members/mirror.h"
 #include "agent/rpc/auth_throttle.h"
 #include "agent/rpc/order_messages.h"
 #include "agent/rpc/streams.h"
+#include "member/mirror/mirror.h"
 #include "wire/log_event.h"
 #include "wire/value_scanner.h"
 

@@ -10,13 +10,14 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 
-#include "agent/base/go_text.h"
 #include "agent/base/hash_key.h"
+#include "agent/base/member_names.h"
 #include "core/api/options.h"
 #include "core/base/rng.h"
 #include "core/serf/lamport.h"
 #include "io/errno_text.h"
 #include "io/file.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

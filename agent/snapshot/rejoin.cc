@@ -51,14 +51,16 @@ void SnapshotRejoin::advance() {
   }
   const std::string text = node.name + ": " + node.address;
   log_.info("serf: Attempting re-join to previously known node: {}", text);
-  engine_.send(commands::Join{.at = *endpoint}, [this, text](const events::Done& answer) {
-    if (answer.result == CommandResult::ok) {
-      log_.info("serf: Re-joined to previously known node: {}", text);
-      return done_(true);
-    }
-    if (answer.result == CommandResult::not_alive) nodes_.clear();  // the local member is leaving
-    advance();
-  });
+  engine_.commands().send(commands::Join{.at = *endpoint},
+                          [this, text](const events::Done& answer) {
+                            if (answer.result == CommandResult::ok) {
+                              log_.info("serf: Re-joined to previously known node: {}", text);
+                              return done_(true);
+                            }
+                            if (answer.result == CommandResult::not_alive)
+                              nodes_.clear();  // the local member is leaving
+                            advance();
+                          });
 }
 
 }  // namespace starling::agent

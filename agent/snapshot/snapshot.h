@@ -20,9 +20,9 @@
 
 #include "agent/log/log.h"
 #include "agent/loop/event_loop.h"
-#include "agent/members/mirror.h"
 #include "agent/snapshot/recovery.h"
 #include "agent/snapshot/writer.h"
+#include "member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -26,6 +26,13 @@ LAYERS = [
     "core/shard",
     "core core/engine",
     "kv order",
+    "member/base",
+    "member/log member/mirror",
+    "member/commands",
+    "member/direct member/join member/query",
+    "member/conflict member/keys",
+    "member",
+    "member/services",
     "io",
     "io/sockets io/uring io/dpdk io/memory",
     "io/thread",
@@ -64,6 +71,8 @@ SIBLINGS_ALLOWED = {
 }
 # (file, higher layer) pairs that are allowed, with the reason.
 UPWARD_INCLUDES_ALLOWED = {
+    ("member/commands/logger.h", "member"): "member/host.h, which includes only lower layers",
+    ("member/commands/timers.h", "member"): "member/host.h, which includes only lower layers",
     ("io/open.cc", "io/sockets"): "selects the transport to open",
     ("io/open.cc", "io/uring"): "selects the transport to open",
     ("io/open.cc", "io/dpdk"): "selects the transport to open",

@@ -1,8 +1,8 @@
 #include "agent/agent_backend.h"
 
 #include "agent/config/tags_file.h"
-#include "tests/agent/path_trace.h"
 #include "tests/agent/service_fixture.h"
+#include "tests/member/path_trace.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
@@ -173,7 +173,8 @@ TEST(AgentBackend, ExplainAsksObserversOnlyForMemberWithDetectionTime) {
     EXPECT_TRUE(both_until([&] { return result.has_value(); }));
     return result.value_or(Stats{});
   };
-  a.engine->send(commands::Join{.at = b.engine->transport().bound()}, [](const events::Done&) {});
+  a.engine->commands().send(commands::Join{.at = b.engine->transport().bound()},
+                            [](const events::Done&) {});
   ASSERT_TRUE(both_until([&] { return a.members.size() == 2 && b.members.size() == 2; }));
   EXPECT_FALSE(explain_b(b).contains("path_1"));
 
@@ -190,6 +191,29 @@ TEST(AgentBackend, ExplainAsksObserversOnlyForMemberWithDetectionTime) {
     EXPECT_EQ(result["member"]["degraded"], "false");
     EXPECT_FALSE(result.contains("path_2"));
   }
+}
+
+TEST(AgentBackend, KeyChangeWritesKeyringFileOrReportsTheError) {
+  const std::string old = "YWFhYWFhYWFhYWFhYWFhYQ==", fresh = "YmJiYmJiYmJiYmJiYmJiYg==";
+  Keyring keyring;
+  ASSERT_TRUE(keyring.add(*decode_key(old)));
+  const auto install = [&](const std::string& file) {
+    BackendFixture f("a", [&](Config& config) { config.keyring_file = file; },
+                     {.keyring = keyring, .query_timeout_mult = 600});
+    std::optional<Tags> messages;
+    f.service.change_keys(
+        KeyChange::install, fresh,
+        [&](const KeyOutcome& outcome, const std::string&) { messages = outcome.messages; });
+    EXPECT_TRUE(f.run_until([&] { return messages.has_value(); }));
+    return messages;
+  };
+  const test::TemporaryDirectory directory;
+  EXPECT_EQ(install(directory.path("ring")), Tags{});
+  EXPECT_EQ(directory.read("ring"), "[\n  \"" + old + "\",\n  \"" + fresh + "\"\n]");
+  EXPECT_EQ(
+      install("/nonexistent/ring"),
+      (Tags{{"a",
+             "Failed to write keyring file: open /nonexistent/ring: no such file or directory"}}));
 }
 
 }  // namespace

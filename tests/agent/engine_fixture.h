@@ -18,18 +18,10 @@ struct EngineFixtureOptions {
   unsigned query_timeout_mult = SerfOptions().query_timeout_mult;
 };
 
-// Passes `event` to `receiver` if it has an on_event overload for that event type.
-template <class Receiver>
-void dispatch_to(Receiver& receiver, const Event& event) {
-  std::visit(
-      [&receiver](const auto& kind) {
-        if constexpr (requires { receiver.on_event(kind); }) receiver.on_event(kind);
-      },
-      event.what);
-}
-
 struct EngineFixture {
   EventLoop loop;
+  Log log{LogLevel::err, [](std::string_view) {}};
+  MembersMirror members{64};
   std::vector<std::string> joined;  // names of member-join events
   std::function<void(const Event&)> on_event = [](const Event&) {};
   std::unique_ptr<EngineRunner> engine;
@@ -60,15 +52,16 @@ struct EngineFixture {
     options.capacity.hosted_max = hosting.hosted_max;
     std::vector<std::unique_ptr<io::Transport>> transports;
     transports.push_back(std::move(opened->transport));
-    auto runner = EngineRunner::start(options, std::move(transports), loop, [this](const Event& e) {
+    auto runner = EngineRunner::start(options, std::move(transports), {loop, log, members});
+    EXPECT_TRUE(runner) << runner.error();
+    engine = std::move(*runner);
+    engine->hooks().on_event = [this](const Event& e, MemberStatus) {
       const auto* const member = e.as<events::Member>();
       if (member != nullptr && member->change == MemberEventKind::join) {
         joined.emplace_back(member->name);
       }
       on_event(e);
-    });
-    EXPECT_TRUE(runner) << runner.error();
-    engine = std::move(*runner);
+    };
   }
 
   // Runs the loop until `done()` returns true. Returns false if `time` passes first.

@@ -2,9 +2,9 @@
 
 #include <fstream>
 
-#include "tests/agent/member_event.h"
-#include "tests/agent/path_trace.h"
 #include "tests/agent/service_fixture.h"
+#include "tests/member/member_event.h"
+#include "tests/member/path_trace.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
@@ -14,7 +14,6 @@ using namespace std::chrono_literals;
 
 struct EventRouterFixture : BackendFixture {
   std::vector<std::string> delivered;
-  std::vector<Endpoint> lost;
   EventRouter router;
 
   explicit EventRouterFixture(std::vector<std::string> handlers = {},
@@ -26,13 +25,12 @@ struct EventRouterFixture : BackendFixture {
                 .metrics = metrics,
                 .members = members,
                 .history = history,
-                .query_manager = service.query_manager(),
-                .conflict_resolver = service.conflict_resolver(),
+                .query_manager = engine->member().queries(),
                 .ordered_broadcast = ordered_broadcast,
                 .bench_tally = service.bench_tally(),
                 .snapshot = nullptr,
-                .tags = [this]() -> const Tags& { return service.tags(); },
-                .on_lost = [this](const Endpoint& endpoint) { lost.push_back(endpoint); }}) {
+                .tags = [this]() -> const Tags& { return service.tags(); }}) {
+    engine->hooks().on_event = std::bind_front(&EventRouter::on_event, &router);
     router.listen([this](const HandlerEvent& event, bool coalesce) {
       delivered.push_back(std::string(event.kind_text()) + " " +
                           (event.members.empty() ? event.name : event.members.front().name) +
@@ -44,6 +42,7 @@ struct EventRouterFixture : BackendFixture {
     config.event_handlers = std::move(handlers);
     return config;
   }
+  void route(const Event& event) { engine->member().route(event); }
   bool logged(std::string_view text) const {
     return std::ranges::any_of(
         log.ring(), [&](const LogLine& line) { return line.text.find(text) != std::string::npos; });
@@ -56,10 +55,10 @@ Event user_event_named(std::string_view name, bool coalesce) {
 
 TEST(EventRouter, DeliversEventsToListenersAndLog) {
   EventRouterFixture f;
-  f.router.on_event(user_event_named("now", false));
+  f.route(user_event_named("now", false));
   EXPECT_EQ(f.delivered, std::vector<std::string>{"user now"});
-  f.router.on_event(user_event_named("later", true));
-  f.router.on_event({.what = joined("b")});
+  f.route(user_event_named("later", true));
+  f.route({.what = joined("b")});
   EXPECT_EQ(f.delivered.size(), 1U) << "coalescable events must be buffered";
   EXPECT_TRUE(f.members.find("b")) << "the mirror must be updated immediately";
   f.router.flush();
@@ -77,8 +76,8 @@ TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
   encode_stamp({.topic = "web", .sender = "b", .run = 1, .number = 1, .timestamp = 5}, out);
-  f.router.on_event({.what = events::User{.name = "deploy", .stamp = out.written()}});
-  f.router.on_event({.what = events::User{.name = "auxiliary", .stamp = as_bytes("\x06")}});
+  f.route({.what = events::User{.name = "deploy", .stamp = out.written()}});
+  f.route({.what = events::User{.name = "auxiliary", .stamp = as_bytes("\x06")}});
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));
   EXPECT_TRUE(f.delivered.empty());
   f.router.on_ordered(f.ordered[0]);
@@ -86,17 +85,6 @@ TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
   f.router.flush();
   EXPECT_TRUE(counted.contains("serf.events.deploy"));
   EXPECT_FALSE(counted.contains("auxiliary"));
-}
-
-TEST(EventRouter, OnLostFiresOnlyForReapedFailedMembers) {
-  EventRouterFixture f;
-  f.router.on_event({.what = joined("b")});
-  f.router.on_event({.what = joined("c")});
-  f.router.on_event({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
-  f.router.on_event({.what = member_event("c", MemberStatus::left, MemberEventKind::leave)});
-  f.router.on_event({.what = reaped("b")});
-  f.router.on_event({.what = reaped("c")});
-  EXPECT_EQ(f.lost, (std::vector<Endpoint>{joined("b").endpoint}));
 }
 
 TEST(EventRouter, DetectTagShortensCoalescing) {
@@ -113,9 +101,9 @@ TEST(EventRouter, DetectTagShortensCoalescing) {
                               std::string_view meta) {
     events::Member event = member_event(name, status, change);
     event.meta = as_bytes(meta);
-    f.router.on_event({.what = event});
+    f.route({.what = event});
   };
-  for (const char* name : {"plain", "tried", "urgent"}) f.router.on_event({.what = joined(name)});
+  for (const char* name : {"plain", "tried", "urgent"}) f.route({.what = joined(name)});
   f.router.flush();
   f.delivered.clear();
   send_event("plain", MemberStatus::failed, MemberEventKind::failed, "");
@@ -132,10 +120,10 @@ TEST(EventRouter, DetectTagShortensCoalescing) {
 
 TEST(EventRouter, DetectOthersShortensCoalescing) {
   EventRouterFixture f({}, "20ms");
-  f.router.on_event({.what = joined("b")});
+  f.route({.what = joined("b")});
   f.router.flush();
-  f.router.on_event({.what = joined("late")});
-  f.router.on_event({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
+  f.route({.what = joined("late")});
+  f.route({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
   EXPECT_TRUE(f.run_until([&] { return f.delivered.size() == 2; }));
   EXPECT_EQ(f.delivered.back(), "member-failed b");
 }
@@ -144,7 +132,7 @@ TEST(EventRouter, RunsHandlers) {
   const test::TemporaryDirectory directory;
   EventRouterFixture f(
       {"user:now=echo $SERF_SELF_NAME $SERF_TAG_ROLE >> " + directory.path("seen")});
-  f.router.on_event(user_event_named("now", false));
+  f.route(user_event_named("now", false));
   EXPECT_TRUE(f.run_until([&] { return f.logged("agent: Event 'user' script output"); }));
   EXPECT_EQ(directory.read("seen"), "a web\n");
 }
@@ -156,16 +144,15 @@ TEST(EventRouter, DelayedHandlersRunOnlyForMembersStillFailed) {
       "member-failed+50ms=(echo $SERF_EVENT; cut -f1) >> " + directory.path("seen");
   EventRouterFixture f({handler});
   const auto fail = [&](std::initializer_list<std::string_view> names) {
-    for (const std::string_view name : names) f.router.on_event({.what = joined(name)});
+    for (const std::string_view name : names) f.route({.what = joined(name)});
     f.router.flush();
     for (const std::string_view name : names) {
-      f.router.on_event(
-          {.what = member_event(name, MemberStatus::failed, MemberEventKind::failed)});
+      f.route({.what = member_event(name, MemberStatus::failed, MemberEventKind::failed)});
     }
     f.router.flush();
   };
   fail({"b", "c", "d"});
-  f.router.on_event({.what = joined("c")});  // still buffered for coalescing
+  f.route({.what = joined("c")});  // still buffered for coalescing
   EXPECT_TRUE(f.run_until([&] { return f.logged("agent: Event 'member-failed' script output"); }));
   EXPECT_EQ(directory.read("seen"), "member-failed\nb\nd\n");
   fail({"e"});
@@ -184,7 +171,7 @@ TEST(EventRouter, TraceLogLinesAreRateLimited) {
   f.log.limit_by(&limiter);
   const std::size_t before = f.log.ring().size();
   const Event trace{.what = events::Trace{.kind = TraceKind::packet_dropped}};
-  for (int i = 0; i < 200; ++i) f.router.on_event(trace);
+  for (int i = 0; i < 200; ++i) f.route(trace);
   EXPECT_GT(f.log.ring().size(), before);
   EXPECT_LT(f.log.ring().size(), before + 100);
 }
@@ -197,22 +184,22 @@ TEST(EventRouter, LogsDegradedPathOnceAndAgainAfterMemberHasFailed) {
     });
   };
   const Event degraded{.what = degraded_trace("b", PathState::lossy, 1s)};
-  f.router.on_event({.what = joined("b")});
-  f.router.on_event(degraded);
-  f.router.on_event(degraded);
+  f.route({.what = joined("b")});
+  f.route(degraded);
+  f.route(degraded);
   EXPECT_EQ(warnings(), 1);
-  f.router.on_event({.what = events::Trace{.kind = TraceKind::path_recovered, .name = "b"}});
-  f.router.on_event({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
+  f.route({.what = events::Trace{.kind = TraceKind::path_recovered, .name = "b"}});
+  f.route({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
   EXPECT_FALSE(f.logged("no longer degraded"));
-  f.router.on_event({.what = joined("b")});
-  f.router.on_event(degraded);
+  f.route({.what = joined("b")});
+  f.route(degraded);
   EXPECT_EQ(warnings(), 2);
 }
 
 TEST(EventRouter, BurstIsLoggedAsOneSumAndBenchmarkEventsAreNotDelivered) {
   EventRouterFixture f;
-  f.router.on_event({.what = events::User{.name = "load", .benchmark = true}});
-  for (int i = 0; i < 1000; ++i) f.router.on_event(user_event_named("now", false));
+  f.route({.what = events::User{.name = "load", .benchmark = true}});
+  for (int i = 0; i < 1000; ++i) f.route(user_event_named("now", false));
   f.router.flush();
   EXPECT_EQ(f.delivered, std::vector<std::string>(1000, "user now"));
   EXPECT_TRUE(f.logged("Received further user events: count=950"));
@@ -222,8 +209,8 @@ TEST(EventRouter, BenchmarkEventsAndGapsReachTally) {
   EventRouterFixture f;
   f.service.bench_tally().open(0, {}, std::array<std::uint64_t, 1>{7});
   const std::array<std::byte, BenchHeader::bytes> payload{};
-  f.router.on_event({.what = events::User{.payload = payload, .benchmark = true}});
-  f.router.on_event({.what = events::Gap{.count = 3, .sender = 7}});
+  f.route({.what = events::User{.payload = payload, .benchmark = true}});
+  f.route({.what = events::Gap{.count = 3, .sender = 7}});
   EXPECT_EQ(f.service.bench_tally().report().received, 1U);
   EXPECT_EQ(f.service.bench_tally().report().in_gaps, 3U);
 }
@@ -234,12 +221,12 @@ TEST(EventRouter, GapHandlersReceiveEngineGapsAndOverflowOfTheirQueue) {
   EventRouterFixture f(
       {"gap=echo $SERF_EVENT $STARLING_MISSED $STARLING_SENDER" + seen,
        "user=until [ -e " + directory.path("go") + " ]; do sleep 0.01; done; wc -c" + seen});
-  f.router.on_event({.what = events::Gap{.count = 3, .name = "b"}});
+  f.route({.what = events::Gap{.count = 3, .name = "b"}});
   EXPECT_EQ(f.delivered, std::vector<std::string>{"gap b"});
   EXPECT_TRUE(f.logged("[WARN] agent: Missed user events: sender=b count=3"));
   const std::string payload(16U << 20, '\n');
   for (int i = 0; i < 5; ++i) {
-    f.router.on_event({.what = events::User{.name = "large", .payload = as_bytes(payload)}});
+    f.route({.what = events::User{.name = "large", .payload = as_bytes(payload)}});
   }
   EXPECT_EQ(f.router.handlers().dropped(), 1U);
   std::ofstream(directory.path("go")).put('x');

@@ -10,24 +10,16 @@ using namespace std::chrono_literals;
 
 struct JoinManagerFixture : EngineFixture {
   Config config;
-  Log log{LogLevel::err, [](std::string_view) {}};
-  MembersMirror members{64};
-  Resolver resolver{loop};
 
   explicit JoinManagerFixture(const std::string& name) : EngineFixture(name) {
     config.node_name = name;
-    on_event = [this](const Event& event) {
-      if (const auto* member = event.as<events::Member>()) members.apply(*member);
-    };
     EXPECT_TRUE(run_until([&] { return joined.size() == 1; }));
   }
   std::string address() { return format_endpoint(engine->transport().bound()); }
   JoinManager join_manager() {
     return JoinManager({.config = config,
                         .log = log,
-                        .members = members,
                         .engine = *engine,
-                        .resolver = resolver,
                         .snapshot = nullptr,
                         .bind = engine->transport().bound(),
                         .advertise = engine->transport().bound(),
@@ -62,8 +54,6 @@ TEST(JoinManager, IsolatedAgentRejoinsThroughStartJoinAddress) {
   JoinManagerFixture f("a");
   f.config.start_join = {other.address()};
   JoinManager join_manager = f.join_manager();
-  Instant now = EventLoop::now();
-  for (int second = 0; second < 10; ++second) join_manager.tick(now += 1s, 0);
   EXPECT_TRUE(f.run_until([&] { return f.joined.size() == 2; }));
 }
 
@@ -73,9 +63,7 @@ TEST(JoinManager, DoesNotRejoinWhenAutoRejoinIsDisabled) {
   f.config.start_join = {other.address()};
   f.config.disable_auto_rejoin = true;
   JoinManager join_manager = f.join_manager();
-  Instant now = EventLoop::now();
-  for (int second = 0; second < 10; ++second) join_manager.tick(now += 1s, 0);
-  const Instant until = EventLoop::now() + 300ms;
+  const Instant until = EventLoop::now() + 3s;  // the first attempt would start after 2 s
   while (EventLoop::now() < until) f.loop.run_once(20ms);
   EXPECT_EQ(f.joined.size(), 1U);
 }

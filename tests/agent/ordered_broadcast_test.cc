@@ -15,7 +15,10 @@ struct OutcomeErrors final : order::OutcomeListener {
 
 TEST(OrderedBroadcast, LeavesEventsWithoutStampToTheCaller) {
   BackendFixture f("a");
-  EXPECT_FALSE(f.ordered_broadcast.take(events::User{.name = "deploy"}));
+  bool received = false;
+  f.on_event = [&](const Event&) { received = true; };
+  f.engine->member().route({.what = events::User{.name = "deploy"}});
+  EXPECT_TRUE(received);
   Tags numbers;
   f.ordered_broadcast.add_stats(numbers);
   EXPECT_FALSE(numbers.contains("sequencer"));

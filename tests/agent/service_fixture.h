@@ -5,7 +5,6 @@
 #include <string>
 
 #include "agent/agent_backend.h"
-#include "agent/cluster/direct_dispatcher.h"
 #include "agent/join_manager.h"
 #include "tests/agent/engine_fixture.h"
 
@@ -13,12 +12,8 @@ namespace starling::agent {
 
 struct BackendFixture : EngineFixture {
   Config config;
-  Log log{LogLevel::err, [](std::string_view) {}};
   Metrics metrics;
-  MembersMirror members{64};
   MemberHistory history;
-  Resolver resolver{loop};
-  Joiner joiner;
   std::vector<HandlerEvent> ordered;  // ordered events, in delivery order
   OrderedBroadcast ordered_broadcast;
   std::vector<std::string> queries;  // names of the queries received
@@ -26,44 +21,31 @@ struct BackendFixture : EngineFixture {
   AgentBackend service;
 
   using Change = std::function<void(Config& config)>;
-  explicit BackendFixture(const std::string& name, const Change& change = {})
-      : EngineFixture(name),
+  explicit BackendFixture(const std::string& name, const Change& change = {},
+                          const EngineFixtureOptions& options = {})
+      : EngineFixture(name, options),
         config(named(name, change)),
-        joiner(*engine, resolver, log, 7946),
         ordered_broadcast(
             {.config = config,
              .engine = *engine,
              .log = log,
-             .members = members,
              .on_ordered = [this](const HandlerEvent& event) { ordered.push_back(event); },
              .on_change = [](const KvChange&) {},
-             .is_hosted_member =
-                 [this](std::string_view member) { return service.is_hosted_member(member); },
              .seed = 5},
-            {}, std::nullopt),
+            options_of(*this), std::nullopt),
         service({.config = config,
                  .log = log,
                  .metrics = metrics,
                  .members = members,
                  .history = history,
                  .engine = *engine,
-                 .joiner = joiner,
                  .ordered_broadcast = ordered_broadcast,
-                 .on_query = [this](const SeenQuery& query) { queries.push_back(query.name); },
                  .add_stats = [](Tags& numbers) { numbers["more"] = "7"; },
                  .on_leave = [this] { ++leaves; },
                  .on_end = [this] { ++ends; }},
                 options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
-    on_event = [this](const Event& event) {
-      history.apply(event);
-      if (const auto* member = event.as<events::Member>()) {
-        members.apply(*member);
-        ordered_broadcast.on_member(*member);
-      }
-      if (const auto* user = event.as<events::User>()) ordered_broadcast.take(*user);
-      if (const auto* query = event.as<events::Query>()) service.query_manager().on_event(*query);
-      if (const auto* message = event.as<events::DirectMessage>()) ordered_broadcast.take(*message);
-    };
+    on_event = [this](const Event& event) { history.apply(event); };
+    engine->hooks().on_query = [this](const SeenQuery& query) { queries.push_back(query.name); };
     EXPECT_TRUE(run_until([&] { return members.size() == 1; }));
   }
 

@@ -17,24 +17,13 @@ TEST(StatsPoller, PollsEngineRepeatedly) {
         readings += line.find("memberlist.health.score") != std::string_view::npos ? 1 : 0;
       },
       "host");
-  MembersMirror members{64};
   Resolver resolver{f.loop};
-  JoinManager join_manager({.config = config,
-                            .log = log,
-                            .members = members,
-                            .engine = *f.engine,
-                            .resolver = resolver,
-                            .snapshot = nullptr,
-                            .bind = f.engine->transport().bound(),
-                            .advertise = f.engine->transport().bound(),
-                            .seed = 1});
   const StatsPoller stats_poller({.config = config,
                                   .loop = f.loop,
                                   .log = log,
                                   .metrics = metrics,
                                   .engine = *f.engine,
                                   .resolver = resolver,
-                                  .join_manager = join_manager,
                                   .snapshot = nullptr});
   EXPECT_TRUE(f.run_until([&] { return readings == 2; }));
 }

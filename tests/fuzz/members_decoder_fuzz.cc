@@ -2,8 +2,8 @@
 // must round-trip. The first byte selects the chunk sizes.
 #include <string>
 
-#include "agent/members/tag_sets.h"
 #include "agent/rpc/members_decoder.h"
+#include "member/mirror/tag_sets.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {

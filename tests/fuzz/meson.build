@@ -8,8 +8,8 @@
 frames = declare_dependency(dependencies: io,
   sources: files('../../io/dpdk/discovery.cc', '../../io/dpdk/rtnetlink.cc'))
 # Only the decoder's sources: the rest of the agent takes minutes to build.
-decoding = declare_dependency(dependencies: [io, json, fmt, resolv],
-  sources: files('../../agent/base/go_text.cc', '../../agent/decode/decoder.cc', '../../agent/decode/frames.cc',
+decoding = declare_dependency(dependencies: [io, member, json, fmt, resolv],
+  sources: files('../../agent/decode/decoder.cc', '../../agent/decode/frames.cc',
     '../../agent/decode/log_json.cc',
     '../../agent/decode/message_json.cc', '../../agent/decode/serf_json.cc', '../../agent/decode/tcp_flows.cc',
     '../../agent/decode/values.cc', '../../agent/dns/addresses.cc', '../../agent/dns/srv_lookup.cc'))
@@ -38,7 +38,7 @@ fuzz_targets = {
   'node': node_support,
   'order_batch': order,
   'order_messages': order,
-  'path_query': agent,
+  'path_query': member,
   'push_pull': wire,
   'rpc_answers': agent,
   'rpc_session': agent,
@@ -48,6 +48,7 @@ fuzz_targets = {
   'snapshot': agent,
   'stamp': wire,
   'sync': wire,
+  'tag_expression': declare_dependency(dependencies: [member, re2]),
   'liveness': wire,
 }
 if get_option('fuzzers')

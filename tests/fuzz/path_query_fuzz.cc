@@ -1,9 +1,9 @@
 // Fuzzes the decoders of path requests and path reports. A decoded message must survive
 // re-encoding, which must not make it longer.
-#include "agent/cluster/path_query.h"
+#include "member/direct/path_responder.h"
 #include "tests/fuzz/fuzz.h"
 
-namespace starling::agent {
+namespace starling::member {
 namespace {
 
 void check_path_messages(Bytes input) {
@@ -22,6 +22,6 @@ void check_path_messages(Bytes input) {
 }
 
 }  // namespace
-}  // namespace starling::agent
+}  // namespace starling::member
 
-FUZZ_TARGET(starling::agent::check_path_messages)
+FUZZ_TARGET(starling::member::check_path_messages)

@@ -40,6 +40,9 @@ sim_test = executable('sim_test',
   dependencies: [sim, order, gtest, json])
 test('sim', sim_test, timeout: 600)
 
+sim_member_test = executable('sim_member_test', 'member_host_test.cc', dependencies: [sim_world, gtest])
+test('sim_member', sim_member_test, timeout: 300)
+
 sim_order_test = executable('sim_order_test',
   'memory_journal_test.cc',
   'order_checker_test.cc',

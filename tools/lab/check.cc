@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
 #include "agent/base/humanize.h"
+#include "member/base/durations.h"
 #include "sim/lab/theory.h"
 #include "tools/lab/colorizer.h"
 #include "tools/lab/table.h"

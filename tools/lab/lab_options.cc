@@ -4,10 +4,10 @@
 #include <charconv>
 #include <cmath>
 
-#include "agent/base/durations.h"
 #include "agent/base/text_file.h"
 #include "agent/config/event_rules.h"
 #include "core/serf/event_limits.h"
+#include "member/base/durations.h"
 #include "sim/lab/engines.h"
 #include "sim/lab/model.h"
 

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
 #include "agent/base/version.h"
+#include "member/base/durations.h"
 #include "sim/lab/theory.h"
 
 namespace starling::agent::lab {

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
 #include "agent/base/humanize.h"
+#include "member/base/durations.h"
 
 namespace starling::agent::swarm {
 namespace {

@@ -3,8 +3,9 @@
 #include <charconv>
 #include <optional>
 
-#include "agent/base/durations.h"
+#include "agent/base/member_names.h"
 #include "agent/config/event_rules.h"
+#include "member/base/durations.h"
 
 namespace starling::agent::swarm {
 namespace {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/durations.h"
 #include "core/serf/tags.h"
 #include "io/clock.h"
+#include "member/base/durations.h"
 
 namespace starling::agent::swarm {
 namespace {

@@ -8,9 +8,9 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/container_limits.h"
-#include "agent/base/durations.h"
 #include "agent/base/text_file.h"
 #include "io/clock.h"
+#include "member/base/durations.h"
 #include "tools/swarm/bootstrap.h"
 #include "tools/swarm/engine_plan.h"
 #include "tools/swarm/report.h"

@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "agent/base/durations.h"
+#include "member/base/durations.h"
 #include "tools/swarm/population.h"
 
 namespace starling::agent::swarm {

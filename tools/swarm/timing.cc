@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <cmath>
 
-#include "agent/base/durations.h"
+#include "agent/base/member_names.h"
 #include "core/swim/scaling.h"
+#include "member/base/durations.h"
 #include "sim/bounds.h"
 
 namespace starling::agent::swarm {

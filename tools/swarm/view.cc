@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/durations.h"
 #include "agent/base/humanize.h"
+#include "member/base/durations.h"
 
 namespace starling::agent::swarm {
 namespace {

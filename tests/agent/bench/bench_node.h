@@ -13,8 +13,7 @@ struct BenchNodeOptions {
 };
 
 struct BenchNode : EngineFixture {
-  MembersMirror members;
-  DirectDispatcher dispatcher{*engine};
+  DirectDispatcher dispatcher{engine->member().context()};  // separate, so that `filter` applies
   BenchParticipant participant;
   BenchCoordinator coordinator;
   // Sees each direct message first, may replace it, and returns false to drop it.
@@ -25,7 +24,6 @@ struct BenchNode : EngineFixture {
         participant({*engine, dispatcher, members, name, options.disabled, options.lease}),
         coordinator({loop, dispatcher, members, participant, options.timeout}) {
     on_event = [this](const Event& event) {
-      if (const auto* member = event.as<events::Member>()) members.apply(*member);
       if (const auto* user = event.as<events::User>()) participant.tally().take(event.at, *user);
       if (const auto* direct = event.as<events::DirectMessage>()) {
         events::DirectMessage message = *direct;

@@ -13,7 +13,8 @@ struct BenchPair {
 
   explicit BenchPair(const BenchNodeOptions& first = {}, const BenchNodeOptions& second = {})
       : a("a", first), b("b", second) {
-    a.engine->send(commands::Join{.at = b.engine->transport().bound()}, [](const events::Done&) {});
+    a.engine->commands().send(commands::Join{.at = b.engine->transport().bound()},
+                              [](const events::Done&) {});
     EXPECT_TRUE(run_until([&] { return a.joined.size() == 2 && b.joined.size() == 2; }));
   }
   bool run_until(const std::function<bool()>& done) {

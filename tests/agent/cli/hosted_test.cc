@@ -1,4 +1,4 @@
-#include "agent/members/tag_sets.h"
+#include "member/mirror/tag_sets.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {

@@ -1,4 +1,4 @@
-#include "agent/base/go_text.h"
+#include "member/base/go_text.h"
 #include "order/token.h"
 #include "tests/agent/cli/replay.h"
 

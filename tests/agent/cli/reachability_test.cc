@@ -1,6 +1,6 @@
-#include "agent/members/mirror.h"
+#include "member/mirror/mirror.h"
 #include "tests/agent/cli/replay.h"
-#include "tests/agent/member_event.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent::cli {
 namespace {

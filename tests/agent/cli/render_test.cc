@@ -1,7 +1,7 @@
 #include "tests/agent/cli/replay.h"
 
 #include "agent/base/text_file.h"
-#include "agent/members/tag_sets.h"
+#include "member/mirror/tag_sets.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,5 +1,12 @@
 #include "agent/cluster/engine_runner.h"
 
+#include <algorithm>
+#include <thread>
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include "io/file.h"
 #include "tests/agent/engine_fixture.h"
 
 namespace starling::agent {
@@ -10,7 +17,8 @@ TEST(EngineRunner, ReportsLocalMemberAndStats) {
   EXPECT_TRUE(f.run_until([&] { return !f.joined.empty(); }));
   EXPECT_EQ(f.joined, std::vector<std::string>{"a"});
   std::optional<std::uint32_t> members;
-  f.engine->request_stats([&](const starling::Stats* stats) { members = stats->members; });
+  f.engine->commands().request_stats(
+      [&](const starling::Stats* stats) { members = stats->members; });
   EXPECT_TRUE(f.run_until([&] { return members.has_value(); }));
   EXPECT_EQ(members, 1U);
 }
@@ -22,7 +30,7 @@ TEST(EngineRunner, EveryCommandCompletesWhenRingIsFull) {
   const std::string payload(600, 'x');
   const commands::UserEvent event{.name = "e", .payload = as_bytes(payload)};
   for (int i = 0; i < count; ++i) {
-    f.engine->send(event, [&](const events::Done& answer) {
+    f.engine->commands().send(event, [&](const events::Done& answer) {
       EXPECT_EQ(answer.result, CommandResult::ok);
       ++completed;
     });
@@ -35,11 +43,11 @@ TEST(EngineRunner, BestEffortCommandIsDroppedOnlyIfTheRingIsFull) {
   EngineFixture f("a");
   f.engine->stop();
   const std::string name(60'000, 'x');
-  for (int i = 0; i < 20; ++i) f.engine->send(commands::Explain{.name = name}, {});
-  f.engine->send_best_effort(commands::DirectMessage{.content = as_bytes("x")});
-  EXPECT_EQ(f.engine->best_effort_dropped(), 0U);
-  f.engine->send_best_effort(commands::Explain{.name = name});
-  EXPECT_EQ(f.engine->best_effort_dropped(), 1U);
+  for (int i = 0; i < 20; ++i) f.engine->commands().send(commands::Explain{.name = name}, {});
+  f.engine->commands().send_best_effort(commands::DirectMessage{.content = as_bytes("x")});
+  EXPECT_EQ(f.engine->commands().best_effort_dropped(), 0U);
+  f.engine->commands().send_best_effort(commands::Explain{.name = name});
+  EXPECT_EQ(f.engine->commands().best_effort_dropped(), 1U);
 }
 
 // A client can send a megabyte in one field, which exceeds the ring's maximum record size.
@@ -58,7 +66,7 @@ TEST(EngineRunner, CommandLargerThanRingCompletes) {
       {commands::SetMeta{.name = {}, .meta = payload}, too_large}};
   std::size_t completions = 0;
   for (const auto& [command, result] : expected) {
-    f.engine->send(command, [&completions, &result](const events::Done& answer) {
+    f.engine->commands().send(command, [&completions, &result](const events::Done& answer) {
       EXPECT_EQ(answer.result, result) << completions;
       ++completions;
     });
@@ -68,10 +76,60 @@ TEST(EngineRunner, CommandLargerThanRingCompletes) {
 
 TEST(EngineRunner, StartFailsWithInvalidOptions) {
   EventLoop loop;
+  Log log{LogLevel::err, [](std::string_view) {}};
+  MembersMirror members;
   EngineOptions options;  // no name
-  const auto runner = EngineRunner::start(options, {}, loop, [](const Event&) {});
+  const auto runner = EngineRunner::start(options, {}, {loop, log, members});
   ASSERT_FALSE(runner);
   EXPECT_FALSE(runner.error().empty());
+}
+
+// A member with a different label closes the stream without a response, as may an unrelated server.
+TEST(EngineRunnerJoin, ClosedStreamIsReportedAsEof) {
+  EngineFixture f("a");
+  Joiner joiner(f.engine->member().context(), 1);
+  const io::File listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t bytes = sizeof address;
+  ASSERT_EQ(::bind(listener.descriptor(), reinterpret_cast<sockaddr*>(&address), bytes), 0);
+  ASSERT_EQ(::listen(listener.descriptor(), 1), 0);
+  ::getsockname(listener.descriptor(), reinterpret_cast<sockaddr*>(&address), &bytes);
+  std::thread peer([&] {
+    const io::File stream(::accept(listener.descriptor(), nullptr, nullptr));
+    // Read everything first: closing with unread data would send a reset.
+    std::array<char, 4096> buffer{};
+    while (::recv(stream.descriptor(), buffer.data(), buffer.size(), 0) == std::ssize(buffer)) {
+    }
+  });
+  std::optional<std::string> join_result;
+  joiner.join({"127.0.0.1:" + std::to_string(ntohs(address.sin_port))}, false,
+              [&](std::size_t, const std::string& error) { join_result = error; });
+  EXPECT_TRUE(f.run_until([&] { return join_result.has_value(); }));
+  peer.join();
+  EXPECT_EQ(join_result, "1 error occurred:\n\t* Failed to join 127.0.0.1: EOF\n\n");
+  EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
+    return line.text.find("has a different cluster label") != std::string::npos;
+  }));
+}
+
+TEST(EngineRunnerJoin, ListsAllFailuresAndSerializesJoins) {
+  EngineFixture f("a");
+  Joiner joiner(f.engine->member().context(), 1);
+  std::vector<std::string> ends;
+  const auto record = [&](std::size_t count, const std::string& error) {
+    ends.push_back(std::to_string(count) + " " + error);
+  };
+  joiner.join({"127.0.0.1", "127.0.0.1:99999"}, false, record);
+  joiner.join({}, false, record);
+  EXPECT_TRUE(f.run_until([&] { return ends.size() == 2; }));
+  ASSERT_EQ(ends.size(), 2U);
+  EXPECT_EQ(ends[0],
+            "0 2 errors occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: "
+            "connection refused\n\t* Failed to resolve 127.0.0.1:99999: address 99999: invalid "
+            "port\n\n");
+  EXPECT_EQ(ends[1], "0 ");
 }
 
 }  // namespace

@@ -28,8 +28,8 @@ TEST(EventTrace, ReportsLocalDeliveryRecords) {
   EngineFixture f("a");
   int sent = 0;
   for (const char* const name : {"first", "second"}) {
-    f.engine->send(commands::UserEvent{.name = name, .payload = as_bytes("xyz")},
-                   [&](const events::Done&) { ++sent; });
+    f.engine->commands().send(commands::UserEvent{.name = name, .payload = as_bytes("xyz")},
+                              [&](const events::Done&) { ++sent; });
   }
   ASSERT_TRUE(f.run_until([&] { return sent == 2; }));
   const Traced all = traced(f, {.name = "", .sample = 5});
@@ -73,9 +73,10 @@ TEST(EventTrace, ResolvesResponderNames) {
   a.on_event = [&](const Event& event) {
     if (const auto* const member = event.as<events::Member>()) members.apply(*member);
   };
-  a.engine->send(commands::Join{.at = *address}, [](const events::Done&) {});
+  a.engine->commands().send(commands::Join{.at = *address}, [](const events::Done&) {});
   ASSERT_TRUE(a.run_until([&] { return members.size() == before + 2; }));
-  a.engine->send(commands::UserEvent{.name = "deploy", .payload = {}}, [](const events::Done&) {});
+  a.engine->commands().send(commands::UserEvent{.name = "deploy", .payload = {}},
+                            [](const events::Done&) {});
   Traced one;
   ASSERT_TRUE(a.run_until([&] {
     one = traced(a, {.name = "deploy", .sample = 5}, members);

@@ -1,6 +1,5 @@
 #include "agent/cluster/hosting.h"
 
-#include "agent/members/mirror.h"
 #include "tests/agent/child_process.h"
 #include "tests/agent/engine_fixture.h"
 #include "tests/support/temporary_directory.h"
@@ -10,20 +9,15 @@ namespace {
 
 // An engine with the local member, two hosted members, and capacity for one more.
 struct HostingFixture : EngineFixture {
-  Log log{LogLevel::err, [](std::string_view) {}};
-  MembersMirror mirror;
   std::unique_ptr<Hosting> hosting;
 
   HostingFixture()
       : EngineFixture("own", {.hosted = {{"one"}, {"two", {{"k", "v"}}}}, .hosted_max = 4}) {
-    on_event = [this](const Event& event) {
-      if (const auto* member = event.as<events::Member>()) mirror.apply(*member);
-    };
     hosting = std::make_unique<Hosting>(
         *engine, log,
         Hosting::Options{.own_name = "own", .own_advertise = engine->transport().bound()},
         std::vector<HostedSpec>{{"one"}, {"two", {{"k", "v"}}}});
-    EXPECT_TRUE(run_until([&] { return mirror.size() == 3; }));
+    EXPECT_TRUE(run_until([&] { return members.size() == 3; }));
   }
   // Runs the loop until the request completes. Returns its error.
   template <class Request>
@@ -40,7 +34,7 @@ struct HostingFixture : EngineFixture {
   std::string change_tags(const MemberTagsRequest& request) {
     return call(&Hosting::change_tags, request);
   }
-  Tags tags_of(std::string_view name) { return decode_tags(mirror.find(name)->tags); }
+  Tags tags_of(std::string_view name) { return decode_tags(members.find(name)->tags); }
 };
 
 TEST(Hosting, MemberCanBeAddedRemovedAndAddedAgain) {
@@ -51,13 +45,13 @@ TEST(Hosting, MemberCanBeAddedRemovedAndAddedAgain) {
   EXPECT_TRUE(f.hosting->hosts("late"));
   EXPECT_EQ(f.tags_of("late"), (Tags{{"x", "y"}}));
   const Endpoint own = f.engine->transport().bound();
-  EXPECT_EQ(f.mirror.find("late")->endpoint, (Endpoint{IpAddress::v4(127, 0, 0, 9), own.port}));
-  EXPECT_EQ(f.mirror.find("two")->endpoint, own);
+  EXPECT_EQ(f.members.find("late")->endpoint, (Endpoint{IpAddress::v4(127, 0, 0, 9), own.port}));
+  EXPECT_EQ(f.members.find("two")->endpoint, own);
   EXPECT_EQ(f.unhost("late"), "");
   EXPECT_FALSE(f.hosting->hosts("late"));
-  EXPECT_EQ(f.mirror.find("late")->status, MemberStatus::left);
+  EXPECT_EQ(f.members.find("late")->status, MemberStatus::left);
   EXPECT_EQ(f.host({.name = "late", .tags = {}, .advertise = ""}), "");
-  EXPECT_EQ(f.mirror.find("late")->status, MemberStatus::alive);
+  EXPECT_EQ(f.members.find("late")->status, MemberStatus::alive);
 }
 
 TEST(Hosting, ChangeTagsUpdatesOnlyTheGivenKeys) {
@@ -116,14 +110,14 @@ TEST(Hosting, MemberFailsWhenItsProcessExits) {
   EXPECT_EQ(host("web", web), "");
   EXPECT_EQ(host("web", lamp), "member is already hosted");
   lamp.end();
-  EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::alive) << "an unrelated process exited";
+  EXPECT_EQ(f.members.find("web")->status, MemberStatus::alive) << "an unrelated process exited";
   const std::uint64_t pid = web.pid();
   web.end();
-  EXPECT_TRUE(f.run_until([&] { return f.mirror.find("web")->status == MemberStatus::failed; }));
+  EXPECT_TRUE(f.run_until([&] { return f.members.find("web")->status == MemberStatus::failed; }));
   EXPECT_TRUE(f.run_until([&] { return !f.hosting->hosts("web"); }));
   EXPECT_EQ(f.host({.name = "web", .tags = {}, .advertise = "", .pid = pid}),
             "no such process: " + std::to_string(pid));
-  EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::failed);
+  EXPECT_EQ(f.members.find("web")->status, MemberStatus::failed);
 
   // After the member has left, the exit of its process has no effect.
   ChildProcess next;
@@ -132,7 +126,7 @@ TEST(Hosting, MemberFailsWhenItsProcessExits) {
   next.end();
   const Instant later = EventLoop::now() + std::chrono::milliseconds(100);
   f.run_until([&] { return EventLoop::now() > later; });
-  EXPECT_EQ(f.mirror.find("web")->status, MemberStatus::left);
+  EXPECT_EQ(f.members.find("web")->status, MemberStatus::left);
 }
 
 TEST(Hosting, MemberWithPidFileRejoinsWithNextProcess) {
@@ -147,7 +141,7 @@ TEST(Hosting, MemberWithPidFileRejoinsWithNextProcess) {
       std::vector<HostedSpec>{web});
   const auto becomes = [&](MemberStatus status) {
     return f.run_until([&] {
-      const auto member = f.mirror.find("web");
+      const auto member = f.members.find("web");
       return member && member->status == status &&
              f.hosting->hosts("web") == (status == MemberStatus::alive);
     });

@@ -1,35 +1,28 @@
-// A KvManager without an engine. Direct messages are dropped, and broadcasts are recorded.
+// A KvManager on a real engine without peers.
 #pragma once
 
 #include "agent/cluster/kv_manager.h"
+#include "tests/agent/engine_fixture.h"
 
 namespace starling::agent {
 
-struct KvFixture : DirectSender {
-  EventLoop loop;
-  Log log{LogLevel::err, [](std::string_view) {}};
+struct KvFixture : EngineFixture {
   Config config;
-  std::vector<std::string> changes, broadcasts;
+  std::vector<std::string> changes;
   std::optional<KvManager> map;
 
-  KvFixture() {
-    config.node_name = "a";
+  explicit KvFixture(const std::string& name = "a") : EngineFixture(name) {
+    config.node_name = name;
     start();
   }
   void start(std::optional<kv::MapFile> file = {}) {
-    const auto broadcast = [this](const commands::UserEvent& event, const auto&) {
-      broadcasts.emplace_back(as_text(event.payload));
-    };
     const auto on_change = [this](const KvChange& change) {
       changes.push_back(change.live
                             ? "live"
                             : change.key + "=" + change.value + (change.deleted ? " deleted" : ""));
     };
-    map.emplace(KvManager::Parts{config, loop, log, *this, broadcast, on_change}, std::move(file));
+    map.emplace(KvManager::Parts{config, loop, log, engine->member(), on_change}, std::move(file));
   }
-  void send(std::string_view, Bytes) override {}
-  void send_to_random_peer(Bytes) override {}
-  void reply(const ReplyTo&, Bytes) override {}
 
   // Executes a request and returns a short form of the response.
   std::string ask(const std::string& operation, const std::string& key,
@@ -45,7 +38,8 @@ struct KvFixture : DirectSender {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
     kv::put_map_sums({.is_ready = true, .history = history, .parts = {}}, out);
-    map->take({.proven = true}, out.written());
+    engine->member().direct().take(
+        {.at = engine->transport().bound(), .proven = true, .content = out.written()});
   }
 };
 

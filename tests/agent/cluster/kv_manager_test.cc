@@ -28,16 +28,6 @@ TEST(KvManager, ExecutesClientRequests) {
   EXPECT_EQ(numbers["kv_keys_deleted"], "1");
 }
 
-TEST(KvManager, BroadcastWriteReachesPeer) {
-  KvFixture writer, peer;
-  writer.map->set_members(2);
-  writer.ask("set", "k", "1");
-  writer.loop.run_once(std::chrono::seconds(1));
-  ASSERT_EQ(writer.broadcasts.size(), 1U);
-  peer.map->take(events::User{.payload = as_bytes(writer.broadcasts[0])});
-  EXPECT_EQ(peer.ask("get", "k"), "k=1 ");
-}
-
 TEST(KvManager, TimerExpiresKey) {
   KvFixture f;
   ASSERT_TRUE(f.map->handle({.operation = "set", .key = "k", .ttl_ns = 1'000'000}));

@@ -18,39 +18,20 @@ PathReportMessage indirect_report() {
                      .relay = {IpAddress(as_bytes(address)), 7946}}};
 }
 
-TEST(PathReportMessage, RoundTripsAndIgnoresTrailingBytes) {
-  for (const PathReportMessage& message : {indirect_report(), PathReportMessage{}}) {
-    const auto decoded = decode_path_report(as_bytes(encode_path_report(message) + "newer"));
-    ASSERT_TRUE(decoded);
-    EXPECT_EQ(decoded->id, message.id);
-    EXPECT_EQ(decoded->report, message.report);
-  }
-}
-
-TEST(PathReportMessage, TruncatedOrOutOfRangeInputIsRejected) {
-  const std::string valid = encode_path_report(indirect_report());
-  for (std::size_t size = 0; size < valid.size(); ++size) {
-    EXPECT_FALSE(decode_path_report(as_bytes(valid).first(size))) << size;
-  }
-  // The offsets of: observed, state, detection time, round trip, loss and address length.
-  const std::pair<std::size_t, char> faults[] = {{9, 2},  {10, 100}, {11, 1},
-                                                 {19, 1}, {27, 101}, {28, 5}};
-  for (const auto& [offset, byte] : faults) {
-    std::string invalid = valid;
-    invalid[offset] = byte;
-    EXPECT_FALSE(decode_path_report(as_bytes(invalid))) << offset;
-  }
-}
-
 struct PathQueryNode : EngineFixture {
   DirectDispatcher dispatcher;
+  PathResponder responder{engine->member().context(), dispatcher};
   PathQuery query;
   int requests_to_drop = 0;
   std::vector<std::string> received;
   std::optional<std::vector<ObserverPath>> result;
 
   PathQueryNode(const std::string& name, Duration timeout)
-      : EngineFixture(name), dispatcher(*engine), query(*engine, dispatcher, timeout) {
+      : EngineFixture(name),
+        dispatcher(engine->member().context()),
+        query(*engine, dispatcher, timeout) {
+    // Requests then reach on_event, which can drop them.
+    engine->member().direct().read({DirectMessageKind::path_request}, {});
     on_event = [this](const Event& event) {
       const auto* const message = event.as<events::DirectMessage>();
       if (message == nullptr) return;
@@ -67,8 +48,8 @@ struct PathQueryNode : EngineFixture {
 class TwoWithPathQuery : public testing::Test {
  protected:
   void SetUp() override {
-    a_.engine->send(commands::Join{.at = b_.engine->transport().bound()},
-                    [](const events::Done&) {});
+    a_.engine->commands().send(commands::Join{.at = b_.engine->transport().bound()},
+                               [](const events::Done&) {});
     ASSERT_TRUE(run_until([&] { return a_.joined.size() == 2 && b_.joined.size() == 2; }));
   }
   bool run_until(const std::function<bool()>& done) {

@@ -3,8 +3,9 @@
 
 #include <string>
 
-#include "agent/members/mirror.h"
-#include "agent/members/tag_text.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/mirror.h"
+#include "member/mirror/tag_text.h"
 
 namespace starling::agent {
 

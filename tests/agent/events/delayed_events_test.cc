@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/base/durations.h"
+#include "member/base/durations.h"
 
 namespace starling::agent {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/log/limiter.h"
 #include "agent/members/degraded_paths.h"
-#include "tests/agent/path_trace.h"
+#include "member/log/limiter.h"
+#include "tests/member/path_trace.h"
 
 namespace starling::agent {
 namespace {

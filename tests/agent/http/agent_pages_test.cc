@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "agent/base/durations.h"
+#include "member/base/durations.h"
 #include "tests/agent/http/pages_fixture.h"
 
 namespace starling::agent {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/agent/member_event.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent {
 namespace {

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/go_text.h"
-#include "tests/agent/member_event.h"
+#include "member/base/go_text.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent {
 namespace {

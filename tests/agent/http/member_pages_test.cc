@@ -6,8 +6,8 @@
 
 #include "agent/loop/event_loop.h"
 #include "tests/agent/http/read_body.h"
-#include "tests/agent/member_event.h"
 #include "tests/agent/small_backend.h"
+#include "tests/member/member_event.h"
 #include "tests/support/sanitized.h"
 
 namespace starling::agent {

@@ -4,8 +4,8 @@
 #include "agent/http/agent_pages.h"
 #include "agent/http/topics.h"
 #include "tests/agent/http/read_body.h"
-#include "tests/agent/member_event.h"
 #include "tests/agent/small_backend.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent {
 

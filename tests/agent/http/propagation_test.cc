@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/agent/member_event.h"
 #include "tests/agent/small_backend.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent {
 namespace {

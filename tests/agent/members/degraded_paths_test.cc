@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/agent/path_trace.h"
+#include "tests/member/path_trace.h"
 
 namespace starling::agent {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/members/tag_sets.h"
+#include "member/mirror/tag_sets.h"
 
 namespace starling::agent {
 namespace {

@@ -4,7 +4,8 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/members/tag_sets.h"
+#include "agent/base/member_names.h"
+#include "member/mirror/tag_sets.h"
 
 namespace starling::agent {
 namespace {

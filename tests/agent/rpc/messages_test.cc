@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/members/tag_sets.h"
 #include "agent/rpc/members_decoder.h"
+#include "member/mirror/tag_sets.h"
 #include "tests/agent/cli/replay.h"
 #include "wire/value_scanner.h"
 

@@ -9,9 +9,9 @@
 #include "agent/cli/rpc_client.h"
 #include "agent/dns/addresses.h"
 #include "tests/agent/cli/replay.h"
-#include "tests/agent/member_event.h"
 #include "tests/agent/small_backend.h"
 #include "tests/agent/timeouts.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent {
 namespace {

@@ -7,7 +7,6 @@ namespace starling::agent {
 namespace {
 
 struct RejoinFixture : EngineFixture {
-  Log log{LogLevel::err, [](std::string_view) {}};
   SnapshotRejoin rejoin{*engine, log};
   std::optional<bool> reached;
 

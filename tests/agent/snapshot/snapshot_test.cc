@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
-#include "tests/agent/member_event.h"
 #include "tests/agent/snapshot/text_snapshot.h"
+#include "tests/member/member_event.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/vectors.h"
 

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "agent/rpc/members_decoder.h"
-#include "tests/agent/member_event.h"
 #include "tests/agent/rpc/session/fixture.h"
+#include "tests/member/member_event.h"
 
 namespace starling::agent {
 namespace {

@@ -1,0 +1,22 @@
+// Context: the facilities that all components of a Member share. Control thread only.
+#pragma once
+
+#include "member/commands/command_queue.h"
+#include "member/commands/logger.h"
+
+namespace starling::member {
+
+struct Context {
+  // See CommandQueue for the parameters.
+  Context(Host& application, CommandWriter& writer, std::size_t ring_bytes)
+      : host(application), log(&host), timers(host), commands(writer, ring_bytes, host, timers) {}
+  Context(const Context&) = delete;
+  Context& operator=(const Context&) = delete;
+
+  Host& host;
+  const Logger log;
+  Timers timers;
+  CommandQueue commands;
+};
+
+}  // namespace starling::member

@@ -1,0 +1,262 @@
+#include "member/keys/key_manager.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "member/base/go_text.h"
+#include "member/commands/command_error.h"
+#include "wire/serf_messages.h"
+
+namespace starling::member {
+namespace {
+
+std::string query_name(std::string_view what) {
+  return std::string(internal_query_prefix) + std::string(what);
+}
+
+// Returns the key in a key query's payload, or nullopt if the payload cannot be decoded. As in
+// Serf, the leading type byte is skipped unchecked.
+std::optional<std::string> key_in(std::string_view query) {
+  if (query.empty()) return std::nullopt;
+  Scratch scratch;
+  const auto request = decode_key_request(as_bytes(query.substr(1)), scratch);
+  if (!request) return std::nullopt;
+  return std::string(as_text(request->key));
+}
+
+std::string encoded(const KeyResponse& response, std::span<const std::string_view> keys = {}) {
+  // A 32-byte key encodes to 46 bytes. Field names and the message add less than 256.
+  std::vector<std::byte> buffer(512 + response.message.size() + keys.size() * 64);
+  Writer out{MutableBytes(buffer)};
+  encode(response, keys, out);
+  CHECK(out.ok());
+  return std::string(as_text(out.written()));
+}
+
+// Formats bytes as Go prints them: "[8 132 ...]".
+std::string go_bytes(std::string_view bytes) {
+  std::string text = "[";
+  for (const char c : bytes) {
+    if (text.size() > 1) text += ' ';
+    text += std::to_string(static_cast<unsigned char>(c));
+  }
+  return text + "]";
+}
+
+Keyring changed(Keyring keyring, KeyChange change, const AesKey& key) {
+  switch (change) {
+    case KeyChange::install:
+      static_cast<void>(keyring.add(key));
+      break;
+    case KeyChange::use:
+      static_cast<void>(keyring.use(key));
+      break;
+    case KeyChange::remove:
+      static_cast<void>(keyring.remove(key));
+      break;
+  }
+  return keyring;
+}
+
+void change_engine_keys(CommandQueue& queue, KeyChange change, const AesKey& key,
+                        KeyManager::Applied done) {
+  using Change = commands::ChangeKeys::Change;
+  const Change what = change == KeyChange::install ? Change::install
+                      : change == KeyChange::use   ? Change::use
+                                                   : Change::remove;
+  const commands::ChangeKeys command{.change = what, .key = key.bytes()};
+  queue.send(command, [done = std::move(done)](const events::Done& answer) {
+    done(command_error(answer, "timed out changing the keyring"));
+  });
+}
+
+}  // namespace
+
+KeyManager::KeyManager(Context& context, QueryManager& query_manager, const MembersMirror& members,
+                       Options options)
+    : context_(context),
+      query_manager_(query_manager),
+      members_(members),
+      options_(std::move(options)) {
+  for (const KeyChange change : key_changes) {
+    query_manager_.on_internal(query_name(to_text(change)),
+                               std::bind_front(&KeyManager::on_change_query, this, change));
+  }
+  query_manager_.on_internal(
+      query_name("list-keys"),
+      [this](const SeenQuery&, QueryManager::Responder respond) { respond_with_keys(respond); });
+}
+
+void KeyManager::on_change_query(KeyChange change, const SeenQuery& query,
+                                 const QueryManager::Responder& respond) {
+  std::optional<std::string> raw = key_in(query.payload);
+  if (!raw) {
+    context_.log.refused("key-request").err("serf: Failed to decode key request");
+    return respond.for_all_members(encoded({}));  // Serf's response has no message either
+  }
+  context_.log.routine("key-query").info("serf: Received {} query", to_text(change));
+  const auto done = [respond](const std::string& error) {
+    respond.for_all_members(encoded({.message = error, .result = error.empty()}));
+  };
+  add_change({change, std::move(*raw), done});
+}
+
+void KeyManager::change_local(KeyChange change, const AesKey& key, Applied done) {
+  add_change({change, std::string(as_text(key.bytes())), std::move(done)});
+}
+
+void KeyManager::add_change(OwnChange change) {
+  if (changes_.size() == changes_max) return change.done("too many key changes in progress");
+  changes_.add(std::move(change));
+}
+
+void KeyManager::begin_change() {
+  const OwnChange& own = changes_.current();
+  const std::optional<AesKey> key = AesKey::from(as_bytes(own.key));
+  std::string reason;
+  if (options_.keyring.empty()) {
+    reason = "No keyring to modify (encryption not enabled)";
+  } else if (!key && own.change == KeyChange::install) {
+    reason = "key size must be 16, 24 or 32 bytes";
+  } else if (!key && own.change == KeyChange::use) {
+    reason = "Requested key is not in the keyring";
+  }
+  if (!reason.empty()) {
+    context_.log.refused("key-request").err("serf: {}", reason);
+    return end_change(reason);
+  }
+  if (!key) return end_change("");  // removing a key that cannot exist succeeds
+  change_engine_keys(
+      context_.commands, own.change, *key, [this, key = *key](const std::string& error) {
+        if (!error.empty()) {
+          context_.log.refused("key-request")
+              .err("serf: Failed to {}: {}", to_text(changes_.current().change), error);
+          return end_change(error);
+        }
+        options_.keyring = changed(options_.keyring, changes_.current().change, key);
+        if (options_.on_change) options_.on_change(options_.keyring);
+        if (const auto written = context_.host.on_keyring(options_.keyring); !written) {
+          context_.log.refused("keyring-file").err("serf: {}", written.error());
+          return end_change(written.error());
+        }
+        end_change("");
+      });
+}
+
+void KeyManager::end_change(const std::string& error) {
+  changes_.end([&](const OwnChange& own) { own.done(error); });
+}
+
+void KeyManager::respond_with_keys(const QueryManager::Responder& respond) const {
+  context_.log.routine("key-query").info("serf: Received list-keys query");
+  if (options_.keyring.empty()) {
+    return respond.for_all_members(
+        encoded({.message = "Keyring is empty (encryption not enabled)"}));
+  }
+  std::vector<std::string> texts;
+  for (const AesKey& key : options_.keyring.keys()) {
+    texts.push_back(base64_encode(as_text(key.bytes())));
+  }
+  const std::vector<std::string_view> keys(texts.begin(), texts.end());
+  KeyResponse response{.primary_key = keys.front(), .result = true};
+  std::string answer = encoded(response, keys);
+  // Truncate the list as Serf does: start with the largest number of keys that could fit, and
+  // remove one at a time until the response fits. All hosted members send the same list.
+  std::size_t count = std::min(keys.size(), options_.response_bytes_max / 25);
+  while (!respond.fits(answer.size()) && count > 0) {
+    const std::string message =
+        format_text("truncated key list response, showing first {} of {} keys", count, keys.size());
+    response.message = message;
+    answer = encoded(response, std::span(keys).first(count));
+    response.message = {};
+    --count;
+  }
+  respond.for_all_members(answer);
+}
+
+void KeyManager::change(KeyChange change, const std::string& base64_key, Done done) {
+  const auto raw = base64_decode(base64_key);
+  if (!raw) return done({}, raw.error());
+  std::vector<std::byte> buffer(64 + raw->size());
+  Writer out{MutableBytes(buffer)};
+  encode(KeyRequest{as_bytes(*raw)}, out);
+  requests_.add({.name = query_name(to_text(change)),
+                 .payload = std::string(as_text(out.written())),
+                 .lists = false,
+                 .done = std::move(done)});
+}
+
+void KeyManager::list(Done done) {
+  std::array<std::byte, 16> buffer;
+  Writer out{MutableBytes(buffer)};
+  encode(KeyRequest{}, out);
+  requests_.add({.name = query_name("list-keys"),
+                 .payload = std::string(as_text(out.written())),
+                 .lists = true,
+                 .done = std::move(done)});
+}
+
+void KeyManager::ask(const ClusterRequest& cluster_request) {
+  outcome_ = {};
+  if (cluster_request.lists) outcome_.keys.emplace();
+  ticket_ = 0;
+  const QueryTicket ticket = query_manager_.send_query(
+      {.name = cluster_request.name, .payload = cluster_request.payload},
+      {.on_ack = {},
+       .on_response = [this](std::string_view from,
+                             std::string_view payload) { on_response(from, payload); },
+       .on_done =
+           [this] {
+             ticket_ = 0;
+             const std::uint64_t answered = outcome_.num_resp, nodes = outcome_.num_nodes;
+             end_request(outcome_.num_err != 0
+                             ? format_text("{}/{} nodes reported failure", outcome_.num_err, nodes)
+                         : answered != nodes
+                             ? format_text("{}/{} nodes reported success", answered, nodes)
+                             : std::string());
+           }},
+      [this](const std::string& error) {
+        if (!error.empty()) return end_request(error);
+        // Count live members as memberlist does, including those that are leaving.
+        outcome_.num_nodes = members_.living();
+      });
+  if (requests_.busy()) ticket_ = ticket;  // otherwise the query was rejected synchronously
+}
+
+void KeyManager::on_response(std::string_view from, std::string_view payload) {
+  ++outcome_.num_resp;
+  const std::string member(from);
+  const auto record_error = [&](std::string message) {
+    ++outcome_.num_err;
+    outcome_.messages[member] = std::move(message);
+  };
+  if (payload.empty() || payload.front() != static_cast<char>(SerfType::key_response)) {
+    record_error("Invalid key query response type: " + go_bytes(payload));
+  } else if (const auto response = decode_key_response(as_bytes(payload.substr(1))); !response) {
+    record_error("Failed to decode key query response: " + go_bytes(payload));
+  } else {
+    if (!response->result) record_error(std::string(response->message));
+    if (response->result && !response->message.empty()) {
+      outcome_.messages[member] = response->message;
+      context_.log.refused("key-response").warn("serf: {}", response->message);
+    }
+    if (outcome_.keys) {
+      response->keys.for_each([&](Bytes key) { ++(*outcome_.keys)[std::string(as_text(key))]; });
+    }
+  }
+  if (outcome_.num_resp != outcome_.num_nodes) return;
+  if (ticket_ != 0) query_manager_.forget(std::exchange(ticket_, 0));
+  end_request(outcome_.num_err == 0 ? std::string()
+                                    : format_text("{}/{} nodes reported failure", outcome_.num_err,
+                                                  outcome_.num_nodes));
+}
+
+void KeyManager::end_request(const std::string& error) {
+  const KeyOutcome outcome = std::exchange(outcome_, {});
+  requests_.end(
+      [&](const ClusterRequest& cluster_request) { cluster_request.done(outcome, error); });
+}
+
+}  // namespace starling::member

@@ -1,0 +1,91 @@
+// Manages the cluster's encryption keys at run time. Applies key queries to the local keyring, and
+// sends key queries to all members on behalf of clients.
+//
+// See protocol/serf sections 11 and 16.3. Local changes run one at a time. So do client requests,
+// because two concurrent ones could leave members with different keyrings. Host::on_keyring() is
+// called after each change. The keyring held here contains only changes that the engine has
+// confirmed.
+//
+// Owned by Member; control thread only. At most changes_max changes are queued; further
+// ones are rejected. A client request waits in its queue without a timeout.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "member/base/serial_queue.h"
+#include "member/commands/context.h"
+#include "member/keys/key_change.h"
+#include "member/mirror/mirror.h"
+#include "member/query/query_manager.h"
+#include "wire/keyring.h"
+
+namespace starling::member {
+
+class KeyManager {
+ public:
+  static constexpr std::size_t changes_max = 64;
+  struct Options {
+    Keyring keyring;                                // the engine's initial keyring
+    std::function<void(const Keyring&)> on_change;  // called before Host::on_keyring()
+    std::size_t response_bytes_max = 1024;          // size limit of a query response
+  };
+  // Receives Serf's error, or "".
+  using Applied = std::function<void(const std::string& error)>;
+  using Done = std::function<void(const KeyOutcome&, const std::string& error)>;
+
+  // Registers handlers for the key queries with the QueryManager.
+  KeyManager(Context& context, QueryManager& query_manager, const MembersMirror& members,
+             Options options);
+  KeyManager(const KeyManager&) = delete;
+  KeyManager& operator=(const KeyManager&) = delete;
+
+  // Client operations: change or list the keys of every member. `done` may be called during the
+  // call.
+  void change(KeyChange change, const std::string& base64_key, Done done);
+  void list(Done done);
+  // Changes only the local keyring. `done` may be called during the call.
+  void change_local(KeyChange change, const AesKey& key, Applied done);
+
+  const Keyring& keyring() const { return options_.keyring; }
+
+ private:
+  // A pending change to the local keyring.
+  struct OwnChange {
+    KeyChange change{};
+    std::string key;  // raw, of any length
+    Applied done;
+  };
+  // A pending key query to the cluster.
+  struct ClusterRequest {
+    std::string name;
+    std::string payload;
+    bool lists = false;
+    Done done;
+  };
+
+  void on_change_query(KeyChange change, const SeenQuery& query,
+                       const QueryManager::Responder& respond);
+  void add_change(OwnChange change);
+  void begin_change();
+  void end_change(const std::string& error);
+  void respond_with_keys(const QueryManager::Responder& respond) const;
+
+  void ask(const ClusterRequest& cluster_request);
+  void on_response(std::string_view from, std::string_view payload);
+  void end_request(const std::string& error);
+
+  Context& context_;
+  QueryManager& query_manager_;
+  const MembersMirror& members_;
+  Options options_;
+  SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
+  SerialQueue<ClusterRequest> requests_{
+      [this](const ClusterRequest& cluster_request) { ask(cluster_request); }};
+  KeyOutcome outcome_;      // outcome of the current request
+  QueryTicket ticket_ = 0;  // 0 if the current request has no open query
+};
+
+}  // namespace starling::member
