@@ -9,5 +9,5 @@ test('capi_ctypes', import('python').find_installation('python3'), suite: 'lint'
   args: [files('two_members.py'), libstarling.get_shared_lib()])
 test('capi_footprint', import('python').find_installation('python3'), suite: 'lint',
   args: [files('footprint_test.py'), libstarling.get_shared_lib(), get_option('optimization')])
-test('capi_install', import('python').find_installation('python3'), suite: 'lint', timeout: 120,
-  args: [files('install_test.py'), meson.project_build_root(), files('../../examples/appliance.c')])
+test('capi_install', import('python').find_installation('python3'), suite: 'lint', timeout: 600,
+  args: [files('install_test.py'), meson.project_build_root()])

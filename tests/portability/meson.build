@@ -1,0 +1,11 @@
+# An application that uses starling as a subproject. scripts/portability copies it and builds it with each toolchain.
+project('portability', ['c', 'cpp'])
+
+starling = subproject('starling')
+foreach name : ['starling', 'starling-static']
+  test(name, executable('smoke-' + name, 'smoke.c', dependencies: dependency(name), link_language: 'cpp'), timeout: 300)
+endforeach
+test('headers', executable('headers', 'headers.cc', dependencies: dependency('starling-static'), cpp_args: '-std=c++23'))
+
+program = starling.get_variable('starling_program', disabler())
+test('swarm', program, args: ['swarm', '-members=20', '-engines=2', '-no-view', '-scenario=update 2'], timeout: 300)
