@@ -159,17 +159,16 @@ class RoundPacker {
   }
   void send() {
     if (builder_.parts() == 0) return;
-    const Bytes body = builder_.finish();
     const EventRounds& rounds = event_gossip_.rounds;
     if (target_.shard == shard_.id) {
-      send_body(shard_, rounds.chosen[target_.index], body.size());
+      send_body(shard_, rounds.chosen[target_.index], builder_.finish().size());
     } else {
       post(shard_, target_.shard,
            event_gossip_messages::Extension{
                .round = rounds.round,
                .member = static_cast<std::uint8_t>(target_.index),
                .members = rounds.share[static_cast<std::size_t>(target_.shard)],
-               .body = body});
+               .body = builder_.finish()});
     }
     builder_ = CompoundBuilder(shard_.packet_scratch);
   }
