@@ -27,6 +27,12 @@
 namespace starling::agent {
 namespace {
 
+#ifdef __aarch64__
+constexpr const char* go_architecture = "arm64";
+#else
+constexpr const char* go_architecture = "amd64";
+#endif
+
 constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
@@ -281,7 +287,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   Stats stats;
   stats["agent"] = {{"name", parts_.config.node_name}};
   stats["runtime"] = {{"os", "linux"},
-                      {"arch", "amd64"},
+                      {"arch", go_architecture},
                       {"version", "starling " + std::string(program_version)},
                       {"max_procs", cores},
                       {"goroutines", "0"},
