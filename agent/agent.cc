@@ -60,7 +60,7 @@ void Agent::info(std::string_view label, std::string_view value) {
 
 int Agent::run() {
   for (const std::string& warning : warnings_) output(warning);
-  const std::vector<InterfaceAddress> interfaces = interface_addresses();
+  const std::vector<io::InterfaceAddress> interfaces = io::interface_addresses();
   auto addresses = node_addresses(config_, interfaces);
   if (!addresses) {
     output(addresses.error());
@@ -163,7 +163,7 @@ bool Agent::start_engine() {
   io_reason_ = opened->front().reason;
   if (checked->shards > 1) io_reason_ += fmt::format(", {} shards", checked->shards);
   addresses_.bind = opened->front().transport->bound();
-  const auto advertise = advertised(addresses_, addresses_.bind, interface_addresses());
+  const auto advertise = advertised(addresses_, addresses_.bind, io::interface_addresses());
   if (!advertise) return failed(advertise.error());
   if (!advertise->warning.empty()) output(advertise->warning);
   if (const auto snapshot = open_snapshot(); !snapshot) return failed(snapshot.error());

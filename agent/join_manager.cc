@@ -97,16 +97,16 @@ void JoinManager::start_auto_rejoin() {
                             parts_.config.start_join.end());
   if (parts_.snapshot != nullptr) {
     for (const SnapshotNode& node : parts_.snapshot->recovered().nodes) {
-      const auto split = split_host_port(node.address);
+      const auto split = io::split_host_port(node.address);
       if (!split || node.name == parts_.config.node_name) continue;
-      const auto address = parse_address(split->host);
-      const auto port = parse_port(split->port);
+      const auto address = io::parse_address(split->host);
+      const auto port = io::parse_port(split->port);
       if (address && port) options.earlier.push_back({*address, *port});
     }
   }
   options.default_port = parts_.bind.port;
   options.is_own = [this](const Endpoint& endpoint) {
-    return listens_at(parts_.bind, endpoint, interface_addresses());
+    return io::listens_at(parts_.bind, endpoint, io::interface_addresses());
   };
   options.replay = parts_.config.replay_on_join;
   options.pause_alone_max = parts_.config.retry_interval;

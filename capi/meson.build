@@ -1,9 +1,24 @@
 # libstarling. The shared library exports only the C API; the static library also serves the C++ headers. See
 # docs/guides/embedding.md.
 capi_sources = files(
-  'starling.cc',
+  'base.cc',
+  'config.cc',
+  'introspection.cc',
+  'kv.cc',
+  'managed.cc',
+  'member_list.cc',
+  'memberlist.cc',
+  'members.cc',
+  'node.cc',
+  'node_events.cc',
+  'open_requests.cc',
+  'options.cc',
+  'ordering.cc',
+  'pending_events.cc',
+  'polled.cc',
+  'requests.cc',
+  'saved_state.cc',
 )
-install_headers('starling.h')
 
 library_parts = [wire_lib, core_lib, kv_lib, order_lib, member_lib, member_services_lib, io_base_lib]
 library_dependencies = [openssl, threads]
@@ -23,9 +38,10 @@ endforeach
 libstarling = both_libraries('starling', capi_sources, objects: library_objects, version: '1.0.0', soversion: '1',
   include_directories: [root, public_include], dependencies: [library_dependencies, xxhash],
   cpp_args: engine_arguments + ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],
-  link_args: ['-Wl,--gc-sections', '-Wl,--version-script=' + meson.current_source_dir() / 'starling.map'],
+  # The thread of a name lookup can outlive its node, so dlclose() must not unload the code.
+  link_args: ['-Wl,--gc-sections', '-Wl,-z,nodelete', '-Wl,--version-script=' + meson.current_source_dir() / 'starling.map'],
   link_depends: files('starling.map'), override_options: ['unity=off'], install: true)
-capi = declare_dependency(link_with: libstarling.get_shared_lib(), include_directories: [public_include, '.'])
+capi = declare_dependency(link_with: libstarling.get_shared_lib(), include_directories: public_include)
 capi_static = declare_dependency(link_with: libstarling.get_static_lib(), link_args: '-Wl,--gc-sections',
   sources: cpp_headers, include_directories: public_include, dependencies: [library_dependencies, xxhash])
 

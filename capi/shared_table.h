@@ -7,6 +7,8 @@
 // length, it scans all rows that were ever used instead.
 #pragma once
 
+#include <starling/members.h>
+
 #include <array>
 #include <atomic>
 #include <bit>
@@ -14,7 +16,6 @@
 #include <cstring>
 #include <span>
 
-#include "capi/starling.h"
 #include "core/base/arena.h"
 
 namespace starling {
@@ -30,6 +31,8 @@ class SharedTable {
     sum.make_zeroed<std::uint32_t>(std::bit_ceil(index_limit));
     return sum.total();
   }
+
+  std::uint32_t index_limit() const { return static_cast<std::uint32_t>(rows_.size()); }
 
   // Updates a row and logs the change. Writer thread only. Ignores an index that is out of range.
   void set(std::uint32_t index, starling_state state, const starling_address& address) {

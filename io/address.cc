@@ -14,13 +14,6 @@ namespace {
 
 constexpr std::size_t mapped_prefix_bytes = 12;  // ten zero bytes, then ff ff
 
-IpAddress mapped(const IpAddress& ipv4) {
-  std::array<std::byte, 16> raw{};
-  raw[10] = raw[11] = std::byte{0xff};
-  std::memcpy(raw.data() + mapped_prefix_bytes, ipv4.bytes().data(), 4);
-  return IpAddress(raw);
-}
-
 template <class Number>
 std::optional<Number> number_from(std::string_view text) {
   Number number = 0;
@@ -39,6 +32,13 @@ std::optional<Zone> zone_from(std::string_view text) {
 }
 
 }  // namespace
+
+IpAddress mapped(const IpAddress& ipv4) {
+  std::array<std::byte, 16> raw{};
+  raw[10] = raw[11] = std::byte{0xff};
+  std::memcpy(raw.data() + mapped_prefix_bytes, ipv4.bytes().data(), 4);
+  return IpAddress(raw);
+}
 
 bool is_link_local(const IpAddress& address) {
   const Bytes raw = address.bytes();

@@ -27,6 +27,8 @@ struct SocketAddress {
 enum class Zone : std::uint32_t { none = 0 };
 
 using starling::unmapped;  // core/base/endpoint.h
+// Returns the 16-byte form of a 4-byte address.
+IpAddress mapped(const IpAddress& ipv4);
 // Returns true for addresses in fe80::/10, which are unreachable without a zone.
 bool is_link_local(const IpAddress& address);
 

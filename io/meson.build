@@ -3,7 +3,9 @@ threads = dependency('threads')
 # The part of io/ that libstarling contains. It needs only the C library.
 io_base_sources = files(
   'address.cc',
+  'advertise.cc',
   'bind.cc',
+  'host_names.cc',
   'mapped_memory.cc',
   'receive_queue.cc',
   'segmentation.cc',

@@ -35,19 +35,20 @@ std::vector<std::string> startup_errors(const Config& config) {
     return result.has_value();
   };
   const auto address = [&](const std::string& key, const auto& parts) {
-    if (record_error(key, parts)) record_error(key, parse_port(parts->port));
+    if (record_error(key, parts)) record_error(key, io::parse_port(parts->port));
   };
   const auto file = [&](const std::string& key, const std::string& path) {
     if (!path.empty()) record_error(key, read_text_file(path));
   };
-  address("bind", split_with_default(config.bind, gossip_port));
+  address("bind", io::split_with_default(config.bind, gossip_port));
   if (!config.advertise.empty()) {
-    address("advertise", split_with_default(config.advertise, gossip_port));
+    address("advertise", io::split_with_default(config.advertise, gossip_port));
   }
-  if (unix_path_of(config.rpc_addr).empty()) address("rpc_addr", split_host_port(config.rpc_addr));
-  if (!config.dns_addr.empty()) address("dns_addr", split_host_port(config.dns_addr));
+  if (unix_path_of(config.rpc_addr).empty())
+    address("rpc_addr", io::split_host_port(config.rpc_addr));
+  if (!config.dns_addr.empty()) address("dns_addr", io::split_host_port(config.dns_addr));
   if (!config.http_addr.empty()) {
-    address("http_addr", split_host_port(config.http_addr));
+    address("http_addr", io::split_host_port(config.http_addr));
     file("http_auth_file", config.http_auth_file);
     file("http_tls_cert", config.http_tls_cert);
     file("http_tls_key", config.http_tls_key);

@@ -72,11 +72,11 @@ std::expected<int, std::string> dial(std::string_view address) {
     if (!socket) return std::unexpected(socket.error());
     return socket->release();
   }
-  const auto parts = split_host_port(address);
+  const auto parts = io::split_host_port(address);
   if (!parts) return std::unexpected("dial tcp: " + parts.error());
-  const auto port = parse_port(parts->port);
+  const auto port = io::parse_port(parts->port);
   if (!port) return std::unexpected("dial tcp: " + port.error());
-  const auto addresses = resolve(parts->host.empty() ? "127.0.0.1" : parts->host);
+  const auto addresses = io::resolve(parts->host.empty() ? "127.0.0.1" : parts->host);
   if (!addresses) return std::unexpected("dial tcp: " + addresses.error());
   std::expected<int, std::string> socket = std::unexpected(std::string());
   for (const IpAddress& candidate : *addresses) {

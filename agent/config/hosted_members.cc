@@ -99,11 +99,11 @@ class Element {
 std::expected<Endpoint, std::string> hosted_endpoint(std::string_view advertise,
                                                      const Endpoint& own) {
   if (advertise.empty()) return own;
-  const auto parts = split_with_default(advertise, own.port);
+  const auto parts = io::split_with_default(advertise, own.port);
   if (!parts) return std::unexpected(parts.error());
-  const auto address = parse_address(parts->host);
+  const auto address = io::parse_address(parts->host);
   if (!address) return std::unexpected(go_quote(parts->host) + " is not an IP address");
-  const auto port = parse_port(parts->port);
+  const auto port = io::parse_port(parts->port);
   if (!port) return std::unexpected(port.error());
   if (*port == 0) return std::unexpected("port 0 cannot be advertised");
   return Endpoint{*address, *port};

@@ -120,11 +120,11 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open(const std::str
 }
 
 std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std::string& address) {
-  const auto parts = split_host_port(address);
+  const auto parts = io::split_host_port(address);
   if (!parts) return std::unexpected("listen tcp: " + parts.error());
-  const auto port = parse_port(parts->port);
+  const auto port = io::parse_port(parts->port);
   if (!port) return std::unexpected("listen tcp: " + port.error());
-  const auto addresses = resolve(parts->host.empty() ? "0.0.0.0" : parts->host);
+  const auto addresses = io::resolve(parts->host.empty() ? "0.0.0.0" : parts->host);
   if (!addresses) return std::unexpected("listen tcp: " + addresses.error());
   const Endpoint requested{addresses->front(), *port};
   const auto failed = [&](std::string_view call) {

@@ -1,151 +1,36 @@
 #include "agent/config/node_addresses.h"
 
 #include <algorithm>
-#include <array>
-#include <cstring>
 
-#include <ifaddrs.h>
 #include <net/if.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 
 #include "agent/dns/addresses.h"
 #include "io/address.h"
-#include "io/file.h"
 
 namespace starling::agent {
-namespace {
-
-bool is_any_ipv4(const IpAddress& address) {
-  return address == IpAddress::v4(0, 0, 0, 0);
-}
-
-// memberlist's definition of a private address: the forwardable ranges of RFC 6890.
-bool is_private_ipv4(const IpAddress& address) {
-  struct Range {
-    std::uint32_t network;
-    unsigned bits;
-  };
-  constexpr std::array<Range, 10> ranges{{{0x0a000000, 8},     // 10.0.0.0
-                                          {0x64400000, 10},    // 100.64.0.0
-                                          {0xac100000, 12},    // 172.16.0.0
-                                          {0xc0000000, 24},    // 192.0.0.0
-                                          {0xc0000200, 24},    // 192.0.2.0
-                                          {0xc0586300, 24},    // 192.88.99.0
-                                          {0xc0a80000, 16},    // 192.168.0.0
-                                          {0xc6120000, 15},    // 198.18.0.0
-                                          {0xc6336400, 24},    // 198.51.100.0
-                                          {0xcb007100, 24}}};  // 203.0.113.0
-  if (address.bytes().size() != 4) return false;
-  std::uint32_t number = 0;
-  for (const std::byte octet : address.bytes()) {
-    number = (number << 8) | std::to_integer<std::uint32_t>(octet);
-  }
-  return std::ranges::any_of(ranges, [&](const Range& range) {
-    return (number ^ range.network) >> (32 - range.bits) == 0;
-  });
-}
-
-IpAddress mapped(const IpAddress& ipv4) {
-  std::array<std::byte, 16> raw{};
-  raw[10] = raw[11] = std::byte{0xff};
-  std::ranges::copy(ipv4.bytes(), raw.begin() + 12);
-  return IpAddress(raw);
-}
-
-bool is_any_ipv6(const IpAddress& address) {
-  return address == IpAddress(std::array<std::byte, 16>{});
-}
-
-// Returns true if other hosts cannot reach this address.
-bool is_local_only(const IpAddress& address) {
-  const Bytes raw = address.bytes();
-  if (raw.size() == 4) {
-    const bool link_local = raw[0] == std::byte{169} && raw[1] == std::byte{254};
-    return raw[0] == std::byte{127} || raw[0] == std::byte{0} || link_local;
-  }
-  const bool loopback =
-      std::ranges::all_of(raw.first(15), [](std::byte octet) { return octet == std::byte{0}; });
-  return loopback || io::is_link_local(address);
-}
-
-// Returns the source address that the kernel would use for `target`, or nullopt without a route.
-std::optional<IpAddress> source_towards(const IpAddress& target) {
-  const int family = io::family_of(target);
-  const io::File socket(::socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  io::SocketAddress far;
-  io::to_socket_address({target, 9}, family, io::Zone::none, far);
-  // Connecting a datagram socket sends nothing.
-  if (connect(socket.descriptor(), far.get(), far.bytes) != 0) return std::nullopt;
-  io::SocketAddress here;
-  here.bytes = sizeof here.storage;
-  if (getsockname(socket.descriptor(), here.get(), &here.bytes) != 0) return std::nullopt;
-  return io::to_endpoint(here.storage).address;
-}
-
-}  // namespace
-
-std::expected<Endpoint, std::string> resolve_endpoint(std::string_view text) {
-  const auto parts = split_with_default(text, gossip_port);
-  if (!parts) return std::unexpected(parts.error());
-  const auto port = parse_port(parts->port);
-  if (!port) return std::unexpected(port.error());
-  if (parts->host.empty()) return Endpoint{IpAddress::v4(0, 0, 0, 0), *port};
-  const auto found = resolve(parts->host);
-  if (!found) return std::unexpected(found.error());
-  const auto ipv4 =
-      std::ranges::find_if(*found, [](const IpAddress& a) { return a.bytes().size() == 4; });
-  return Endpoint{ipv4 == found->end() ? found->front() : *ipv4, *port};
-}
-
-std::string interface_of_label(std::string_view label) {
-  for (std::string name(label); !name.empty(); name.pop_back()) {
-    // if_nametoindex also accepts a label with a colon, so map the index back to the real name.
-    std::array<char, IF_NAMESIZE> own{};
-    const unsigned index = if_nametoindex(name.c_str());
-    if (index != 0 && if_indextoname(index, own.data()) != nullptr) return own.data();
-  }
-  return std::string(label);
-}
-
-std::vector<InterfaceAddress> interface_addresses() {
-  std::vector<InterfaceAddress> addresses;
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return addresses;
-  for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
-    if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_UP) == 0) continue;
-    const bool ipv4 = entry->ifa_addr->sa_family == AF_INET;
-    if (!ipv4 && entry->ifa_addr->sa_family != AF_INET6) continue;
-    sockaddr_storage storage{};
-    std::memcpy(&storage, entry->ifa_addr, ipv4 ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
-    addresses.push_back({interface_of_label(entry->ifa_name), io::to_endpoint(storage).address});
-  }
-  freeifaddrs(list);
-  return addresses;
-}
 
 std::expected<NodeAddresses, std::string> node_addresses(
-    const Config& config, std::span<const InterfaceAddress> interfaces) {
+    const Config& config, std::span<const io::InterfaceAddress> interfaces) {
   NodeAddresses addresses;
-  const auto bind = resolve_endpoint(config.bind);
+  const auto bind = io::resolve_endpoint(config.bind, gossip_port);
   if (!bind) return std::unexpected("Invalid bind address: " + bind.error());
   addresses.bind = *bind;
   if (!config.advertise.empty()) {
-    const auto advertise = resolve_endpoint(config.advertise);
+    const auto advertise = io::resolve_endpoint(config.advertise, gossip_port);
     if (!advertise) return std::unexpected("Invalid advertise address: " + advertise.error());
     addresses.advertise = *advertise;
   }
   if (config.interface.empty()) return addresses;
 
   std::vector<IpAddress> own;
-  for (const InterfaceAddress& entry : interfaces) {
+  for (const io::InterfaceAddress& entry : interfaces) {
     if (entry.interface == config.interface) own.push_back(entry.address);
   }
   if (own.empty() && if_nametoindex(config.interface.c_str()) == 0) {
     return std::unexpected("Invalid network interface: " + config.interface +
                            ": no such network interface");
   }
-  if (is_any_ipv4(addresses.bind.address)) {
+  if (addresses.bind.address == IpAddress::v4(0, 0, 0, 0)) {
     std::erase_if(own, [](const IpAddress& address) { return io::is_link_local(address); });
     if (own.empty()) {
       return std::unexpected("Interface '" + config.interface + "' has no addresses");
@@ -160,71 +45,11 @@ std::expected<NodeAddresses, std::string> node_addresses(
   return addresses;
 }
 
-bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
-                std::span<const InterfaceAddress> interfaces) {
-  if (endpoint.port != bound.port) return false;
-  const IpAddress address = io::unmapped(endpoint.address);
-  if (!is_any_ipv4(bound.address) && !is_any_ipv6(bound.address)) {
-    return address == io::unmapped(bound.address);
-  }
-  const bool loopback = address.bytes().size() == 4 && address.bytes()[0] == std::byte{127};
-  return loopback ||
-         std::ranges::find(interfaces, address, &InterfaceAddress::address) != interfaces.end();
-}
-
-namespace {
-
-// Returns the host's routable addresses without duplicates. The source addresses of the default
-// routes come first.
-std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> interfaces) {
-  std::vector<IpAddress> candidates;
-  const auto add = [&](const IpAddress& address) {
-    if (is_local_only(address) || std::ranges::find(candidates, address) != candidates.end())
-      return;
-    candidates.push_back(address);
-  };
-  // These addresses are reserved for documentation, so the kernel selects the default route for
-  // them.
-  for (const std::string_view far : {"192.0.2.1", "2001:db8::1"}) {
-    if (const auto source = source_towards(*parse_address(far))) add(*source);
-  }
-  for (const InterfaceAddress& entry : interfaces) add(entry.address);
-  return candidates;
-}
-
-// memberlist advertises only private addresses, to avoid exposing a node publicly. If the host has
-// no private address and exactly one public IPv4 address, that rule would only prevent startup, so
-// this function uses the public address and warns.
-std::expected<Advertised, std::string> advertised_ipv4(const std::vector<IpAddress>& candidates,
-                                                       std::uint16_t port) {
-  const auto found = std::ranges::find_if(candidates, is_private_ipv4);
-  if (found != candidates.end()) return Advertised{{mapped(*found), port}, ""};
-  std::vector<IpAddress> others;
-  std::ranges::copy_if(candidates, std::back_inserter(others),
-                       [](const IpAddress& address) { return address.bytes().size() == 4; });
-  if (others.size() == 1) {
-    return Advertised{
-        {mapped(others.front()), port},
-        "Warning: this host has no private IP address, only " + format_address(others.front()) +
-            "; advertising that address. Set -advertise to override it, and consider -encrypt"};
-  }
-  return std::unexpected("no private IP address found: set -advertise or -bind");
-}
-
-}  // namespace
-
-std::expected<Advertised, std::string> advertised(const NodeAddresses& addresses,
-                                                  const Endpoint& bound,
-                                                  std::span<const InterfaceAddress> interfaces) {
-  if (addresses.advertise) return Advertised{*addresses.advertise, ""};
-  if (!is_any_ipv4(bound.address) && !is_any_ipv6(bound.address)) return Advertised{bound, ""};
-  const std::vector<IpAddress> candidates = reachable_addresses(interfaces);
-  if (is_any_ipv6(bound.address)) {
-    const auto ipv6 = std::ranges::find_if(
-        candidates, [](const IpAddress& address) { return address.bytes().size() == 16; });
-    if (ipv6 != candidates.end()) return Advertised{{*ipv6, bound.port}, ""};
-  }
-  return advertised_ipv4(candidates, bound.port);
+std::expected<io::Advertised, std::string> advertised(
+    const NodeAddresses& addresses, const Endpoint& bound,
+    std::span<const io::InterfaceAddress> interfaces) {
+  if (addresses.advertise) return io::Advertised{*addresses.advertise, ""};
+  return io::advertised(bound, interfaces);
 }
 
 }  // namespace starling::agent

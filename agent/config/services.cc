@@ -79,8 +79,8 @@ FieldError read_check(const Json& value, CheckSpec& check) {
     return "http must begin with http:// or https://";
   }
   if (check.kind == Kind::tcp) {
-    const auto endpoint = split_host_port(check.what);
-    if (!endpoint || endpoint->host.empty() || parse_port(endpoint->port).value_or(0) == 0) {
+    const auto endpoint = io::split_host_port(check.what);
+    if (!endpoint || endpoint->host.empty() || io::parse_port(endpoint->port).value_or(0) == 0) {
       return "tcp must be host:port";
     }
   }
@@ -117,7 +117,7 @@ std::expected<ServiceSpec, std::string> read_service(std::string_view text) {
   } else {
     const std::size_t colon = std::min(text.rfind(':'), text.size());
     service.name = text.substr(0, colon);
-    service.port = parse_port(text.substr(std::min(colon + 1, text.size()))).value_or(0);
+    service.port = io::parse_port(text.substr(std::min(colon + 1, text.size()))).value_or(0);
   }
   if (error.empty() && !is_valid_service_name(service.name)) {
     error = "the name may contain only letters, digits, '-' and '_'";

@@ -20,7 +20,7 @@ HttpResponse unauthorized(std::string_view text) {
 
 // Returns the lowercase name in a Host header, without the port and without IPv6 brackets.
 std::string host_header_name(std::string_view host) {
-  const auto parts = split_with_default(host, 0);
+  const auto parts = io::split_with_default(host, 0);
   return to_lower(parts ? parts->host : std::string(host));
 }
 
@@ -40,7 +40,7 @@ bool HttpAccess::is_allowed_host(std::string_view host) const {
   if (name == "localhost") return true;
   const auto is_this = [&](const std::string& other) { return to_lower(other) == name; };
   if (std::ranges::any_of(rules_.hosts, is_this)) return true;
-  const auto address = parse_address(name);
+  const auto address = io::parse_address(name);
   return address && is_loopback(*address);
 }
 

@@ -11,10 +11,10 @@ namespace {
 
 // Parses "ip:port". Snapshots never contain host names, and resolving one could block.
 std::optional<Endpoint> endpoint_from(std::string_view text) {
-  const auto parts = split_host_port(text);
+  const auto parts = io::split_host_port(text);
   if (!parts) return std::nullopt;
-  const auto address = parse_address(parts->host);
-  const auto port = parse_port(parts->port);
+  const auto address = io::parse_address(parts->host);
+  const auto port = io::parse_port(parts->port);
   if (!address || !port || *port == 0) return std::nullopt;
   return Endpoint{*address, *port};
 }

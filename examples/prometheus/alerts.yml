@@ -124,6 +124,13 @@ groups:
           summary: "{{ $labels.instance }} has a consumer that is {{ $value }} events behind"
           action: A stream or handler is slow or blocked; starling_handler_lag_events identifies a handler. It gets a gap once the journal deletes its events.
 
+      - alert: StarlingConsumerWaits
+        expr: max by (instance) (starling_order_consumers_waiting) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has a consumer that waits for a journal"
+          action: Restore the sequencer. If its journal is lost or its topic list has changed, run starling topics -skip TOPIC.
+
       - alert: StarlingNamedConsumerLags
         expr: max by (consumer) (starling_named_consumer_lag_events) > 10000
         for: 5m

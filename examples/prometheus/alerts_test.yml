@@ -164,6 +164,7 @@ tests:
       - {series: 'starling_order_leader_known{job="starling", instance="a", group="all"}', values: "1x10 0x50"}
       - {series: 'starling_order_publish_failures_total{job="starling", instance="a"}', values: "0+5x60"}
       - {series: 'starling_order_gaps_total{job="starling", instance="a"}', values: "0x15 1x45"}
+      - {series: 'starling_order_consumers_waiting{job="starling", instance="a"}', values: "0x10 1x50"}
       - {series: 'starling_order_consumer_lag_events{job="starling", instance="a"}', values: "0x10 20000x50"}
       - {series: 'starling_named_consumer_lag_events{job="starling", instance="a", consumer="billing"}', values: "0x10 20000x50"}
     alert_rule_test:
@@ -195,6 +196,13 @@ tests:
             exp_annotations:
               summary: a has reported a gap in ordered events
               action: A consumer has missed events. Resynchronize its state. If it was behind, increase -journal-retention.
+      - eval_time: 20m
+        alertname: StarlingConsumerWaits
+        exp_alerts:
+          - exp_labels: {instance: a}
+            exp_annotations:
+              summary: a has a consumer that waits for a journal
+              action: Restore the sequencer. If its journal is lost or its topic list has changed, run starling topics -skip TOPIC.
       - eval_time: 20m
         alertname: StarlingConsumerLags
         exp_alerts:

@@ -15,34 +15,20 @@
 #include <utility>
 #include <vector>
 
-#include "capi/starling.h"
+#include "tests/capi/application.h"
 #include "tests/support/alloc_counter.h"
 
 namespace starling::test {
 
 inline constexpr std::uint64_t millisecond = 1'000'000;
 
-struct Free {
-  void operator()(void* memory) const { std::free(memory); }
-};
-
-// A copy of an event that a node reported.
-struct ReportedEvent {
-  starling_event_kind kind;
-  std::string name, text;
-  std::uint32_t number;
-  std::string role;
-  std::uint64_t count;
-};
+inline const Options with_streams{{"disable_streams", "false"}};
 
 struct Program {
   starling_node* node = nullptr;
-  std::unique_ptr<void, Free> memory;
   std::vector<std::vector<char>> buffers;
   std::vector<starling_tx> tx;
-  std::uint64_t due = 0;
   std::vector<ReportedEvent> reported;
-  std::map<std::string, std::uint64_t> counters;
   bool reached = true;
 };
 
@@ -58,43 +44,60 @@ class Cluster : public testing::Test {
     EXPECT_EQ(starling_address_parse(text.c_str(), &address), STARLING_OK);
     return address;
   }
-  static starling_options options(const char* name, std::uint16_t port,
-                                  std::uint32_t flags = STARLING_NO_STREAMS) {
-    starling_options options;
-    starling_options_init(&options, sizeof options);
-    options.name = name;
-    options.advertise = at(port);
-    options.members_max = 100;
-    options.seed = port;
-    options.flags = flags;
-    options.detect_ms = 1000;
-    return options;
+  static Config config(const std::string& name, std::uint16_t port, const Options& more = {}) {
+    const bool plain = !more.empty() && more[0].second == "memberlist";
+    Options options{{"node_name", name},
+                    {"advertise", "10.0.0.1:" + std::to_string(port)},
+                    {"members_max", "100"}};
+    if (!plain) options.insert(options.end(), {{"disable_streams", "true"}, {"detect", "1s"}});
+    return config_of(options, more);
   }
-  Program& start(std::uint16_t port, const starling_options& options) {
+  // Replaces an earlier node at the port.
+  Program& start(std::uint16_t port, const Config& settings) {
     Program& program = programs_[port];
-    const std::size_t bytes = (starling_footprint(&options) + 63) / 64 * 64;
-    program.memory.reset(std::aligned_alloc(64, bytes));
-    std::memset(program.memory.get(), 0, bytes);
-    EXPECT_EQ(starling_create(&options, program.memory.get(), bytes, now_, &program.node),
-              STARLING_OK);
-    program.tx.resize(64);
+    starling_destroy(std::exchange(program, {}).node);
+    const std::uint8_t entropy[32] = {++starts_};
+    starling_config_set_entropy(settings.get(), entropy);
+    const auto wall_us = [](void* now) { return *static_cast<std::uint64_t*>(now) / 1000; };
+    starling_config_set_wall_clock(settings.get(), wall_us, &now_);
+    EXPECT_EQ(starling_create(settings.get(), nullptr, 0, now_, &program.node), STARLING_OK)
+        << starling_last_error();
     program.buffers.resize(64, std::vector<char>(starling_tx_buffer_size(program.node)));
-    for (std::size_t i = 0; i < program.tx.size(); ++i)
-      program.tx[i].buffer = program.buffers[i].data();
+    for (std::vector<char>& buffer : program.buffers) {
+      program.tx.push_back({.buffer = buffer.data(), .capacity = buffer.size()});
+    }
     return program;
   }
-  Program& start(const char* name, std::uint16_t port, std::uint32_t flags = STARLING_NO_STREAMS) {
-    return start(port, options(name, port, flags));
+  Program& start(const std::string& name, std::uint16_t port, const Options& more = {}) {
+    return start(port, config(name, port, more));
   }
-  int join(Program& program, std::uint16_t through) {
-    const starling_address address = at(through);
-    return starling_join(program.node, &address);
+  static starling_request join(Program& program, std::uint16_t through) {
+    return starling_join(program.node, ("10.0.0.1:" + std::to_string(through)).c_str());
+  }
+  static starling_request broadcast(Program& program, const std::string& name,
+                                    const std::string& payload = "") {
+    return starling_broadcast(program.node, name.c_str(), payload.data(), payload.size(), nullptr);
+  }
+  // Runs until the request completes, and returns the completion.
+  ReportedEvent finish(Program& program, starling_request request) {
+    EXPECT_GT(request, 0) << starling_last_error();
+    for (int steps = 0; steps < 3'000 && request > 0; ++steps, run(10)) {
+      for (const ReportedEvent& each : program.reported) {
+        if (each.kind == STARLING_COMPLETE && each.request_id == request) return each;
+      }
+    }
+    ADD_FAILURE() << "no completion";
+    return {};
   }
 
   void run(std::uint64_t milliseconds) {
     for (const std::uint64_t end = now_ + milliseconds * millisecond; now_ < end;
          now_ += millisecond) {
-      for (auto& [port, program] : programs_) poll(port, program);
+      // Polling only when necessary also tests the deadline.
+      for (auto& [port, program] : programs_) {
+        const std::uint64_t due = starling_deadline(program.node);
+        if (due != UINT64_MAX && (due <= now_ || !wire_[port].empty())) poll(port, program);
+      }
     }
   }
 
@@ -123,21 +126,7 @@ class Cluster : public testing::Test {
     } while (taken < rx.size() || result.tx_count == program.tx.size());
     starling_event event{};
     event.size = sizeof event;
-    while (starling_next_event(program.node, &event) == 1) {
-      if (event.kind == STARLING_COUNTERS) {
-        const std::span all(static_cast<const starling_counter*>(event.payload),
-                            event.payload_bytes / sizeof(starling_counter));
-        for (const starling_counter& each : all) program.counters[each.name] = each.value;
-      }
-      char role[32] = "";
-      starling_tag(&event, "role", role, sizeof role);
-      program.reported.push_back(
-          {event.kind, event.name,
-           event.kind == STARLING_USER_EVENT
-               ? std::string(static_cast<const char*>(event.payload), event.payload_bytes)
-               : "",
-           event.member_index, role, event.count});
-    }
+    while (starling_next_event(program.node, &event, 0) == 1) program.reported.emplace_back(event);
   }
 
   // One end of a simulated stream. Each connect creates an accepted end on the other node.
@@ -195,6 +184,16 @@ class Cluster : public testing::Test {
     return found;
   }
 
+  static std::vector<ReportedEvent> all(const Program& program, starling_event_kind kind) {
+    std::vector<ReportedEvent> found = program.reported;
+    std::erase_if(found, [&](const ReportedEvent& each) { return each.kind != kind; });
+    return found;
+  }
+  // Returns the number of completions with this result.
+  static long completed(const Program& program, int result = STARLING_OK) {
+    return std::ranges::count(all(program, STARLING_COMPLETE), result, &ReportedEvent::result);
+  }
+
   struct Datagram {
     std::uint16_t from;
     std::string bytes;
@@ -205,6 +204,7 @@ class Cluster : public testing::Test {
   std::map<std::uint16_t, std::deque<Datagram>> wire_;
   std::map<End, End> peers_;
   std::uint32_t accepted_ = 0;
+  std::uint8_t starts_ = 0;
 };
 
 }  // namespace starling::test

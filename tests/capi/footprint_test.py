@@ -1,10 +1,8 @@
 #!/usr/bin/env python3
-"""Checks the table in docs/guides/embedding.md: the library's size, and its memory use with 1,000 members.
+"""Checks the library's size and its resident memory with 1,000 members against their limits and the README.
 
-    footprint_test.py LIBSTARLING.so OPTIMIZATION
+    footprint_test.py LIBSTARLING.so OPTIMIZATION RESIDENT_MEMORY
 """
-import ctypes as c
-import mmap
 import os
 import pathlib
 import re
@@ -12,38 +10,29 @@ import subprocess
 import sys
 import tempfile
 
-from two_members import Member
-
-MEMBERS = 1000
-SLACK = 1.15  # for rounding, and for other compilers
-
-
-def text(raw):
-    return bytes([0xa0 + len(raw)]) + raw
+LIMIT = 1_500_000
+SLACK = 1.15  # on the README's figures, for rounding and for other compilers
+SYSTEM = re.compile(r"lib(c|m|stdc\+\+|gcc_s|crypto)\.so|ld-linux")
 
 
-def alive(number):
-    fields = {b"Addr": text(bytes([10, 1, number >> 8, number & 255])), b"Incarnation": b"\x01",
-              b"Meta": text(b"\xff\x81" + text(b"backend") + text(b"8080")), b"Node": text(b"back-end-%d" % number),
-              b"Port": b"\xcd\x1f\x0a", b"Vsn": text(bytes([1, 5, 2, 2, 5, 5]))}
-    return b"\x04\x86" + b"".join(text(key) + value for key, value in fields.items())
+def output(*command):
+    return subprocess.check_output(command, text=True)
 
 
-member = Member(b"one", 1, 0, MEMBERS)
-for step in range(MEMBERS - 1):
-    member.inbox.append((2, alive(step)))
-    member.poll(step * 10_000_000, {})
-assert len(member.joined) == MEMBERS, len(member.joined)
-pages = c.create_string_buffer(len(member.memory) // mmap.PAGESIZE + 1)
-assert c.CDLL(None).mincore(member.start, c.c_size_t(len(member.memory)), pages) == 0
-found = {"in use": sum(page & 1 for page in pages.raw) * mmap.PAGESIZE, "reserved": len(member.memory)}
-if sys.argv[2] == "2":
+library, optimization, resident_memory = sys.argv[1:]
+found = {"resident": int(output(resident_memory, "0", "false").split()[0]),
+         "with 150 bytes": int(output(resident_memory, "150", "false").split()[0])}
+if optimization == "2":
+    paths = dict(re.findall(r"(\S+) => (\S+)", output("ldd", library)))
+    needed = re.findall(r"NEEDED.*\[(.*)\]", output("readelf", "-d", library))
     with tempfile.TemporaryDirectory() as directory:
-        subprocess.run(["strip", "-o", f"{directory}/library", sys.argv[1]], check=True)
-        found["stripped"] = os.path.getsize(f"{directory}/library")
+        output("strip", "-o", f"{directory}/library", library)
+        files = [f"{directory}/library"] + [paths[name] for name in needed if not SYSTEM.match(name)]
+        found["of code"] = sum(map(os.path.getsize, files))
 print(found)
 
-page = (pathlib.Path(__file__).resolve().parents[2] / "docs/guides/embedding.md").read_text()
-for word, size in found.items():
-    stated = float(re.search(rf"([\d.]+) MB {word}", page)[1])
-    assert size <= stated * 1e6 * SLACK, f"docs/guides/embedding.md states {stated} MB {word}, but the measured size is {size / 1e6:.2f}"
+assert found["resident"] <= LIMIT and found.get("of code", 0) <= LIMIT, f"the limit is {LIMIT} bytes"
+readme = " ".join((pathlib.Path(__file__).resolve().parents[2] / "README.md").read_text().split())
+for words, size in found.items():
+    stated = float(re.search(rf"([\d.]+) MB {words}", readme)[1])
+    assert size <= stated * 1e6 * SLACK, f"README.md states {stated} MB {words}, but the measured size is {size / 1e6:.2f}"

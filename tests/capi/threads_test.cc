@@ -5,7 +5,6 @@
 // reports races in the library even if the threads happen to run sequentially. Datagrams are
 // delivered between steps.
 #include <gtest/gtest.h>
-#include <sys/mman.h>
 
 #include <array>
 #include <barrier>
@@ -16,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "capi/starling.h"
+#include "tests/capi/application.h"
 
 namespace {
 
@@ -43,28 +42,19 @@ struct Queues {
 struct Member {
   Member(std::uint16_t its_port, std::uint32_t shards) : port(its_port), queues(shards) {
     const std::string name = std::to_string(port);
-    const std::uint8_t key[16] = {1}, entropy[32] = {static_cast<std::uint8_t>(port)};
-    starling_options options;
-    starling_options_init(&options, sizeof options);
-    options.name = name.c_str();
-    options.advertise = at(port);
-    options.members_max = 32;
-    options.shards = shards;
-    options.seed = port;
-    options.entropy = entropy;
-    options.key = key;
-    options.key_bytes = sizeof key;
-    options.flags = STARLING_NO_STREAMS;
-    options.detect_ms = 1000;
-    bytes = starling_footprint(&options);
-    memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    EXPECT_EQ(starling_create(&options, memory, bytes, 0, &handle), STARLING_OK);
+    const auto config = starling::test::config_of({{"node_name", name},
+                                                   {"advertise", "10.0.0.1:" + name},
+                                                   {"members_max", "32"},
+                                                   {"shards", std::to_string(shards)},
+                                                   {"encrypt_key", starling::test::first_key},
+                                                   {"disable_streams", "true"},
+                                                   {"detect", "1s"}});
+    const std::uint8_t entropy[32] = {static_cast<std::uint8_t>(port)};
+    starling_config_set_entropy(config.get(), entropy);
+    EXPECT_EQ(starling_create(config.get(), nullptr, 0, 0, &handle), STARLING_OK);
   }
   Member(const Member&) = delete;
-  ~Member() {
-    starling_destroy(handle);
-    munmap(memory, bytes);
-  }
+  ~Member() { starling_destroy(handle); }
 
   void poll(std::uint32_t shard, std::uint64_t now) {
     Queues& own = queues[shard];
@@ -75,7 +65,9 @@ struct Member {
     std::array<starling_tx, 32> tx{};
     const std::size_t space = starling_tx_buffer_size(handle);
     own.buffers.resize(tx.size() * space);
-    for (std::size_t i = 0; i < tx.size(); ++i) tx[i].buffer = &own.buffers[i * space];
+    for (std::size_t i = 0; i < tx.size(); ++i) {
+      tx[i] = {.buffer = &own.buffers[i * space], .capacity = space};
+    }
     starling_poll_result result;
     starling_poll(handle, shard, now, rx.data(), rx.size(), tx.data(), tx.size(), &result);
     own.in.erase(own.in.begin(), own.in.begin() + static_cast<std::ptrdiff_t>(result.rx_consumed));
@@ -86,8 +78,6 @@ struct Member {
 
   const std::uint16_t port;
   std::vector<Queues> queues;  // one per shard
-  std::size_t bytes = 0;
-  void* memory = nullptr;
   starling_node* handle = nullptr;
   bool dead = false;
 };
@@ -121,10 +111,11 @@ class Threads : public testing::Test {
       if (step == 0) act();
       for (Member& each : all_) {
         if (each.port != hub_port && !each.dead) each.poll(0, now_);
+        starling_event event{.size = sizeof event};
+        while (starling_next_event(each.handle, &event, 0) == 1) {
+          event_counts_[event.kind] += each.port == hub_port;
+        }
       }
-      starling_event event{};
-      event.size = sizeof event;
-      while (starling_next_event(member(hub_port).handle, &event) == 1) ++event_counts_[event.kind];
       gate_.arrive_and_wait();
       deliver_datagrams();
       now_ += step_ns;
@@ -182,24 +173,23 @@ class Threads : public testing::Test {
 TEST_F(Threads, MemberLifecycleIsRaceFreeAcrossFourThreads) {
   starling_node* const hub = member(hub_port).handle;
   const auto join = [&] {
-    const starling_address first = at(hub_port), second = at(2);
-    starling_join(hub, &second);
-    for (int port = 3; port <= members; ++port) starling_join(member(port).handle, &first);
+    starling_join(hub, "10.0.0.1:2");
+    for (int port = 3; port <= members; ++port) starling_join(member(port).handle, "10.0.0.1:1");
   };
-  ASSERT_TRUE(run(
-      join, [&] { return rows_.size() == members && event_counts_[STARLING_JOIN_COMPLETE] == 1; }));
+  ASSERT_TRUE(
+      run(join, [&] { return rows_.size() == members && event_counts_[STARLING_COMPLETE] == 1; }));
 
   const auto send_updates = [&] {
     const char* const tags[] = {"role", "web"};
     for (int port = 1; port <= members; ++port) {
       starling_set_tags(member(port).handle, tags, 1);
-      starling_send_event(member(port).handle, "deploy", &port, sizeof port);
+      starling_broadcast(member(port).handle, "deploy", &port, sizeof port, nullptr);
     }
-    starling_request_counters(hub);
+    starling_counters(hub);
   };
   ASSERT_TRUE(run(send_updates, [&] {
     return event_counts_[STARLING_MEMBER_UPDATE] >= members &&
-           event_counts_[STARLING_USER_EVENT] == members && event_counts_[STARLING_COUNTERS] == 1;
+           event_counts_[STARLING_USER_EVENT] == members && event_counts_[STARLING_COMPLETE] == 4;
   }));
 
   const auto fail_and_leave = [&] {
@@ -210,8 +200,8 @@ TEST_F(Threads, MemberLifecycleIsRaceFreeAcrossFourThreads) {
     return rows_[2].state == STARLING_STATE_FAILED && rows_[3].state == STARLING_STATE_FAILED &&
            rows_[4].state == STARLING_STATE_LEFT;
   }));
-  EXPECT_TRUE(run([&] { starling_leave(hub); },
-                  [&] { return event_counts_[STARLING_LEAVE_COMPLETE] == 1; }));
+  EXPECT_TRUE(
+      run([&] { starling_leave(hub); }, [&] { return event_counts_[STARLING_COMPLETE] == 5; }));
 }
 
 }  // namespace

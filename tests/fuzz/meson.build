@@ -43,6 +43,7 @@ fuzz_targets = {
   'rpc_answers': agent,
   'rpc_session': agent,
   'extension': wire,
+  'saved_state': declare_dependency(dependencies: core, sources: files('../../capi/saved_state.cc')),
   'serf_messages': wire,
   'serf_state': wire,
   'snapshot': agent,

@@ -1,7 +1,9 @@
 io_test_sources = files(
   'accept_pause_test.cc',
   'address_test.cc',
+  'advertise_test.cc',
   'bind_test.cc',
+  'host_names_test.cc',
   'conformance/datagrams.cc',
   'conformance/harness.cc',
   'conformance/stream_ends.cc',

@@ -34,9 +34,9 @@ TEST(NodeAddresses, RejectsInvalidPortAndInterface) {
 }
 
 TEST(NodeAddresses, SelectsAddressOfInterface) {
-  const std::vector<InterfaceAddress> interfaces{{"eth9", *parse_address("fe80::1")},
-                                                 {"eth9", *parse_address("10.1.1.1")},
-                                                 {"eth8", *parse_address("10.2.2.2")}};
+  const std::vector<io::InterfaceAddress> interfaces{{"eth9", *io::parse_address("fe80::1")},
+                                                     {"eth9", *io::parse_address("10.1.1.1")},
+                                                     {"eth8", *io::parse_address("10.2.2.2")}};
   const auto chosen = node_addresses(with("0.0.0.0:1", "", "eth9"), interfaces);
   ASSERT_TRUE(chosen) << chosen.error();
   EXPECT_EQ(format_endpoint(chosen->bind), "10.1.1.1:1");
@@ -54,41 +54,12 @@ TEST(NodeAddresses, SelectsAdvertisedEndpoint) {
   EXPECT_EQ(advertised(addresses, bound, {})->endpoint, *addresses.advertise);
   // With a wildcard bind address, the result has Go's 16-byte form.
   addresses.advertise.reset();
-  const std::vector<InterfaceAddress> interfaces{{"eth9", IpAddress::v4(10, 1, 1, 1)}};
+  const std::vector<io::InterfaceAddress> interfaces{{"eth9", IpAddress::v4(10, 1, 1, 1)}};
   const auto mapped = advertised(addresses, {IpAddress::v4(0, 0, 0, 0), 7}, interfaces);
   ASSERT_TRUE(mapped);
   EXPECT_EQ(mapped->endpoint.address.bytes().size(), 16U);
   EXPECT_EQ(mapped->endpoint.port, 7);
   EXPECT_EQ(mapped->warning, "");
-}
-
-TEST(NodeAddresses, RecognizesLocalEndpoints) {
-  const std::vector<InterfaceAddress> interfaces{{"eth9", IpAddress::v4(10, 1, 1, 1)}};
-  const auto listens = [&](const char* bound, const char* address) {
-    return listens_at({*parse_address(bound), 7}, {*parse_address(address), 7}, interfaces);
-  };
-  EXPECT_TRUE(listens("10.1.1.1", "10.1.1.1"));
-  EXPECT_FALSE(listens("10.1.1.1", "127.0.0.1"));
-  EXPECT_TRUE(listens("0.0.0.0", "127.0.0.1"));
-  EXPECT_TRUE(listens("::", "10.1.1.1"));
-  EXPECT_FALSE(listens("0.0.0.0", "10.1.1.2"));
-  EXPECT_FALSE(listens_at({IpAddress::v4(10, 1, 1, 1), 7}, {IpAddress::v4(10, 1, 1, 1), 8}, {}));
-}
-
-// A label is an interface name plus a suffix. `lo` exists on every host.
-TEST(NodeAddresses, MapsLabelToInterface) {
-  EXPECT_EQ(interface_of_label("lo"), "lo");
-  EXPECT_EQ(interface_of_label("lo:vip"), "lo");
-  EXPECT_EQ(interface_of_label("lovip"), "lo");
-  EXPECT_EQ(interface_of_label("nope0:vip"), "nope0:vip");
-}
-
-TEST(NodeAddresses, InterfaceAddressesIncludeLoopback) {
-  bool found = false;
-  for (const InterfaceAddress& entry : interface_addresses()) {
-    found |= entry.address == IpAddress::v4(127, 0, 0, 1);
-  }
-  EXPECT_TRUE(found);
 }
 
 }  // namespace

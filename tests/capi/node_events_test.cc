@@ -15,7 +15,7 @@ class UserEvents : public Cluster {
     const std::string payload(bytes, 'p');
     for (std::size_t i = 0, waits = 0; i < count;) {
       const std::string name = std::to_string(i);
-      if (starling_send_event(from.node, name.c_str(), payload.data(), bytes) == STARLING_OK) {
+      if (broadcast(from, name, payload) > 0) {
         ++i;
         continue;
       }
@@ -32,8 +32,7 @@ class UserEvents : public Cluster {
     }
     return next;
   }
-  // Passes `event` to the node at port 1 as the next packets of a log. The C API itself cannot send
-  // large events or test load.
+  // Passes `event` to the node at port 1 as the next packets of a log.
   void receive_in_log(const LogEvent& event) {
     LogEventPrefix prefix;
     const std::string record = std::string(as_text(encode_log_event_prefix(event, prefix)))
@@ -59,6 +58,13 @@ class UserEvents : public Cluster {
     run(100);
   }
 
+  // Returns the completions of the events that Serf members will miss.
+  static std::vector<ReportedEvent> not_for_serf(const Program& program) {
+    std::vector<ReportedEvent> found = all(program, STARLING_COMPLETE);
+    std::erase_if(found, [](const ReportedEvent& each) { return each.name.empty(); });
+    return found;
+  }
+
  private:
   LogPosition next_;
 };
@@ -73,7 +79,7 @@ TEST_F(UserEvents, BurstArrivesCompleteAndInOrder) {
   for (const Program* program : {&a, &b}) {
     EXPECT_EQ(accounted(*program), 5'000u);
     EXPECT_TRUE(names(*program, STARLING_USER_EVENT_GAP).empty());
-    EXPECT_TRUE(names(*program, STARLING_USER_EVENT_NOT_FOR_SERF).empty());
+    EXPECT_TRUE(not_for_serf(*program).empty());
   }
 }
 
@@ -88,7 +94,7 @@ TEST_F(UserEvents, EventsThatNoPeerRetainsAreReportedAsGap) {
   b.reached = true;
   join(b, 1);
   run(40'000);
-  EXPECT_EQ(names(b, STARLING_USER_EVENT_GAP), std::set<std::string>{"a"});
+  EXPECT_EQ(all(b, STARLING_USER_EVENT_GAP).at(0).sender, "a");
   EXPECT_EQ(accounted(b), 10'000u);
 }
 
@@ -103,7 +109,7 @@ TEST_F(UserEvents, LargestEventIsReportedWholeAndTestLoadIsNot) {
   EXPECT_TRUE(a.reported.back().text == payload);
 }
 
-TEST_F(UserEvents, OrderedEventsAreOrdinaryAndOtherAuxiliaryEventsAreHidden) {
+TEST_F(UserEvents, WithoutOrderingEventsAreMarkedAndOtherAuxiliaryEventsAreHidden) {
   Program& a = start("a", 1);
   run(1000);
   const std::string large(20'000, 'p');
@@ -115,10 +121,14 @@ TEST_F(UserEvents, OrderedEventsAreOrdinaryAndOtherAuxiliaryEventsAreHidden) {
       {.run = 1, .number = 2, .sender = "b", .topic = "t", .name = "2", .payload = as_bytes(large)},
       batch);
   const auto receive = [&](StampKind kind, std::string_view name) {
+    std::array<std::byte, stamp_bytes_max> space;
+    Writer stamp(space);
+    encode_batch_stamp({.leader = "b", .topics = "all", .token = as_bytes("token")}, stamp);
+    space[0] = std::byte{std::to_underlying(kind)};
     receive_in_log({.auxiliary = kind > StampKind::time,
                     .name = name,
                     .payload = batch.written(),
-                    .stamp = std::as_bytes(std::span(&kind, 1))});
+                    .stamp = stamp.written()});
   };
   receive(StampKind::fifo, "0");
   for (const StampKind kind : {StampKind::tentative, StampKind::batch, StampKind::repeated_batch,
@@ -127,6 +137,8 @@ TEST_F(UserEvents, OrderedEventsAreOrdinaryAndOtherAuxiliaryEventsAreHidden) {
   }
   ASSERT_EQ(accounted(a), 3u);
   EXPECT_TRUE(a.reported.back().text == large);
+  EXPECT_EQ(a.reported.back().id + a.reported.back().topic, "1-2t");
+  EXPECT_EQ(a.reported.back().flags, STARLING_EVENT_UNORDERED);
 }
 
 TEST_F(UserEvents, SenderLearnsThatSerfMemberMissesEventsAboveTheRate) {
@@ -138,14 +150,11 @@ TEST_F(UserEvents, SenderLearnsThatSerfMemberMissesEventsAboveTheRate) {
   run(10);
   send_numbered(a, 10, 8);
   run(10);
-  EXPECT_TRUE(names(a, STARLING_USER_EVENT_NOT_FOR_SERF).empty());
+  EXPECT_TRUE(not_for_serf(a).empty());
   send_numbered(a, 1'000, 8);
   run(100);
-  const auto notice =
-      std::ranges::find(a.reported, STARLING_USER_EVENT_NOT_FOR_SERF, &ReportedEvent::kind);
-  ASSERT_NE(notice, a.reported.end());
-  EXPECT_EQ(notice->count, 1u);
-  EXPECT_NE(notice->name, "");
+  EXPECT_EQ(not_for_serf(a).at(0).count, 1u);
+  EXPECT_EQ(completed(a), 1'010);
 }
 
 }  // namespace

@@ -1,7 +1,5 @@
-// Tests the C API (capi/starling.h) from an application's point of view.
-#include "capi/starling.h"
-
-#include <gtest/gtest.h>
+// The polled node, from an application's point of view.
+#include <sys/wait.h>
 
 #include "tests/capi/cluster.h"
 #include "wire/messages.h"
@@ -16,17 +14,17 @@ TEST_F(Cluster, ThreeNodesJoinOverUdpOnly) {
   Program& a = start("a", 1);
   Program& b = start("b", 2);
   Program& c = start("c", 3);
-  ASSERT_EQ(join(b, 1), STARLING_OK);
-  ASSERT_EQ(join(c, 1), STARLING_OK);
+  ASSERT_GT(join(b, 1), 0);
+  ASSERT_GT(join(c, 1), 0);
   run(3000);
   for (const Program* each : {&a, &b, &c}) EXPECT_EQ(names(*each, STARLING_MEMBER_JOIN), all_names);
-  EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
+  EXPECT_EQ(completed(b), 1);
 }
 
 TEST_F(Cluster, NodesJoinOverApplicationStreams) {
-  Program& a = start("a", 1, 0);
-  Program& b = start("b", 2, 0);
-  ASSERT_EQ(join(b, 1), STARLING_OK);
+  Program& a = start("a", 1, with_streams);
+  Program& b = start("b", 2, with_streams);
+  ASSERT_GT(join(b, 1), 0);
   run(500);
   EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"}));
   EXPECT_EQ(names(b, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"}));
@@ -41,15 +39,15 @@ TEST_F(Cluster, ReportsTagsUserEventsFailureAndLeave) {
   join(c, 1);
   run(3000);
   const char* const tags[] = {"role", "web"};
-  EXPECT_EQ(starling_set_tags(b.node, tags, 1), STARLING_OK);
-  EXPECT_EQ(starling_send_event(c.node, "deploy", "v2", 2), STARLING_OK);
+  EXPECT_GT(starling_set_tags(b.node, tags, 1), 0);
+  EXPECT_GT(broadcast(c, "deploy", "v2"), 0);
   run(1000);
   ASSERT_EQ(names(a, STARLING_MEMBER_UPDATE), std::set<std::string>{"b"});
   std::uint32_t number = 0;
   for (const ReportedEvent& reported : a.reported) {
     if (reported.kind == STARLING_MEMBER_UPDATE) {
-      EXPECT_EQ(reported.role, "web");
-      number = reported.number;
+      EXPECT_EQ(reported.pairs.at("role"), "web");
+      number = reported.member_index;
     }
     if (reported.kind == STARLING_USER_EVENT) {
       EXPECT_EQ(reported.name + reported.text, "deployv2");
@@ -59,55 +57,34 @@ TEST_F(Cluster, ReportsTagsUserEventsFailureAndLeave) {
 
   b.reached = false;
   run(1100);
-  EXPECT_EQ(names(a, STARLING_MEMBER_FAILED), std::set<std::string>{"b"}) << "within detect_ms";
+  EXPECT_EQ(names(a, STARLING_MEMBER_FAILED), std::set<std::string>{"b"})
+      << "within the detection time";
   starling_member_info row;
   ASSERT_EQ(starling_get_member(a.node, number, &row), 1);
   EXPECT_EQ(row.state, STARLING_STATE_FAILED);
   EXPECT_EQ(row.address.port, 2);
 
-  EXPECT_EQ(starling_leave(c.node), STARLING_OK);
-  run(7000);
-  EXPECT_EQ(names(c, STARLING_LEAVE_COMPLETE).size(), 1u);
+  EXPECT_EQ(finish(c, starling_leave(c.node)).result, STARLING_OK);
   EXPECT_EQ(names(a, STARLING_MEMBER_LEAVE), std::set<std::string>{"c"});
 }
 
 TEST_F(Cluster, NodeWithoutKeyCannotJoinEncryptedCluster) {
-  const std::uint8_t key[32] = {1, 2, 3}, random[32] = {4, 5, 6};
-  starling_options with_key = options("a", 1);
-  with_key.key = key;
-  with_key.key_bytes = sizeof key;
-  starling_node* node = nullptr;
-  EXPECT_EQ(starling_create(&with_key, nullptr, 0, now_, &node), STARLING_ENOENTROPY);
-  with_key.entropy = random;
-  Program& a = start(1, with_key);
-  with_key.name = "b";
-  with_key.advertise = at(2);
-  const std::uint8_t other_random[32] = {7};
-  with_key.entropy = other_random;
-  Program& b = start(2, with_key);
+  Program& a = start("a", 1, {{"encrypt_key", first_key}});
+  Program& b = start("b", 2, {{"encrypt_key", first_key}});
   Program& keyless = start("c", 3);
   join(b, 1);
   join(keyless, 1);
   run(3000);
   EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"}));
   EXPECT_EQ(names(keyless, STARLING_MEMBER_JOIN), std::set<std::string>{"c"});
-  ASSERT_EQ(starling_request_counters(a.node), STARLING_OK);
-  run(1);
-  EXPECT_GT(a.counters["packets_decrypt_failed"], 0u) << "the unencrypted packets must be counted";
-  EXPECT_GT(a.counters["packets_in"], a.counters["packets_decrypt_failed"]);
-}
-
-TEST_F(Cluster, RejectsInconsistentOptions) {
-  std::vector<starling_options> all(4, options("a", 1));
-  all[0].key_bytes = 16;
-  all[1].flags = 2;
-  starling_address_parse("0.0.0.0:1", &all[2].advertise);
-  starling_address_parse("[::]:1", &all[3].advertise);
-  for (const starling_options& each : all) EXPECT_EQ(starling_footprint(&each), 0u);
+  auto counters = finish(a, starling_counters(a.node)).pairs;
+  const int failed = std::stoi(counters["packets_decrypt_failed"]);
+  EXPECT_GT(failed, 0) << "the unencrypted packets must be counted";
+  EXPECT_GT(std::stoi(counters["packets_in"]), failed);
 }
 
 TEST_F(Cluster, PollReturnsBusyWhileStreamOpsArePending) {
-  Program& a = start("a", 1, 0);
+  Program& a = start("a", 1, with_streams);
   join(a, 2);
   starling_poll_result result;
   EXPECT_EQ(starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_OK);
@@ -164,7 +141,7 @@ TEST_F(Cluster, PollStopsWhenBudgetIsSpent) {
   };
   steps_of_poll(rx.size(), 5);
   EXPECT_EQ(result.rx_consumed, 5u);
-  for (int i = 0; i < 20; ++i) starling_request_counters(a.node);
+  for (int i = 0; i < 20; ++i) starling_counters(a.node);
   EXPECT_EQ(steps_of_poll(0, 7), 7u);
   now_ += 100'000 * millisecond;  // all timers are due
   EXPECT_EQ(steps_of_poll(0, 0), 2u) << "a command and a timer";
@@ -222,48 +199,70 @@ TEST_F(Cluster, MinimumTxBuffersSufficeForJoinAndDetection) {
   EXPECT_EQ(starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 7, &result), STARLING_EINVAL);
 }
 
-TEST_F(Cluster, InvalidArgumentsReturnErrors) {
-  starling_options bad = options("a", 1);
-  bad.name = "";
-  char error[100];
-  EXPECT_GT(starling_options_validate(&bad, error, sizeof error), 0u);
-  EXPECT_STRNE(error, "");
-  EXPECT_EQ(starling_footprint(&bad), 0u);
+TEST_F(Cluster, CreateRejectsSmallMisalignedAndUsedMemory) {
+  const Config settings = config("a", 1);
+  const std::size_t bytes = starling_footprint(settings.get());
+  struct alignas(64) Line {
+    char bytes[64];
+  };
+  std::vector<Line> lines(bytes / 64 + 2);
+  char* const memory = reinterpret_cast<char*>(lines.data());
   starling_node* node = nullptr;
-  alignas(64) char memory[64] = {};
-  EXPECT_EQ(starling_create(&bad, memory, sizeof memory, now_, &node), STARLING_EINVAL);
-  const starling_options good = options("a", 1);
-  EXPECT_EQ(starling_create(&good, memory, sizeof memory, now_, &node), STARLING_ENOMEM);
+  EXPECT_EQ(starling_create(settings.get(), memory, bytes - 1, 0, &node), STARLING_ENOMEM);
+  EXPECT_EQ(starling_create(settings.get(), memory + 8, bytes, 0, &node), STARLING_ENOMEM);
+  memory[bytes - 1] = 1;
+  EXPECT_EQ(starling_create(settings.get(), memory, bytes, 0, &node), STARLING_ENOTZEROED);
+  memory[bytes - 1] = 0;
+  ASSERT_EQ(starling_create(settings.get(), memory, bytes, 0, &node), STARLING_OK);
+  starling_destroy(node);
+  EXPECT_EQ(starling_create(settings.get(), memory, bytes, 0, &node), STARLING_ENOTZEROED);
   EXPECT_EQ(node, nullptr);
-
-  Program& a = start("a", 1);
-  const std::string long_text(600, 'x');
-  EXPECT_EQ(starling_send_event(a.node, long_text.c_str(), nullptr, 0), STARLING_ETOOLARGE);
-  const char* const tags[] = {"role", long_text.c_str()};
-  EXPECT_EQ(starling_set_tags(a.node, tags, 1), STARLING_ETOOLARGE);
-  starling_poll_result result;
-  EXPECT_EQ(starling_poll(a.node, 7, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_EINVAL);
-  for (const char* text : {"", "a:1", "10.0.0.1", "10.0.0.1:70000", "::1:5", "[::1:5"}) {
-    starling_address address;
-    EXPECT_EQ(starling_address_parse(text, &address), STARLING_EINVAL) << text;
-  }
 }
 
-// Simulates a program compiled against a header with fewer fields.
-TEST_F(Cluster, AcceptsSmallerStructsFromOlderHeader) {
-  starling_options options = this->options("a", 1);
-  options.size = offsetof(starling_options, flags);
-  options.flags = 0xffff'ffff;
-  options.detect_ms = 0xffff'ffff;
-  Program& a = start(1, options);
-  run(100);
+TEST_F(Cluster, MisuseOfPollReturnsANamedError) {
+  Program& a = start("a", 1);
+  starling_poll_result result;
+  const auto poll_at = [&](std::uint64_t now, const starling_budget* budget = nullptr) {
+    return starling_poll_budget(a.node, 0, now, nullptr, 0, a.tx.data(), 8, budget, &result);
+  };
+  EXPECT_EQ(starling_poll(a.node, 7, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_EINVAL);
+  EXPECT_EQ(starling_poll(nullptr, 0, now_, nullptr, 0, a.tx.data(), 8, &result), STARLING_EINVAL);
+  EXPECT_EQ(starling_poll(a.node, 0, now_, nullptr, 0, nullptr, 8, &result), STARLING_EINVAL);
+  EXPECT_EQ(starling_event_fd(a.node), STARLING_EUNSUPPORTED);
+  --a.tx[7].capacity;
+  EXPECT_EQ(poll_at(now_), STARLING_EBUFFER);
+  ++a.tx[7].capacity;
+  EXPECT_EQ(poll_at(now_ - 1), STARLING_ECLOCK);
+
+  // The budget's clock runs within a poll, as a second thread could.
+  int inner = STARLING_OK;
+  std::function<void()> reenter = [&] { inner = poll_at(now_); };
+  const auto clock = [](void* call) {
+    (*static_cast<std::function<void()>*>(call))();
+    return std::uint64_t{0};
+  };
+  const starling_budget budget{sizeof budget, clock, &reenter, 1};
+  starling_counters(a.node);
+  EXPECT_EQ(poll_at(now_, &budget), STARLING_OK);
+  EXPECT_EQ(inner, STARLING_ECONCURRENT);
+
+  const pid_t child = fork();
+  if (child == 0) _exit(poll_at(now_) != STARLING_EFORK || broadcast(a, "x") != STARLING_EFORK);
+  int status = -1;
+  waitpid(child, &status, 0);
+  EXPECT_EQ(status, 0);
+}
+
+TEST_F(Cluster, EventStructOfAnOlderHeaderIsNotOverrun) {
+  Program& a = start("a", 1);
+  starling_poll_result result;
+  starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), 8, &result);
   struct Short {
     std::size_t size = offsetof(starling_event, address);
     char rest[200];
   } event;
   std::memset(event.rest, 0x55, sizeof event.rest);
-  while (starling_next_event(a.node, reinterpret_cast<starling_event*>(&event)) == 1) {
-  }
+  ASSERT_EQ(starling_next_event(a.node, reinterpret_cast<starling_event*>(&event), 0), 1);
   EXPECT_EQ(event.rest[sizeof event.rest - 1], 0x55);
   EXPECT_EQ(event.rest[offsetof(starling_event, address) - sizeof event.size], 0x55);
 }
@@ -277,7 +276,7 @@ TEST_F(Cluster, ClockMayStartAtAnyValue) {
     join(b, 1);
     run(2000);
     EXPECT_EQ(names(a, STARLING_MEMBER_JOIN), (std::set<std::string>{"a", "b"})) << start;
-    EXPECT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u) << start;
+    EXPECT_EQ(completed(b), 1) << start;
     starling_poll_result result{};
     starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &result);
     EXPECT_LE(result.deadline_ns - now_, 1000 * millisecond) << start;
@@ -286,22 +285,8 @@ TEST_F(Cluster, ClockMayStartAtAnyValue) {
   }
 }
 
-TEST_F(Cluster, LeavingTwiceReportsOneCompletion) {
-  start("a", 1);
-  Program& b = start("b", 2);
-  join(b, 1);
-  run(1000);
-  starling_leave(b.node);
-  run(10);
-  EXPECT_EQ(starling_leave(b.node), STARLING_OK);
-  run(100);
-  EXPECT_TRUE(names(b, STARLING_LEAVE_COMPLETE).empty()) << "the leave must still be in progress";
-  run(7000);
-  EXPECT_EQ(std::ranges::count(b.reported, STARLING_LEAVE_COMPLETE, &ReportedEvent::kind), 1);
-}
-
 TEST_F(Cluster, StreamEventWithUnknownChangeIsRejected) {
-  start("a", 1, 0);
+  start("a", 1, with_streams);
   for (const int change : {-1, 6, 256}) {
     starling_stream_event event{};
     std::memcpy(&event.change, &change, sizeof change);
@@ -309,7 +294,7 @@ TEST_F(Cluster, StreamEventWithUnknownChangeIsRejected) {
   }
 }
 
-TEST_F(Cluster, NoStreamsFlagPreventsConnections) {
+TEST_F(Cluster, DisableStreamsPreventsConnections) {
   start("a", 1);
   join(start("b", 2), 1);
   run(5000);
@@ -321,20 +306,20 @@ TEST_F(Cluster, NoStreamsFlagPreventsConnections) {
 
 // Peers drop an event whose Lamport time is hundreds behind, so a new node must catch up its clock.
 TEST_F(Cluster, EventFromNewNodeInBusyClusterIsDelivered) {
-  for (const std::uint32_t flags : {std::uint32_t{STARLING_NO_STREAMS}, std::uint32_t{0}}) {
-    Program& a = start("a", 1, flags);
-    join(start("c", 3, flags), 1);
+  for (const Options& streams : {Options(), with_streams}) {
+    Program& a = start("a", 1, streams);
+    join(start("c", 3, streams), 1);
     run(1000);
     for (int i = 0; i < 600; ++i) {
-      starling_send_event(a.node, "old", &i, sizeof i);
+      broadcast(a, "old", std::to_string(i));
       run(5);
     }
-    Program& b = start("b", 2, flags);
+    Program& b = start("b", 2, streams);
     join(b, 1);
     run(20);
-    ASSERT_EQ(names(b, STARLING_JOIN_COMPLETE).size(), 1u);
+    ASSERT_EQ(completed(b), 1);
     const std::string longest(427, 'x');
-    EXPECT_EQ(starling_send_event(b.node, "new", longest.data(), longest.size()), STARLING_OK);
+    EXPECT_GT(broadcast(b, "new", longest), 0);
     run(40'000);
     EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
     EXPECT_EQ(names(b, STARLING_USER_EVENT), std::set<std::string>{"new"})
@@ -348,7 +333,7 @@ TEST_F(Cluster, EventFromNewNodeInBusyClusterIsDelivered) {
 TEST_F(Cluster, JoinThroughRecentJoinerSyncsClockAndSkipsOldEvents) {
   Program& a = start("a", 1);
   for (int i = 0; i < 600; ++i) {
-    starling_send_event(a.node, "old", &i, sizeof i);
+    broadcast(a, "old", std::to_string(i));
     run(5);
   }
   join(start("b", 2), 1);
@@ -356,8 +341,8 @@ TEST_F(Cluster, JoinThroughRecentJoinerSyncsClockAndSkipsOldEvents) {
   Program& c = start("c", 3);
   join(c, 2);
   run(20);
-  ASSERT_EQ(names(c, STARLING_JOIN_COMPLETE).size(), 1u);
-  starling_send_event(c.node, "new", nullptr, 0);
+  ASSERT_EQ(completed(c), 1);
+  broadcast(c, "new");
   run(40'000);
   EXPECT_TRUE(names(a, STARLING_USER_EVENT).contains("new"));
   EXPECT_EQ(names(c, STARLING_USER_EVENT), std::set<std::string>{"new"});
@@ -367,12 +352,12 @@ TEST_F(Cluster, FirstNodeRecoversMissedEventAfterFailedJoin) {
   Program& a = start("a", 1);
   join(a, 9);
   run(3000);
-  ASSERT_EQ(names(a, STARLING_JOIN_FAILED).size(), 1u);
+  ASSERT_EQ(completed(a, STARLING_EFAILED), 1);
   Program& b = start("b", 2);
   join(b, 1);
   run(3000);
   a.reached = false;
-  starling_send_event(b.node, "missed by gossip", nullptr, 0);
+  broadcast(b, "missed by gossip");
   run(200);
   a.reached = true;
   run(5000);
@@ -387,9 +372,9 @@ TEST_F(Cluster, SecondJoinDoesNotSkipEventsSentAfterFirstJoin) {
   join(c, 1);
   join(c, 2);
   run(20);
-  ASSERT_FALSE(names(c, STARLING_JOIN_COMPLETE).empty());
+  ASSERT_GT(completed(c), 0);
   c.reached = false;
-  starling_send_event(a.node, "missed by gossip", nullptr, 0);
+  broadcast(a, "missed by gossip");
   run(200);
   c.reached = true;
   run(5000);
@@ -422,32 +407,12 @@ TEST_F(Cluster, GossipedEventAboveSerfMaximumSizeIsReportedAsGap) {
 }
 
 TEST_F(Cluster, MultiShardDeadlineIsAtMostOneMillisecond) {
-  starling_options two = options("a", 1);
-  two.shards = 2;
-  Program& a = start(1, two);
+  Program& a = start("a", 1, {{"shards", "2"}});
   for (const std::uint32_t shard : {0u, 1u}) {
     starling_poll_result result{};
     starling_poll(a.node, shard, now_, nullptr, 0, a.tx.data(), a.tx.size(), &result);
     EXPECT_LE(result.deadline_ns - now_, millisecond);
   }
-}
-
-TEST_F(Cluster, NoAllocationAfterCreate) {
-  Program& a = start("a", 1);
-  run(10);
-  const char* const tags[] = {"role", "a value that is longer than a short text"};
-  starling_address address;
-  const AllocationCounter allocations;
-  starling_set_tags(a.node, tags, 1);
-  starling_send_event(a.node, "deploy", "v2", 2);
-  starling_address_parse("[2001:db8::1234:5678:9abc:def0]:7946", &address);
-  starling_poll_result result{};
-  starling_poll(a.node, 0, now_, nullptr, 0, a.tx.data(), a.tx.size(), &result);
-  starling_event event{};
-  event.size = sizeof event;
-  while (starling_next_event(a.node, &event) == 1) {
-  }
-  EXPECT_EQ(allocations.count(), 0u);
 }
 
 }  // namespace

@@ -1,0 +1,138 @@
+/* The events that a node reports to the application. */
+#ifndef STARLING_EVENTS_H
+#define STARLING_EVENTS_H
+
+#include <starling/members.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Each comment names the fields of starling_event that the kind sets. Later versions may add kinds.
+ */
+typedef enum {
+  /* Member events, also for the local member: `name`, `address`, `member_index`, `state`, the tags
+     in `pairs`, and the raw metadata in `payload`. */
+  STARLING_MEMBER_JOIN = 1,   /* joined, or rejoined after it had left or failed */
+  STARLING_MEMBER_LEAVE = 2,  /* left gracefully */
+  STARLING_MEMBER_FAILED = 3, /* was declared failed */
+  STARLING_MEMBER_UPDATE = 4, /* changed its tags or address */
+  STARLING_MEMBER_REAP = 5,   /* was removed from the table; its index may be reused */
+  /* `sender` suspects the member `name`, which fails unless it refutes the suspicion. */
+  STARLING_MEMBER_SUSPECT = 6,
+  /* The full member table had no row for the member `name`. Raise "members_max". */
+  STARLING_MEMBER_REFUSED = 7,
+  /* The node at `address` claims the local member's `name`. The cluster votes on the name. */
+  STARLING_NAME_CONFLICT = 8,
+  /* The local member has lost the vote on its `name`. Requests now fail; stop the node. */
+  STARLING_NAME_LOST = 9,
+
+  /* The request `request_id` has ended with `result`. On failure, `name` is the error message. */
+  STARLING_COMPLETE = 10,
+
+  /* A user event: `name`, `payload`, `lamport_time`, `flags`, and `sender` unless it arrived by
+     gossip. An ordered event also has `order`, `topic`, `id` and `timestamp_us`. */
+  STARLING_USER_EVENT = 11,
+  /* `count` user events will never be reported; 0 if unknown. `sender` is empty if unknown. */
+  STARLING_USER_EVENT_GAP = 12,
+  /* A `payload` from starling_send() at `address`. `sender` is empty in memberlist mode, where
+     broadcasts also arrive as this kind. */
+  STARLING_MESSAGE = 13,
+
+  /* A query whose filters match the local member: `query_id`, `name`, `payload`, `sender`,
+     `lamport_time`. `count` is the time to respond, in milliseconds from its arrival. */
+  STARLING_QUERY = 14,
+  STARLING_QUERY_ACK = 15, /* `sender` has acked the query `request_id` */
+  STARLING_QUERY_RESPONSE =
+      16, /* `sender` has responded to the query `request_id` with `payload` */
+
+  /* The keyring has changed. `pairs` has each key in base64 with the value "primary" or
+     "installed". Store the keys, or call starling_save_state(), for the next start. */
+  STARLING_KEYS_CHANGED = 17,
+
+  STARLING_KV_SET = 18,     /* `sender` has set the key `name` to `payload` */
+  STARLING_KV_DELETED = 19, /* the key `name` was deleted or has expired */
+
+  /* Deliveries to the subscription `request_id`, each with the `cursor` that follows it. */
+  STARLING_ORDERED_EVENT = 20,    /* has the fields of an ordered STARLING_USER_EVENT */
+  STARLING_ORDERED_GAP = 21,      /* at most `count` events are gone; 0 if unknown */
+  STARLING_ORDERED_PROGRESS = 22, /* only the cursor has changed */
+
+  /* Memberlist mode: the push/pull state of the peer at `address`, in `payload`; `flags`. */
+  STARLING_PEER_STATE = 23,
+
+  /* A log line in `payload`. `name` is its level: "TRACE", "DEBUG", "INFO", "WARN" or "ERR". */
+  STARLING_LOG = 24,
+  /* The queue was full, and `count` events were dropped. List the members and the KV store again.
+   */
+  STARLING_OVERFLOW = 25
+} starling_event_kind;
+
+typedef enum {
+  STARLING_ORDER_NONE = 0,
+  STARLING_ORDER_FIFO = 1,
+  STARLING_ORDER_CAUSAL = 2,
+  STARLING_ORDER_TIME = 3,
+  STARLING_ORDER_TOTAL = 4
+} starling_order;
+
+/* Bits of starling_event.flags. */
+enum {
+  STARLING_EVENT_COALESCE = 1, /* the sender allows skipping it for a later event of its name */
+  /* An ordered event in order of arrival and not verified, because ordering is not enabled. */
+  STARLING_EVENT_UNORDERED = 2,
+  STARLING_EVENT_LATE = 4,       /* an event that should follow this one was delivered first */
+  STARLING_EVENT_JOIN = 8,       /* a peer's state that was sent as part of a join */
+  STARLING_EVENT_DUPLICATE = 16, /* a publication whose client id had been sequenced before */
+  STARLING_EVENT_TENTATIVE = 32, /* an optimistic event that awaits its sequencer */
+  STARLING_EVENT_VOID = 64       /* withdraws the tentative event with this `id` */
+};
+
+/* An event. The node owns its strings and arrays, which stay valid until the next call of
+   starling_next_event(). Fields that do not apply are zero, or empty strings. */
+typedef struct {
+  size_t size; /* in: sizeof(starling_event) */
+  starling_event_kind kind;
+  int result; /* a return code */
+  starling_request request_id;
+  const char* name;
+  const char* sender;  /* a member's name */
+  const char* payload; /* arbitrary bytes, followed by a NUL */
+  size_t payload_bytes;
+  const starling_pair* pairs;
+  size_t pair_count;
+  starling_address address;
+  uint32_t member_index; /* below starling_member_index_limit(); constant until the reap */
+  starling_state state;
+  uint64_t count;
+  uint64_t query_id; /* for starling_respond() */
+  uint64_t lamport_time;
+  uint32_t flags; /* STARLING_EVENT_* */
+  starling_order order;
+  const char* topic;
+  const char* id;        /* in total order, the position EPOCH-COUNTER */
+  const char* cursor;    /* for starling_commit() and starling_subscription.after */
+  uint64_t timestamp_us; /* since 1970, by the clock of the sequencer or else of the sender */
+  uint64_t tentative_id; /* for a confirmed optimistic event, its earlier `timestamp_us` */
+} starling_event;
+
+/* Removes the next event from the node's queue and stores it in `*event`. One thread at a time may
+   read events. A managed node waits up to `timeout_ms`, or without limit if that is negative.
+
+   A polled node needs a `timeout_ms` of 0. It responds to key changes and name votes in this call,
+   so call it after each poll until it returns 0.
+
+   A starling peer's user events are reported once and in the order sent, or replaced by a gap. If
+   the application falls behind, their senders slow down. If it reads nothing for a second, the
+   queue fills up to "event_queue_bytes", and STARLING_OVERFLOW counts further events. Completions,
+   deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are never dropped.
+
+   Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event->size` is too
+   small to include `kind`. */
+STARLING_API int starling_next_event(starling_node* node, starling_event* event, int timeout_ms);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,36 @@
+/* The managed node: a member with its own sockets and threads. It responds to pings, key changes
+ * and name votes while the application is busy. Its threads block all signals. */
+#ifndef STARLING_MANAGED_H
+#define STARLING_MANAGED_H
+
+#include <starling/base.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Starts a node and stores its handle in `*node`, or NULL on failure. With "start_join", blocks
+   until the join has ended; "retry_join" runs in the background.
+
+   Returns STARLING_OK; the first error of `config`; STARLING_EINVAL if settings contradict each
+   other; STARLING_ESYSTEM if the port is in use or no thread can be created; STARLING_EFAILED if no
+   "start_join" address could be joined. */
+STARLING_API int starling_start(starling_config* config, starling_node** node);
+
+/* Returns a descriptor that is readable while events are pending, for poll() or epoll. The node
+   owns it: do not read or close it. Returns STARLING_EUNSUPPORTED for a polled node. */
+STARLING_API int starling_event_fd(starling_node* node);
+
+/* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
+   while sent events and the leave spread. With 0, the node stops at once, and peers report it as
+   failed. No other thread may be using the node.
+
+   Returns STARLING_OK, or STARLING_ETIMEOUT if the time ran out; the node is freed in both cases.
+   Returns STARLING_EUNSUPPORTED for a polled node. */
+STARLING_API int starling_stop(starling_node* node, int leave_timeout_ms);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,120 @@
+/* Requests to a node.
+ *
+ * A function that returns starling_request copies its arguments and does not block. If it returns
+ * an id, exactly one STARLING_COMPLETE event carries that id and the result. If it returns an
+ * error, it had no effect and no event follows. The errors named below can arrive in either way.
+ *
+ * Any request returns STARLING_EBUSY while 4096 completions are outstanding or unread, and
+ * STARLING_ESTOPPED after STARLING_NAME_LOST. For a polled node, call from the control thread. */
+#ifndef STARLING_REQUESTS_H
+#define STARLING_REQUESTS_H
+
+#include <starling/base.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Joins the cluster through `seed`, "HOST" or "HOST:PORT". A polled node needs a numeric address.
+   With "disable_streams", the seed must be a starling peer. The completion has `seed` in `sender`,
+   and the number of addresses reached in `count`. Fails with STARLING_EFAILED. */
+STARLING_API starling_request starling_join(starling_node* node, const char* seed);
+
+/* Leaves gracefully, which takes a few seconds. Sent events reach the peers first; if they do not,
+   the result is STARLING_ETIMEOUT. A node that has left cannot join again. */
+STARLING_API starling_request starling_leave(starling_node* node);
+
+/* Marks the failed member `name` as left. If `prune` is not 0, also removes it from all lists. */
+STARLING_API starling_request starling_force_leave(starling_node* node, const char* name,
+                                                   int prune);
+
+/* Replaces the local member's tags. `keys_and_values` holds 2 * `count` strings: key, value, key,
+   value and so on. The tag of the option "detect" stays unless this call sets it. Fails with
+   STARLING_ETOOLARGE if the encoded tags exceed 512 bytes. */
+STARLING_API starling_request starling_set_tags(starling_node* node,
+                                                const char* const* keys_and_values, size_t count);
+
+typedef struct {
+  size_t size;
+  const char* stop_rule; /* as for `starling event -gossip`; NULL: the reliable broadcast */
+  int coalesce;          /* receivers may skip the event for a later one of its name */
+  int starling_only;     /* accept an event that is too large for Serf members */
+} starling_broadcast_options;
+
+/* Broadcasts a user event to all members, including the local one. `options` may be NULL. An event
+   may have 16 MiB, but only "user_event_size_limit" bytes with a stop rule or Serf members.
+
+   Returns STARLING_EBUSY while peers are slower than the sender. Fails with STARLING_ETOOLARGE. On
+   success, `count` Serf members will not receive the event, for the reason in `name`. */
+STARLING_API starling_request starling_broadcast(starling_node* node, const char* name,
+                                                 const void* payload, size_t bytes,
+                                                 const starling_broadcast_options* options);
+
+/* Sends a message to the library member named `to`. If `reliable` is 0, it must fit in a datagram,
+   and may be lost. Otherwise it travels by TCP, and may have "message_size_limit" bytes.
+
+   Fails with STARLING_ENOTFOUND, STARLING_ETOOLARGE, STARLING_ETIMEOUT or STARLING_EFAILED, and
+   with STARLING_EBUSY while too many messages are in transit. A member that is known only through a
+   Serf peer gives STARLING_ENOTFOUND until its first probe. */
+STARLING_API starling_request starling_send(starling_node* node, const char* to,
+                                            const void* payload, size_t bytes, int reliable);
+
+typedef struct {
+  size_t size;
+  const char* const* members; /* `member_count` names; none selects all members */
+  size_t member_count;
+  const char* const* tags; /* 2 * `tag_count` strings: key, regular expression, key and so on */
+  size_t tag_count;
+  uint32_t timeout_ms;   /* 0 selects Serf's default, which grows with the cluster */
+  uint32_t relay_factor; /* members that relay a copy of each response; at most 255 */
+  int want_acks;
+  int reserved; /* 0 */
+} starling_query_options;
+
+/* Sends a query. `options` may be NULL. STARLING_QUERY_ACK and STARLING_QUERY_RESPONSE events
+   follow. Completes at the timeout, or once all members have responded, with the responses in
+   `count`. Fails with STARLING_ETOOLARGE above "query_size_limit", and STARLING_EINVAL for a
+   reserved name. */
+STARLING_API starling_request starling_query(starling_node* node, const char* name,
+                                             const void* payload, size_t bytes,
+                                             const starling_query_options* options);
+
+/* Responds to a STARLING_QUERY event. Fails with STARLING_ETOOLARGE above
+   "query_response_size_limit", STARLING_ETIMEOUT after the deadline, and STARLING_EFAILED for a
+   second response. */
+STARLING_API starling_request starling_respond(starling_node* node, uint64_t query_id,
+                                               const void* payload, size_t bytes);
+
+/* The `operation` of starling_keys(): one of the first four, optionally with STARLING_KEYS_LOCAL.
+ */
+enum {
+  STARLING_KEYS_LIST = 0,
+  STARLING_KEYS_INSTALL = 1, /* accept the key for decryption */
+  STARLING_KEYS_USE = 2,     /* make an installed key the primary key, which encrypts */
+  STARLING_KEYS_REMOVE = 3,  /* stop accepting a key other than the primary one */
+  STARLING_KEYS_LOCAL = 16   /* only on the local member, instead of on all members */
+};
+
+/* Lists or changes encryption keys. `key` is in base64, or NULL for a list. The completion has the
+   number of responding members in `count`. For a list, `pairs` has each key with the number of
+   members that hold it. Fails with STARLING_EFAILED unless all members succeed. */
+STARLING_API starling_request starling_keys(starling_node* node, int operation, const char* key);
+
+/* Requests what the node knows about the member `name`. The completion's `pairs` have "status" as
+   in Serf, "state" ("alive", "suspect", "dead" or "left"), "state_age_ms" and "incarnation". Where
+   they apply, they also have "rtt_us", "accusers", "path", "detect_ms" and "voters_responded".
+   Fails with STARLING_ENOTFOUND. */
+STARLING_API starling_request starling_explain(starling_node* node, const char* name);
+
+/* Requests the counters of `starling info`. The completion's `pairs` have decimal values. */
+STARLING_API starling_request starling_counters(starling_node* node);
+
+/* Requests the state for starling_config_restore(): clocks, incarnation, some peers and the keys.
+   It arrives as the completion's `payload`. Store it as a secret. */
+STARLING_API starling_request starling_save_state(starling_node* node);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

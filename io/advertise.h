@@ -1,0 +1,41 @@
+// The host's own addresses, and the choice of one to advertise (protocol/memberlist section 16).
+//
+// All functions are thread-safe.
+#pragma once
+
+#include <expected>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "wire/base/types.h"
+
+namespace starling::io {
+
+struct InterfaceAddress {
+  std::string interface;
+  IpAddress address;
+};
+// Returns the interface for an address label. The system reports labels such as "eth0:vip", which
+// start with the interface name.
+std::string interface_of_label(std::string_view label);
+// Returns the addresses of all interfaces that are up.
+std::vector<InterfaceAddress> interface_addresses();
+
+// Returns true if `endpoint` is a local endpoint on which a node bound to `bound` listens.
+bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
+                std::span<const InterfaceAddress> interfaces);
+
+struct Advertised {
+  Endpoint endpoint;
+  std::string warning;  // for the console; may be empty
+};
+// Returns the endpoint to advertise to peers. The first case that applies wins:
+// - the bound address, unless it is a wildcard;
+// - if bound to ::, an IPv6 address of the host;
+// - a private IPv4 address of the host, or else its only routable one, in Go's 16-byte form.
+// The error names the flags to set.
+std::expected<Advertised, std::string> advertised(const Endpoint& bound,
+                                                  std::span<const InterfaceAddress> interfaces);
+
+}  // namespace starling::io

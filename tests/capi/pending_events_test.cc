@@ -1,0 +1,27 @@
+#include "capi/pending_events.h"
+
+#include <gtest/gtest.h>
+
+namespace starling::test {
+namespace {
+
+TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) {
+  capi::PendingEvents events(1);
+  for (const char* round : {"first", "second"}) {
+    for (const auto kind :
+         {STARLING_USER_EVENT, STARLING_LOG, STARLING_KEYS_CHANGED, STARLING_COMPLETE}) {
+      events.push({.fields = {.kind = kind}, .name = round});
+    }
+  }
+  EXPECT_EQ(events.pop().kind, STARLING_USER_EVENT);
+  const starling_event overflow = events.pop();
+  EXPECT_EQ(overflow.kind, STARLING_OVERFLOW);
+  EXPECT_EQ(overflow.count, 3u);
+  EXPECT_STREQ(events.pop().name, "second");
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(events.pop().kind, STARLING_COMPLETE);
+  EXPECT_TRUE(events.empty());
+  EXPECT_EQ(events.bytes(), 0u);
+}
+
+}  // namespace
+}  // namespace starling::test
