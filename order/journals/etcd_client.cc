@@ -23,6 +23,10 @@ bool is_token_error(std::string_view text) {
          text.contains("revision in header is old") || text.contains("user name is empty");
 }
 
+bool is_login(const etcd::Request& request) {
+  return std::string_view(request.method).ends_with("/Authenticate");
+}
+
 EtcdClient::Error error_of(const GrpcConnection::Reply& reply) {
   if (reply.error.contains("database space exceeded")) {
     return {.text =
@@ -60,10 +64,12 @@ EtcdClient::Result EtcdClient::call(const etcd::Request& request, Timing timing)
       if (!password) return std::unexpected(Error{.text = password.error()});
       const Result result = hedge(etcd::authenticate(options_.user, *password), {},
                                   {.timeout = timing.timeout, .hedge = authenticate_hedge});
-      if (!result && !result.error().text.contains("authentication is not enabled")) {
+      if (!result && result.error().text.contains("authentication is not enabled")) token_ = "";
+      logins_max_ = token_ ? connections_.size() : 1;
+      if (!token_) {
+        preferred_ = (preferred_ + 1) % connections_.size();
         return std::unexpected(Error{.text = result.error().text});
       }
-      token_ = result ? result->token : "";
     }
     Result result = hedge(request, token_.value_or(""), timing);
     if (result) return result;
@@ -90,8 +96,11 @@ EtcdClient::Result EtcdClient::hedge(const etcd::Request& request, std::string_v
   const Instant end = now + timing.timeout;
   // The load pairs with set_interrupted().
   while (!attempts->result && now < end && !interrupted_.load(std::memory_order_relaxed)) {
-    // After failures, only the first round goes on without a pause.
-    if (now >= next || (attempts->failed == sent && sent < servers)) {
+    if (is_login(request) && token_) return etcd::Response();  // from an earlier login
+    if (is_login(request) && logins_pending_ >= logins_max_) {
+      drive(interrupt_interval);
+    } else if (now >= next || (attempts->failed == sent && sent < servers)) {
+      // After failures, only the first round goes on without a pause.
       const std::size_t server = (first + sent++) % servers;
       send_to(server, request, token, [attempts, server](Result result) {
         if (!result && !result.error().refused) {
@@ -122,11 +131,15 @@ EtcdClient::Result EtcdClient::hedge(const etcd::Request& request, std::string_v
 
 void EtcdClient::send_to(std::size_t server, const etcd::Request& request, std::string_view token,
                          std::function<void(Result)> done) {
-  const auto on_reply = [this, done = std::move(done)](GrpcConnection::Reply reply) {
+  const bool login = is_login(request);
+  logins_pending_ += login;
+  const auto on_reply = [this, login, done = std::move(done)](GrpcConnection::Reply reply) {
+    logins_pending_ -= login;
     if (reply.code != GrpcConnection::Code::ok) return done(std::unexpected(error_of(reply)));
     auto response = etcd::decode_response(reply.message);
     if (!response) return done(std::unexpected(Error{.text = "malformed response"}));
     raft_term_ = std::max(raft_term_, response->raft_term);
+    if (login) token_ = response->token;
     done(std::move(*response));
   };
   connections_[server].send({request.method, token, request.message}, on_reply);
@@ -143,11 +156,9 @@ void EtcdClient::send(const etcd::Request& request,
 
 void EtcdClient::rotate() {
   // The server that has refused the token is reachable, so it gets the request for a new one.
-  if (std::exchange(token_refused_, false) && !options_.user.empty()) {
+  if (std::exchange(token_refused_, false) && !options_.user.empty() && logins_pending_ == 0) {
     if (const auto password = options_.password()) {
-      send_to(background_, etcd::authenticate(options_.user, *password), {}, [this](Result result) {
-        if (result) token_ = result->token;
-      });
+      send_to(background_, etcd::authenticate(options_.user, *password), {}, [](Result) {});
     }
   }
   background_ = (background_ + 1) % connections_.size();

@@ -68,6 +68,9 @@ class EtcdClient {
   std::int64_t raft_term_ = 0;        // the highest in any response
   std::optional<std::string> token_;  // empty if etcd has authentication disabled
   bool token_refused_ = false;        // by a background request
+  // Each login costs etcd a password hash, so repeating logins can keep a busy etcd from finishing
+  // any. After a failed login, only one may be pending.
+  std::size_t logins_pending_ = 0, logins_max_ = options_.servers.size();
   std::atomic<bool> interrupted_ = false;
 };
 

@@ -2,6 +2,7 @@
 
 #include <thread>
 
+#include "io/bind.h"
 #include "tests/order/journals/etcd_cluster.h"
 
 namespace starling::order {
@@ -73,6 +74,19 @@ TEST_F(EtcdClients, PreferTheRaftLeaderAndLeaveItWhenItHangs) {
   EXPECT_TRUE(client.call(put_key(), {.timeout = 1min}));
   EXPECT_NE(client.preferred(), 2u);
   cluster().signal(leader, SIGCONT);
+}
+
+TEST(EtcdLogins, AreNotRepeatedWhileTheServerIsBusy) {
+  const auto server = io::bind_sockets({.bind = {IpAddress::v4(127, 0, 0, 1), 0}}).value();
+  EtcdClient client({.servers = {{.host = "127.0.0.1", .port = server.bound.port}},
+                     .user = "starling",
+                     .password = [] { return "hunter2"; }});
+  for (int calls = 0; calls < 2; ++calls) EXPECT_FALSE(client.call(put_key(), {.timeout = 1s}));
+  const io::File connection(accept(server.listener.descriptor(), nullptr, nullptr));
+  std::string received(1 << 16, 0);
+  ASSERT_GT(read(connection.descriptor(), received.data(), received.size()), 0);
+  ASSERT_TRUE(received.contains("hunter2"));
+  EXPECT_EQ(received.find("hunter2"), received.rfind("hunter2"));
 }
 
 TEST_F(EtcdClients, NameEachUnreachableServer) {
