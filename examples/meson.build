@@ -26,3 +26,8 @@ if libdpdk.found()
       args: [files('dpdk_balancer_test.py'), starling_program, dpdk_balancer])
   endif
 endif
+memberlist_example = executable('memberlist', files('memberlist.c'), dependencies: [capi, dependency('threads')])
+if get_option('tests')
+  test('example_memberlist', import('python').find_installation('python3'), suite: 'examples', timeout: 600,
+    is_parallel: false, args: [files('../tests/capi/memberlist_test.py'), memberlist_example])
+endif
