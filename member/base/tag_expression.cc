@@ -10,6 +10,19 @@ namespace starling::member {
 
 namespace {
 
+struct CharacterClass {
+  struct Range {
+    char32_t first, last;
+  };
+  std::vector<Range> ranges = {};
+  bool negated = false;
+
+  bool contains(char32_t code) const {
+    const auto covers = [code](Range range) { return range.first <= code && code <= range.last; };
+    return std::ranges::any_of(ranges, covers) != negated;
+  }
+};
+
 // Evaluates an expression while parsing it. The state is the set of text offsets at which the part
 // parsed so far can end, so there is no backtracking.
 class SimpleMatcher {
@@ -55,13 +68,36 @@ class SimpleMatcher {
       reached = alternatives(reached, true);
       if (!consume(")")) supported_ = false;
     } else {
-      reached = advance(reached, consume(".") ? std::string_view() : literal());
+      reached = advance(reached, character_class());
     }
   }
 
-  std::string_view literal() {
+  CharacterClass character_class() {
+    if (consume(".")) return {.ranges = {{'\n', '\n'}}, .negated = true};
+    const bool in_brackets = consume("[");
+    CharacterClass parsed{.negated = in_brackets && consume("^")};
+    do {
+      add_item(parsed.ranges, in_brackets);
+    } while (supported_ && in_brackets && !consume("]"));
+    return parsed;
+  }
+
+  void add_item(std::vector<CharacterClass::Range>& ranges, bool in_brackets) {
+    if (consume("\\d")) return ranges.push_back({'0', '9'});
+    if (consume("\\w")) {
+      ranges.insert(ranges.end(), {{'0', '9'}, {'A', 'Z'}, {'_', '_'}, {'a', 'z'}});
+      return;
+    }
+    const char32_t first = literal(in_brackets);
+    const bool is_range = in_brackets && !rest_.starts_with("-]") && consume("-");
+    const char32_t last = is_range ? literal(in_brackets) : first;
+    if (last < first) supported_ = false;
+    ranges.push_back({first, last});
+  }
+
+  char32_t literal(bool in_brackets) {
     constexpr std::string_view punctuation = " !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~";
-    constexpr std::string_view operators = "(*+?[{";
+    const std::string_view operators = in_brackets ? "[" : "(*+?[{";
     const bool is_escaped = consume("\\");
     if (rest_.empty() ||
         (is_escaped ? !punctuation.contains(rest_[0]) : operators.contains(rest_[0]))) {
@@ -71,11 +107,11 @@ class SimpleMatcher {
     const Character character = first_character(rest_);
     if (!character.valid) supported_ = false;
     rest_.remove_prefix(character.bytes.size());
-    return character.bytes;
+    return character.code;
   }
 
-  // Applies one character and its repetition operator. An empty `wanted` is any but a newline.
-  Offsets advance(const Offsets& starts, std::string_view wanted) {
+  // Applies one character class and its repetition operator.
+  Offsets advance(const Offsets& starts, const CharacterClass& wanted) {
     const bool star = consume("*");
     const bool repeats = star || consume("+");
     const bool may_skip = star || (!repeats && consume("?"));
@@ -83,9 +119,7 @@ class SimpleMatcher {
     for (std::size_t i = 0; i < text_.size(); ++i) {
       if (starts[i] == 0 && !(repeats && ends[i] != 0)) continue;
       const Character found = first_character(text_.substr(i));
-      if (wanted.empty() ? found.valid && found.code != '\n' : found.bytes == wanted) {
-        ends[i + found.bytes.size()] = 1;
-      }
+      if (found.valid && wanted.contains(found.code)) ends[i + found.bytes.size()] = 1;
     }
     return ends;
   }
@@ -101,7 +135,7 @@ std::expected<TagExpression, std::string> compile_simple_expression(std::string_
   if (expression.size() > tag_instructions_max) return std::unexpected("expression too long");
   if (!SimpleMatcher({.expression = expression, .text = {}}).supported()) {
     return std::unexpected(
-        "this member supports only literals, . * + ? ^ $ | and one level of groups");
+        "this member supports only literals, [...] \\d \\w . * + ? ^ $ | and one level of groups");
   }
   const auto match = [owned = std::string(expression)](std::string_view text) {
     return SimpleMatcher({.expression = owned, .text = text}).matches();

@@ -1,9 +1,10 @@
 // The regular expressions of tag filters: an interface, and a default implementation of a subset of
 // RE2.
 //
-// The subset has ASCII and UTF-8 literals, `.`, escaped punctuation, `*`, `+` and `?` after one of
-// these, `^`, `$`, `|`, and groups that are neither nested nor repeated. A match takes time
-// proportional to the product of the lengths of the expression and the text.
+// The subset has ASCII and UTF-8 literals, `.`, `[a-z]`, `[^a-z]`, `\d`, `\w`, escaped punctuation,
+// `*`, `+` and `?` after one of these, `^`, `$`, `|`, and groups that are neither nested nor
+// repeated. A match takes time proportional to the product of the lengths of the expression and the
+// text.
 #pragma once
 
 #include <expected>
