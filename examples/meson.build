@@ -6,6 +6,8 @@ if get_option('tests')
     is_parallel: false,
     args: [files('member_test.py'), starling_program, member_example])
 endif
+# tests/interop/library_examples.py builds and runs all of managed/ against an installation.
+executable('managed_member', files('managed/member.cc'), dependencies: capi, build_by_default: false)
 # Tested in mixed clusters by tests/interop/embedded.py.
 executable('appliance', files('appliance.c'), dependencies: capi)
 if libdpdk.found()

@@ -37,7 +37,7 @@ def appliance_removes_failed_back_end(stage):
     starling = stage.started("starling", "one", tags=tags)
     serf = stage.started("serf", "two", tags=tags, join=[starling])
     address = stage.addresses.take()
-    appliance = stage.spawn([APPLIANCE, "lamp", f"{address}:7946", f"{starling.address}:7946"], "appliance")
+    appliance = stage.spawn([APPLIANCE, "lamp", f"{address}:7946", f"{starling.address}:7946", "--no-tcp"], "appliance")
     stage.expect_all_alive([starling, serf], names=["one", "two", "lamp"])
 
     def table():
@@ -60,7 +60,7 @@ def appliance_that_cannot_join_is_not_marked_failed(stage):
     """Without streams, the appliance cannot join through Serf. If Serf still learns of it, Serf must list it as left."""
     needs(APPLIANCE.exists(), f"no program at {APPLIANCE}")
     serf = stage.started("serf", "serf")
-    appliance = stage.spawn([APPLIANCE, "lamp", f"{stage.addresses.take()}:7946", f"{serf.address}:7946"], "appliance")
+    appliance = stage.spawn([APPLIANCE, "lamp", f"{stage.addresses.take()}:7946", f"{serf.address}:7946", "--no-tcp"], "appliance")
     expect(appliance.wait(30) == 1, f"the appliance exited with status {appliance.returncode}")
     listed = [line for line in serf.cli("members").stdout.splitlines() if line.startswith("lamp")]
     expect(all(" left" in line for line in listed), f"Serf does not list the appliance as left: {listed}")
