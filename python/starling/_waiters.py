@@ -1,0 +1,114 @@
+"""The two ways to wait for the event descriptor. All other code is common to Node and AsyncNode."""
+import abc
+import asyncio
+import contextlib
+import math
+import os
+import select
+import time
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from ._handle import Handle
+from .errors import BusyError
+
+T = TypeVar("T")
+# Keeps a timeout within the range of poll(2).
+_SLEEP_SECONDS_MAX = 3600.0
+
+
+def deadline_after(seconds: float | None) -> float:
+    return math.inf if seconds is None else time.monotonic() + seconds
+
+
+class Waiter(abc.ABC):
+    def __init__(self, handle: Handle, busy_timeout: float | None) -> None:
+        self.handle = handle
+        self._busy_timeout = busy_timeout
+
+    @abc.abstractmethod
+    async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
+        """Reads events until `ready` returns True, or returns False at the deadline. Never suspends after a True."""
+
+    async def retry(self, attempt: Callable[[], Awaitable[T]]) -> T:
+        """Repeats `attempt` with exponential backoff while it raises BusyError."""
+        deadline, delay = deadline_after(self._busy_timeout), 0.001
+        while True:
+            try:
+                return await attempt()
+            except BusyError:
+                if time.monotonic() >= deadline:
+                    raise
+            await self.until(lambda: False, deadline_after(delay))
+            delay = min(2 * delay, 0.1)
+
+
+class ThreadWaiter(Waiter):
+    """Blocks the calling thread, so its coroutines never suspend."""
+
+    async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
+        if self.handle.read_until(ready):
+            return True
+        with contextlib.ExitStack() as stack:
+            stack.callback(os.close, events := self.handle.descriptor())
+            wakeup, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+            stack.callback(os.close, wakeup)
+            stack.callback(os.close, waker)
+
+            def wake() -> None:
+                with contextlib.suppress(BlockingIOError):  # a full pipe is already readable
+                    os.write(waker, b"!")
+            stack.enter_context(self.handle.watch(wake))
+            poller = select.poll()
+            poller.register(events, select.POLLIN)
+            poller.register(wakeup, select.POLLIN)
+            while not self.handle.read_until(ready):
+                if (seconds := deadline - time.monotonic()) <= 0:
+                    return False
+                if wakeup in dict(poller.poll(1000 * min(seconds, _SLEEP_SECONDS_MAX))):
+                    os.read(wakeup, 4096)
+        return True
+
+
+class LoopWaiter(Waiter):
+    """Suspends the calling task. All waiting tasks share one registration with the event loop."""
+
+    def __init__(self, handle: Handle, busy_timeout: float | None) -> None:
+        super().__init__(handle, busy_timeout)
+        self._loop = asyncio.get_running_loop()
+        self._changed = asyncio.Event()
+        self._registration = contextlib.ExitStack()
+        self._tasks = 0
+
+    def _wake(self) -> None:
+        if not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(self._changed.set)
+
+    def _register(self) -> None:
+        self._registration.callback(os.close, events := self.handle.descriptor())
+        self._loop.add_reader(events, self._changed.set)
+        self._registration.callback(self._loop.remove_reader, events)
+        self._registration.enter_context(self.handle.watch(self._wake))
+
+    async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
+        await asyncio.sleep(0)  # a steady stream of events must not starve other tasks
+        if self.handle.read_until(ready):
+            return True
+        self._tasks += 1
+        try:
+            if self._tasks == 1:
+                self._register()
+            while not self.handle.read_until(ready):
+                if (seconds := deadline - time.monotonic()) <= 0:
+                    return False
+                self._changed.clear()
+                timer = self._loop.call_later(min(seconds, _SLEEP_SECONDS_MAX), self._changed.set)
+                try:
+                    await self._changed.wait()
+                finally:
+                    timer.cancel()
+            return True
+        finally:
+            self._tasks -= 1
+            if self._tasks == 0:
+                self._registration.close()
