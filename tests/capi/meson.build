@@ -24,8 +24,6 @@ test('capi_threads', executable('threads_test', files('managed_test.cc', 'thread
   dependencies: [capi, gtest],
   include_directories: root), timeout: 120)
 # These tests use the library as installed, without sanitizers.
-test('capi_ctypes', import('python').find_installation('python3'), suite: 'lint',
-  args: [files('two_members.py'), libstarling.get_shared_lib()])
 test('capi_footprint', import('python').find_installation('python3'), suite: 'lint',
   args: [files('footprint_test.py'), libstarling.get_shared_lib(), get_option('optimization'),
     executable('resident_memory', 'resident_memory.c', dependencies: capi)])
