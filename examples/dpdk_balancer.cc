@@ -274,6 +274,7 @@ class Balancer {
 
 EngineOptions member(const Endpoint& own) {
   EngineOptions options;
+  options.services = {.kv = false, .ordering = false};
   options.name = "balancer-" + io::to_text(own);  // unique per balancer
   options.seed = hash_of(own);
   options.advertise = own;

@@ -191,6 +191,7 @@ class Application {
 
 EngineOptions member() {
   EngineOptions options;
+  options.services = {.kv = false, .ordering = false};
   options.name = "embedded";
   options.advertise = own;
   options.ungrouped = true;

@@ -43,6 +43,7 @@ void print(const starling::Event& event) {
 void run(const char* name, const starling::Endpoint& own, const starling::Endpoint& seed) {
   using namespace starling;
   EngineOptions options;
+  options.services = {.kv = false, .ordering = false};
   options.name = name;
   options.advertise = own;
   options.meta = "\xff\x80";  // no tags
