@@ -7,7 +7,7 @@ import pathlib
 import re
 import sys
 
-SOURCE_DIRECTORIES = ["wire", "core", "io", "kv", "member", "order", "sim", "agent", "tools"]
+SOURCE_DIRECTORIES = ["wire", "core", "capi", "io", "kv", "member", "order", "sim", "agent", "tools"]
 OTHER_DIRECTORIES = ["tests", "bench", "examples"]
 TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
 TAB_SUFFIXES = {".go"}
