@@ -81,7 +81,6 @@ class ManagedNode final : public starling_node {
   }
   void unlock() override;
   Pairs transport_counters() const override;
-  void report(OwnedEvent event) override;
   Instant now() override { return io::MonotonicClock::now(); }
   void wake_shard() override { transports_.front()->wake(); }
   void request_poll(Instant) override {
@@ -201,7 +200,9 @@ void ManagedNode::run_control() {
 
 ManagedNode::Backpressure ManagedNode::backpressure() {
   const std::size_t bytes_max = settings().event_queue_bytes;
-  if (pending.bytes() < bytes_max / 32 || now() - unread_since_ >= stall_timeout) {
+  if (pending.bytes() < bytes_max / 32) return Backpressure::none;
+  if (was_readable_ && now() - unread_since_ >= stall_timeout) {
+    pending.stall();
     return Backpressure::none;
   }
   return pending.bytes() < bytes_max / 2 ? Backpressure::user_events : Backpressure::all_events;
@@ -245,13 +246,12 @@ void ManagedNode::unlock() {
   const bool readable = !pending.empty() || out_of_memory_;
   if (std::exchange(was_readable_, readable) != readable) {
     readable ? readable_.ring() : readable_.acknowledge();
+    unread_since_ = now();
   }
+  // Read by MessageInbox. A message that the engine has acked must not be dropped later.
+  messages_paused_.store(pending.bytes() >= settings().event_queue_bytes,
+                         std::memory_order_relaxed);
   shared_->mutex.unlock();
-}
-
-void ManagedNode::report(OwnedEvent event) {
-  if (pending.empty()) unread_since_ = now();
-  starling_node::report(std::move(event));
 }
 
 int ManagedNode::next_event(starling_event& event, int timeout_ms) {

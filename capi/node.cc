@@ -83,6 +83,7 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   random_.emplace(options.entropy, seed_purpose, 0);
   options.seed = random();
   options.traces = wanted_traces();
+  options.messages.paused = &messages_paused_;
   callbacks_ = config.callbacks;
   if (callbacks_.admit.function != nullptr) options.memberlist.admit = ask_admission;
   options.memberlist.admit_context = &callbacks_;

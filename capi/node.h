@@ -64,7 +64,7 @@ class Node : public member::Host {
                      const std::function<commands::Any(Bytes copy)>& command);
 
   // Queues an event for the application.
-  virtual void report(OwnedEvent event) { pending.push(std::move(event)); }
+  void report(OwnedEvent event) { pending.push(std::move(event)); }
   // Returns the counters of the node's own sockets, if it has any.
   virtual Pairs transport_counters() const { return {}; }
   std::uint64_t random();
@@ -96,6 +96,7 @@ class Node : public member::Host {
 
   // Once set, the shards must not be polled. Any thread may read it; it guards no other data.
   std::atomic<bool> stopped_ = false;
+  std::atomic<bool> messages_paused_ = false;  // see MessageOptions::paused
 
  private:
   class Broadcasts;

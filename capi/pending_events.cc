@@ -21,8 +21,8 @@ std::size_t OwnedEvent::bytes() const {
 void PendingEvents::push(OwnedEvent event) {
   const starling_event_kind kind = event.fields.kind;
   if (is_exempt(kind)) return events_.push_back(std::move(event));
-  const bool full = bytes_ >= bytes_max_;
-  if (full && kind != STARLING_KEYS_CHANGED) {
+  const bool full = stalled_ && bytes_ >= bytes_max_;
+  if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) {
     if (overflow_ == nullptr) overflow_ = &events_.emplace_back();
     overflow_->fields.kind = STARLING_OVERFLOW;
     ++overflow_->fields.count;
@@ -30,7 +30,7 @@ void PendingEvents::push(OwnedEvent event) {
     return;
   }
   bytes_ += event.bytes();
-  if (full && keyring_ != nullptr) {
+  if (full && kind == STARLING_KEYS_CHANGED && keyring_ != nullptr) {
     bytes_ -= std::exchange(*keyring_, std::move(event)).bytes();
     return;
   }
@@ -40,6 +40,7 @@ void PendingEvents::push(OwnedEvent event) {
 }
 
 starling_event PendingEvents::pop() {
+  stalled_ = false;
   if (overflow_ == &events_.front()) overflow_ = nullptr;
   if (keyring_ == &events_.front()) keyring_ = nullptr;
   std::swap(current_, events_.front());  // an assignment could keep a large buffer

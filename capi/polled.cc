@@ -154,8 +154,9 @@ int PolledNode::next_stream_op(starling_stream_op& op) {
 int PolledNode::next_event(starling_event& event, int timeout_ms) {
   if (timeout_ms != 0) return fail(STARLING_EINVAL, "a polled node needs a timeout_ms of 0");
   return call_node(this, [&] {
-    for (bool more = true; more && pending.empty() && !stopped_;) {
-      more = member().drain(2) > 0;  // one from each kind of ring
+    // A subscription refills the queue as it is read, so it must not keep the member waiting.
+    for (bool more = pending.bytes() == 0; more && !stopped_;) {
+      more = member().drain(2) > 0 && pending.empty();  // one from each kind of ring
       member_due_.store(member().run_timers(), std::memory_order_release);  // for deadline_ns()
     }
     if (pending.empty()) return 0;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -175,6 +176,9 @@ struct MessageOptions {
   // Storage for reliable messages and states that are arriving or that the application has not yet
   // read. Must hold the largest of them. 0 selects four times that size.
   std::size_t inbox_bytes = 0;
+  // While the flag is true, the node rejects messages as if its inbox were full. Any thread may set
+  // it. May be null; otherwise it must outlive the engine.
+  const std::atomic<bool>* paused = nullptr;
 };
 
 // The optional services that this node's application runs. Peers do not choose a node as the random

@@ -62,6 +62,9 @@ std::string_view MessageInbox::deliver_message(Instant now, events::Message mess
     message.payload = decoded->payload;
   }
   if (message.payload.size() > shard_.options.messages.bytes_max) return payload_too_large;
+  // Relaxed: the application's store publishes no data.
+  const std::atomic<bool>* const paused = shard_.options.messages.paused;
+  if (paused != nullptr && paused->load(std::memory_order_relaxed)) return inbox_full;
   return deliver(now, message, block);
 }
 

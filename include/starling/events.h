@@ -123,9 +123,10 @@ typedef struct {
    so call it after each poll until it returns 0.
 
    A starling peer's user events are reported once and in the order sent, or replaced by a gap. If
-   the application falls behind, their senders slow down. If it reads nothing for a second, the
-   queue fills up to "event_queue_bytes", and STARLING_OVERFLOW counts further events. Completions,
-   deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are never dropped.
+   the application falls behind, their senders slow down. If it reads nothing from a managed node
+   for a second, the queue fills up to "event_queue_bytes", and STARLING_OVERFLOW counts further
+   events. Completions, deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are
+   never dropped. A full queue rejects messages, and the sender of a reliable one gets an error.
 
    Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event->size` is too
    small to include `kind`. */

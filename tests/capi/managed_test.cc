@@ -96,5 +96,19 @@ TEST(ManagedNode, ApplicationThatReadsNothingStillTakesKeysAndLearnsOfItsLoss) {
   EXPECT_TRUE(idle.next(STARLING_KEYS_CHANGED).pairs.contains(second_key));
 }
 
+TEST(ManagedNode, StalledApplicationReceivesEveryAckedMessage) {
+  const Managed idle("a", {{"event_queue_bytes", "65536"}});
+  const Managed b("b", {{"start_join", idle.address()}});
+  std::this_thread::sleep_for(std::chrono::milliseconds(1100));  // the application stalls
+  const std::string text(100'000, 'x');
+  int acked = 0;
+  for (; acked < 1'000; ++acked) {
+    const starling_request request = starling_send(b.node, "a", text.data(), text.size(), 1);
+    if (b.next(STARLING_COMPLETE, request).result != STARLING_OK) break;
+  }
+  ASSERT_TRUE(acked > 0 && acked < 1'000) << acked;
+  for (; acked > 0; --acked) ASSERT_TRUE(idle.next(STARLING_MESSAGE).text == text);
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -23,7 +23,10 @@ TEST_F(Cluster, SubscriptionReplaysMoreThanItReadsAhead) {
   run(1000);
   const starling_subscription oldest{.size = sizeof oldest, .topic = "t", .after = "oldest"};
   const starling_request subscription = starling_subscribe(b.node, &oldest);
+  starling_counters(b.node);
   run(1);
+  EXPECT_EQ(b.reported.back().kind, STARLING_ORDERED_EVENT)
+      << "the replay must not delay other work";
   for (const ReportedEvent& each : all(b, STARLING_ORDERED_EVENT)) replayed.push_back(each.id);
   EXPECT_EQ(replayed, ids);
   EXPECT_EQ(all(b, STARLING_USER_EVENT).at(7).flags, 0u);

@@ -7,6 +7,7 @@ namespace {
 
 TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) {
   capi::PendingEvents events(1);
+  events.stall();
   for (const char* round : {"first", "second"}) {
     for (const auto kind :
          {STARLING_USER_EVENT, STARLING_LOG, STARLING_KEYS_CHANGED, STARLING_COMPLETE}) {
@@ -21,6 +22,12 @@ TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) 
   for (int i = 0; i < 2; ++i) EXPECT_EQ(events.pop().kind, STARLING_COMPLETE);
   EXPECT_TRUE(events.empty());
   EXPECT_EQ(events.bytes(), 0u);
+}
+
+TEST(PendingEvents, BatchAboveTheLimitIsKeptForAnActiveReader) {
+  capi::PendingEvents events(1);
+  for (int i = 0; i < 3; ++i) events.push({.fields = {.kind = STARLING_USER_EVENT}});
+  EXPECT_EQ(events.dropped(), 0u);
 }
 
 }  // namespace
