@@ -20,7 +20,17 @@ capi_sources = files(
   'saved_state.cc',
 )
 
-library_parts = [wire_lib, core_lib, kv_lib, order_lib, member_lib, member_services_lib, io_base_lib]
+library_parts = [wire_lib, core_lib, member_services_lib]
+# At -O2, only the engine is optimized for speed. The rest gets its own objects, optimized for size.
+size_options = get_option('optimization') == '2' ? ['optimization=s'] : []
+if size_options == []
+  library_parts += [kv_lib, order_lib, member_lib, io_base_lib]
+else
+  foreach name, sources : {'kv': kv_sources, 'order': order_sources, 'member': member_sources, 'io': io_base_sources}
+    library_parts += static_library('starling_small_' + name, sources, dependencies: core,
+      cpp_args: engine_arguments, override_options: size_options)
+  endforeach
+endif
 library_dependencies = [openssl, threads]
 if get_option('accelerated_library')
   library_parts += backends_lib
@@ -40,7 +50,7 @@ libstarling = both_libraries('starling', capi_sources, objects: library_objects,
   cpp_args: engine_arguments + ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],
   # The thread of a name lookup can outlive its node, so dlclose() must not unload the code.
   link_args: ['-Wl,--gc-sections', '-Wl,-z,nodelete', '-Wl,--version-script=' + meson.current_source_dir() / 'starling.map'],
-  link_depends: files('starling.map'), override_options: ['unity=off'], install: true)
+  link_depends: files('starling.map'), override_options: size_options + 'unity=off', install: true)
 capi = declare_dependency(link_with: libstarling.get_shared_lib(), include_directories: public_include)
 capi_static = declare_dependency(link_with: libstarling.get_static_lib(), link_args: '-Wl,--gc-sections',
   sources: cpp_headers, include_directories: public_include, dependencies: [library_dependencies, xxhash])

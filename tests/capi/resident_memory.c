@@ -20,7 +20,7 @@ static long anonymous_bytes(void) {
 }
 
 /* Writes memberlist's alive message. The octal escapes are msgpack headers. */
-static size_t alive(char* out, int number, int tag_bytes) {
+static size_t alive(char* out, int number, uint8_t tag_bytes) {
   const int width = tag_bytes > 0 ? tag_bytes : 4;
   return (size_t)sprintf(
       out,
@@ -45,7 +45,7 @@ int main(int argc, char** argv) {
   if (starling_create(config, NULL, 0, 0, &node) < 0) return 1;
   int joined = 0;
   for (int i = 1; i < members; ++i) {
-    starling_rx rx = {.bytes = packet, .length = alive(packet, i, atoi(argv[1]))};
+    starling_rx rx = {.bytes = packet, .length = alive(packet, i, (uint8_t)atoi(argv[1]))};
     starling_address_parse("10.0.0.2:7946", &rx.from);
     starling_poll_result result;
     do {
