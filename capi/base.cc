@@ -92,7 +92,17 @@ ListBlock::ListBlock(std::size_t array_bytes, std::size_t text_bytes)
     : block_(::operator new(array_bytes + text_bytes)),
       next_(static_cast<char*>(block_) + array_bytes) {}
 
-const char* ListBlock::add(std::string_view text) {
+void replace_nuls(std::span<char> name) {
+  std::ranges::replace(name, '\0', '\x1a');
+}
+
+const char* ListBlock::add(std::string_view name) {
+  char* const copied = copy(name);
+  replace_nuls({copied, name.size()});
+  return copied;
+}
+
+char* ListBlock::copy(std::string_view text) {
   copy_text(text, next_, text.size() + 1);
   return std::exchange(next_, next_ + text.size() + 1);
 }

@@ -58,6 +58,9 @@ int copy_text(std::string_view text, char* buffer, std::size_t buffer_size);
 // NULL. Returns a code, which is an error if the struct sets a field that this version lacks.
 int read_versioned(const void* given, void* out, std::size_t out_size);
 
+// Replaces each NUL with ASCII SUB. As a C string, a name with a NUL would equal a shorter name.
+void replace_nuls(std::span<char> name);
+
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
 // Builds a list for starling_free(): one block with arrays, followed by the strings they refer to.
@@ -66,12 +69,14 @@ class ListBlock {
   // `text_bytes` includes a NUL for each string. The caller owns arrays().
   ListBlock(std::size_t array_bytes, std::size_t text_bytes);
   void* arrays() const { return block_; }
-  const char* add(std::string_view text);
+  const char* add(std::string_view name);
   starling_pair add(std::string_view key, std::string_view value) {
-    return {add(key), add(value), value.size()};
+    return {add(key), copy(value), value.size()};
   }
 
  private:
+  char* copy(std::string_view text);
+
   void* block_;
   char* next_;
 };

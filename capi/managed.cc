@@ -24,7 +24,7 @@ namespace {
 using Transports = std::vector<std::unique_ptr<io::Transport>>;
 
 constexpr std::size_t events_per_poll = 256;
-// An application that reads nothing for this long no longer slows down senders or its own member.
+// An application that reads nothing for this long no longer slows down senders.
 constexpr Duration stall_timeout = std::chrono::seconds(1);
 
 std::unexpected<Failure> system_failure(std::string text) {
@@ -59,6 +59,11 @@ class ManagedNode final : public starling_node {
   int leave_within(Duration timeout);
   int next_event(starling_event& event, int timeout_ms) override;
 
+  // The caller holds the lock.
+  void hold_senders(Duration time) {
+    held_until_ = now() + time;
+    work_.ring();
+  }
   int event_descriptor() const { return readable_.descriptor(); }
 
  private:
@@ -67,12 +72,11 @@ class ManagedNode final : public starling_node {
     std::mutex mutex;    // the node's lock
     bool ended = false;  // the node is being destroyed
   };
-  // What the control thread leaves in the engine, because the application is behind.
-  enum class Backpressure : std::uint8_t { none, user_events, all_events };
 
   void run_control();
   Instant poll_member();
-  Backpressure backpressure();
+  bool reader_is_behind() const { return pending.bytes() >= settings().event_queue_bytes / 32; }
+  Instant senders_wait_until();
   void wake_shards();
 
   bool lock() override {
@@ -103,7 +107,7 @@ class ManagedNode final : public starling_node {
 
   bool polling_ = false, was_readable_ = false, out_of_memory_ = false;
   Instant unread_since_{};  // the last read, or the arrival of an event in an empty queue
-  Backpressure applied_ = Backpressure::none;
+  Instant held_until_{};    // see starling_hold_senders()
   std::optional<std::string> join_error_;  // empty after a successful "start_join"
   std::optional<CommandResult> leave_result_;
 };
@@ -169,7 +173,7 @@ Result<void> ManagedNode::join_at_start() {
 
 int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
-  unread_since_ = {};  // the application reads no more events
+  unread_since_ = held_until_ = {};  // the application reads no more events
   work_.ring();
   leave([this](CommandResult result) { leave_result_ = result; });
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
@@ -198,28 +202,31 @@ void ManagedNode::run_control() {
   }
 }
 
-ManagedNode::Backpressure ManagedNode::backpressure() {
-  const std::size_t bytes_max = settings().event_queue_bytes;
-  if (pending.bytes() < bytes_max / 32) return Backpressure::none;
-  if (was_readable_ && now() - unread_since_ >= stall_timeout) {
-    pending.stall();
-    return Backpressure::none;
-  }
-  return pending.bytes() < bytes_max / 2 ? Backpressure::user_events : Backpressure::all_events;
+// Returns the end of the backpressure on user events, or Instant::max() if there is none.
+Instant ManagedNode::senders_wait_until() {
+  const Instant at = now();
+  if (at < held_until_) return held_until_;
+  if (!reader_is_behind()) return Instant::max();
+  const Instant stalls_at = (was_readable_ ? unread_since_ : at) + stall_timeout;
+  if (at < stalls_at) return stalls_at;
+  pending.enforce_limit();
+  return Instant::max();
 }
 
+// Key changes, votes and member events never wait for the application.
 Instant ManagedNode::poll_member() {
+  if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
   // Small steps, so that large events cannot pass the limit before the backpressure applies.
   std::size_t drained = 0;
+  Instant resume_at{};
   for (std::size_t step = 1; step > 0 && drained < events_per_poll; drained += step) {
-    applied_ = backpressure();
-    engine().events().pause_logs(applied_ != Backpressure::none);
-    step = applied_ == Backpressure::all_events ? 0 : member().drain(2);
+    resume_at = senders_wait_until();
+    engine().events().pause_logs(resume_at != Instant::max());
+    step = member().drain(2);
   }
   const Instant due = member().run_timers();
   member().commands().flush();
-  if (drained >= events_per_poll) return now();
-  return applied_ == Backpressure::none ? due : std::min(due, unread_since_ + stall_timeout);
+  return drained >= events_per_poll ? now() : std::min(due, resume_at);
 }
 
 void ManagedNode::resolve(member::Lookup lookup) {
@@ -249,8 +256,8 @@ void ManagedNode::unlock() {
     unread_since_ = now();
   }
   // Read by MessageInbox. A message that the engine has acked must not be dropped later.
-  messages_paused_.store(pending.bytes() >= settings().event_queue_bytes,
-                         std::memory_order_relaxed);
+  const bool full = pending.bytes() >= settings().event_queue_bytes / 2 || now() < held_until_;
+  messages_paused_.store(full, std::memory_order_relaxed);
   shared_->mutex.unlock();
 }
 
@@ -264,9 +271,10 @@ int ManagedNode::next_event(starling_event& event, int timeout_ms) {
   for (Instant at = start;; at = now()) {
     const int result = call_node(this, [&] {
       if (pending.empty()) return out_of_memory_ ? fail(STARLING_ENOMEM) : 0;
+      const bool was_behind = reader_is_behind();
       event = pending.pop();
       unread_since_ = at;
-      if (applied_ != Backpressure::none && backpressure() < applied_) work_.ring();
+      if (was_behind && !reader_is_behind()) work_.ring();
       return 1;
     });
     if (result != 0 || at >= until) return result;
@@ -349,6 +357,17 @@ int starling_start(starling_config* config, starling_node** node) {
 int starling_event_fd(starling_node* node) {
   if (const int code = check_managed(node)) return code;
   return static_cast<ManagedNode*>(node)->event_descriptor();
+}
+
+int starling_hold_senders(starling_node* node, int milliseconds) {
+  if (const int code = check_managed(node)) return code;
+  const Duration time = std::chrono::milliseconds(milliseconds);
+  if (milliseconds < 0 || time > stall_timeout)
+    return fail(STARLING_EINVAL, "expected 0 to 1000 ms");
+  return call_node(node, [&] {
+    static_cast<ManagedNode*>(node)->hold_senders(time);
+    return STARLING_OK;
+  });
 }
 
 int starling_stop(starling_node* node, int leave_timeout_ms) {

@@ -21,7 +21,7 @@ std::size_t OwnedEvent::bytes() const {
 void PendingEvents::push(OwnedEvent event) {
   const starling_event_kind kind = event.fields.kind;
   if (is_exempt(kind)) return events_.push_back(std::move(event));
-  const bool full = stalled_ && bytes_ >= bytes_max_;
+  const bool full = enforced_ && bytes_ >= bytes_max_;
   if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) {
     if (overflow_ == nullptr) overflow_ = &events_.emplace_back();
     overflow_->fields.kind = STARLING_OVERFLOW;
@@ -40,7 +40,7 @@ void PendingEvents::push(OwnedEvent event) {
 }
 
 starling_event PendingEvents::pop() {
-  stalled_ = false;
+  enforced_ = false;
   if (overflow_ == &events_.front()) overflow_ = nullptr;
   if (keyring_ == &events_.front()) keyring_ = nullptr;
   std::swap(current_, events_.front());  // an assignment could keep a large buffer
@@ -49,7 +49,9 @@ starling_event PendingEvents::pop() {
   if (current_.on_read) current_.on_read();
 
   current_pairs_.clear();
-  for (const auto& [key, value] : current_.pairs) {
+  for (std::string* text : {&current_.name, &current_.sender, &current_.topic}) replace_nuls(*text);
+  for (auto& [key, value] : current_.pairs) {
+    replace_nuls(key);
     current_pairs_.push_back({key.c_str(), value.c_str(), value.size()});
   }
   starling_event event = current_.fields;

@@ -22,16 +22,16 @@ class PendingEvents {
  public:
   explicit PendingEvents(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  // Queues the event. If the reader has stalled and bytes() is at the limit, counts the event in a
+  // Queues the event. If bytes() is at an enforced limit, counts the event in a
   // STARLING_OVERFLOW event instead. The kinds that include/starling/events.h guarantees are never
   // dropped; their sources bound them.
   void push(OwnedEvent event);
   // Removes the oldest event, which must exist. Its data is valid until the next call.
   starling_event pop();
 
-  // While the reader keeps reading, the node's backpressure bounds the queue. One engine event can
-  // then still add a whole batch beyond the limit. pop() ends a stall.
-  void stall() { stalled_ = true; }
+  // Enforces the limit until the next pop(). Otherwise the node's backpressure bounds the queue,
+  // and a whole batch of events may exceed the limit.
+  void enforce_limit() { enforced_ = true; }
 
   bool empty() const { return events_.empty(); }
   // Returns the size of the queued events that count towards the limit.
@@ -42,7 +42,7 @@ class PendingEvents {
   const std::size_t bytes_max_;
   std::deque<OwnedEvent> events_;
   std::size_t bytes_ = 0;
-  bool stalled_ = false;
+  bool enforced_ = false;
   std::uint64_t dropped_ = 0;
   OwnedEvent* overflow_ = nullptr;  // queued, and followed only by events that are never dropped
   OwnedEvent* keyring_ = nullptr;   // the newest queued STARLING_KEYS_CHANGED

@@ -123,10 +123,11 @@ typedef struct {
    so call it after each poll until it returns 0.
 
    A starling peer's user events are reported once and in the order sent, or replaced by a gap. If
-   the application falls behind, their senders slow down. If it reads nothing from a managed node
-   for a second, the queue fills up to "event_queue_bytes", and STARLING_OVERFLOW counts further
-   events. Completions, deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are
-   never dropped. A full queue rejects messages, and the sender of a reliable one gets an error.
+   the application falls behind, their senders slow down. A managed node ends this backpressure if
+   the application reads nothing for a second. Once its queue holds "event_queue_bytes",
+   STARLING_OVERFLOW counts further events. Completions, deliveries to subscriptions,
+   STARLING_NAME_LOST and the newest keyring are never dropped. A half-full queue rejects messages,
+   and the sender of a reliable one gets an error.
 
    Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event->size` is too
    small to include `kind`. */

@@ -21,6 +21,11 @@ STARLING_API int starling_start(starling_config* config, starling_node** node);
    owns it: do not read or close it. Returns STARLING_EUNSUPPORTED for a polled node. */
 STARLING_API int starling_event_fd(starling_node* node);
 
+/* Slows down the senders of user events and rejects messages for the next `milliseconds`, 0 to
+   1000. Each call replaces the last. It is for an application that buffers events while it reads on
+   to find a completion, and whose own buffer is filling. Returns STARLING_OK or STARLING_EINVAL. */
+STARLING_API int starling_hold_senders(starling_node* node, int milliseconds);
+
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
    while sent events and the leave spread. With 0, the node stops at once, and peers report it as
    failed. No other thread may be using the node.

@@ -81,7 +81,7 @@ STARLING_API starling_request starling_query(starling_node* node, const char* na
 
 /* Responds to a STARLING_QUERY event. Fails with STARLING_ETOOLARGE above
    "query_response_size_limit", STARLING_ETIMEOUT after the deadline, and STARLING_EFAILED for a
-   second response. */
+   second response or a query without a return address. */
 STARLING_API starling_request starling_respond(starling_node* node, uint64_t query_id,
                                                const void* payload, size_t bytes);
 

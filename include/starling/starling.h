@@ -16,7 +16,8 @@
  * argument, STARLING_ENOMEM, STARLING_EFORK and STARLING_ECONCURRENT.
  *
  * Arguments. Unless stated otherwise, strings are NUL-terminated, and the library uses pointers
- * only during the call. A payload may be NULL if its size is 0.
+ * only during the call. A payload may be NULL if its size is 0. In a name or key from a peer, the
+ * library replaces each NUL with the byte 0x1a.
  *
  * Compatibility. A struct that may grow begins with its size. Zero the struct and set `size`. An
  * older library returns STARLING_EUNSUPPORTED if a field that it does not know is set. The

@@ -110,5 +110,25 @@ TEST(ManagedNode, StalledApplicationReceivesEveryAckedMessage) {
   for (; acked > 0; --acked) ASSERT_TRUE(idle.next(STARLING_MESSAGE).text == text);
 }
 
+TEST(ManagedNode, SlowReaderWithAFullQueueStillTakesKeys) {
+  const Managed slow("a", {{"event_queue_bytes", "65536"}});
+  const Managed b("b", {{"start_join", slow.address()}});
+  slow.wait_for_peer();
+  for (const std::size_t bytes : {1, 100'000}) {
+    // These completions keep the reader busy, ahead of the large message.
+    for (int i = 0; i < 200; ++i) starling_keys(slow.node, STARLING_KEYS_LOCAL, nullptr);
+    const std::string text(bytes, 'x');
+    b.next(STARLING_COMPLETE, starling_send(b.node, "a", text.data(), bytes, 1));
+  }
+  const std::jthread reader([&](std::stop_token stop) {
+    for (starling_event event{.size = sizeof event}; !stop.stop_requested();) {
+      starling_next_event(slow.node, &event, 0);
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+  });
+  EXPECT_EQ(b.next(STARLING_COMPLETE, starling_keys(b.node, STARLING_KEYS_LIST, nullptr)).count,
+            2u);
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -7,7 +7,7 @@ namespace {
 
 TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) {
   capi::PendingEvents events(1);
-  events.stall();
+  events.enforce_limit();
   for (const char* round : {"first", "second"}) {
     for (const auto kind :
          {STARLING_USER_EVENT, STARLING_LOG, STARLING_KEYS_CHANGED, STARLING_COMPLETE}) {
@@ -28,6 +28,12 @@ TEST(PendingEvents, BatchAboveTheLimitIsKeptForAnActiveReader) {
   capi::PendingEvents events(1);
   for (int i = 0; i < 3; ++i) events.push({.fields = {.kind = STARLING_USER_EVENT}});
   EXPECT_EQ(events.dropped(), 0u);
+}
+
+TEST(PendingEvents, NameWithANulDoesNotReadAsAShorterName) {
+  capi::PendingEvents events(1);
+  events.push({.name = std::string("a\0x", 3)});
+  EXPECT_STREQ(events.pop().name, "a\x1ax");
 }
 
 }  // namespace
