@@ -10,7 +10,7 @@ with starling.Node(node_name=name, bind=bind, start_join=seed, encrypt_key=key) 
     for event in node.events():
         match event:
             case starling.Query():
-                with contextlib.suppress(starling.TimedOutError):
+                with contextlib.suppress(starling.Error):
                     node.respond(event, "pong")
             case starling.NameLost():
                 break

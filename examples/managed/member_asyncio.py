@@ -13,7 +13,7 @@ async def main(name: str, bind: str, seed: str, key: str) -> None:
         async for event in node.events():
             match event:
                 case starling.Query():
-                    with contextlib.suppress(starling.TimedOutError):
+                    with contextlib.suppress(starling.Error):
                         await node.respond(event, "pong")
                 case starling.NameLost():
                     break

@@ -12,13 +12,16 @@ class Backlog(Generic[T]):
 
     def __init__(self, bytes_max: int) -> None:
         self._items: deque[tuple[T, int]] = deque()
-        self._free_bytes = bytes_max
+        self._free_bytes = self._bytes_max = bytes_max
 
     def __len__(self) -> int:
         return len(self._items)
 
     def full(self) -> bool:
         return self._free_bytes <= 0
+
+    def half_full(self) -> bool:
+        return self._free_bytes <= self._bytes_max // 2
 
     def push(self, item: T, size: int) -> None:
         self._items.append((item, size))

@@ -7,13 +7,15 @@ import contextlib
 import ctypes
 import os
 import threading
+import time
 import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from . import _decode as decode
 from . import _native as native
 from ._backlog import EventBacklog
 from .errors import ClosedError, ForkError, InvalidError
+from .events import Event
 
 Option = str | int | bool | Sequence[str] | Mapping[str, str] | None
 # The events that a caller reads before it lets other threads or tasks run.
@@ -61,26 +63,26 @@ class _Owner:
         self.wakers: set[Callable[[], None]] = set()
         self._node: ctypes.c_void_p | None = node
         self._process = os.getpid()
-        self._in_use = False
-        self._deferred_stop_ms: int | None = None
 
-    @contextlib.contextmanager
-    def use(self) -> Iterator[ctypes.c_void_p]:
+    def use(self) -> contextlib.AbstractContextManager[bool]:
+        """Returns the lock itself. A KeyboardInterrupt could skip the release in a wrapper that is written in Python."""
         # Checked before locking: in a child process, the lock's owner may not exist.
         if os.getpid() != self._process:
             raise ForkError("node belongs to the parent process; start a node after the fork")
-        with self.lock:
-            if self._in_use:
-                raise RuntimeError("reentrant call: a signal handler may only close the node")
-            try:
-                self._in_use = True
-                if self._node is None:
-                    raise ClosedError("node is closed")
-                yield self._node
-            finally:
-                self._in_use = False
-                if self._deferred_stop_ms is not None:
-                    self.stop(self._deferred_stop_ms)
+        if self._interrupted():
+            raise RuntimeError("reentrant call: a signal handler may only close the node")
+        self.node()
+        return self.lock
+
+    def node(self) -> ctypes.c_void_p:
+        """Returns the node, which stays valid while the caller holds the lock."""
+        if (node := self._node) is None:
+            raise ClosedError("node is closed")
+        return node
+
+    def _interrupted(self) -> bool:
+        """Returns True in a signal handler that has interrupted use() on this thread."""
+        return bool(self.lock._is_owned())  # type: ignore[attr-defined]
 
     def wake(self) -> None:
         for wake in list(self.wakers):
@@ -89,10 +91,10 @@ class _Owner:
     def stop(self, leave_ms: int) -> bool:
         if os.getpid() != self._process:
             return False
+        if self._interrupted():
+            threading.Thread(target=self.stop, args=(leave_ms,), daemon=False).start()
+            return False
         with self.lock:
-            if self._in_use:  # a signal handler has interrupted use() on this thread
-                self._deferred_stop_ms = leave_ms
-                return False
             node, self._node = self._node, None
             self.wake()
         return node is not None and native.library().starling_stop(node, leave_ms) == 0 and leave_ms > 0
@@ -111,37 +113,39 @@ class Handle:
         self.receivers: dict[int, Callable[[native.Event], None]] = {}  # by request id, until the completion
         self._owner = _Owner(_start(options, kv, ordering, state, meta))
         self.use, self.wake, self.stop = self._owner.use, self._owner.wake, self._owner.stop
+        self.node = self._owner.node
+        self.wakers = self._owner.wakers  # called on any thread when events were routed or the node was closed
+        self._taken_at = time.monotonic()
+        self._holding = False
         weakref.finalize(self, self._owner.stop, 0)
 
     def call(self, name: str, *arguments: object) -> int:
-        with self.use() as node:
+        with self.use():
+            node = self.node()
             return native.call(name, node, *arguments)
 
     def submit(self, receiver: Callable[[native.Event], None], name: str, *arguments: object) -> None:
         """Makes a request, and passes its events to `receiver` as they are read."""
-        with self.use() as node:
+        with self.use():
+            node = self.node()
             self.receivers[native.call(name, node, *arguments)] = receiver
 
     def descriptor(self) -> int:
         """Returns a duplicate of the event descriptor, which stays valid if another thread closes the node."""
-        with self.use() as node:
+        with self.use():
+            node = self.node()
             return os.dup(native.call("event_fd", node))
 
-    @contextlib.contextmanager
-    def watch(self, wake: Callable[[], None]) -> Iterator[None]:
-        """Calls `wake`, on any thread, whenever events were routed or the node was closed."""
-        try:
-            with self._owner.lock:
-                self._owner.wakers.add(wake)
-            yield
-        finally:
-            with self._owner.lock:
-                self._owner.wakers.discard(wake)
+    def remove_waker(self, wake: Callable[[], None]) -> None:
+        """Removes `wake` from `wakers`, and waits for a call of it that is in progress."""
+        with self._owner.lock:
+            self.wakers.discard(wake)
 
     def read_until(self, ready: Callable[[], bool]) -> bool:
         """Routes pending events until `ready`, which runs within use(), returns True. Returns its result. Does not block."""
         raw = native.Event(size=ctypes.sizeof(native.Event))
-        with self.use() as node:
+        with self.use():
+            node = self.node()
             count = 0
             while not (done := ready()) and count < _BATCH and native.call("next_event", node, raw, 0):
                 if count == 0:
@@ -157,3 +161,18 @@ class Handle:
             receiver(raw)
         elif (event := decode.event(raw, self.memberlist)) is not None:
             self.backlog.push(event, decode.size(raw))
+            self._hold_senders()
+
+    def take_event(self) -> Event:
+        """Removes the oldest event from the backlog. Call it within use()."""
+        self._taken_at = time.monotonic()
+        self._hold_senders()
+        return self.backlog.pop()
+
+    def _hold_senders(self) -> None:
+        """Slows down the senders while the backlog fills, unless the program has taken no event for a second."""
+        left_ms = int(1000 * (self._taken_at + 1 - time.monotonic()))
+        hold = self.backlog.half_full() and left_ms > 0
+        if hold or self._holding:
+            native.call("hold_senders", self.node(), left_ms if hold else 0)
+        self._holding = hold

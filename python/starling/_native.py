@@ -79,6 +79,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "start": (c_int, c_void_p, POINTER(c_void_p)),
     "stop": (c_int, c_void_p, c_int),
     "event_fd": (c_int, c_void_p),
+    "hold_senders": (c_int, c_void_p, c_int),
     "next_event": (c_int, c_void_p, POINTER(Event), c_int),
     "members": (c_int, c_void_p, POINTER(POINTER(Member))),
     "local_name": (c_char_p, c_void_p),

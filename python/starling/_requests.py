@@ -19,7 +19,8 @@ class Reads:
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        with handle.use() as node:
+        with handle.use():
+            node = handle.node()
             native.call("local_address", node, address := native.Address())
             self.name = native.text(native.library().starling_local_name(node))
         self.address = native.address(address)
@@ -105,7 +106,7 @@ class Requests(Reads):
         while await self._waiter.until(lambda: bool(backlog), deadline):
             with self._handle.use():
                 if backlog:
-                    return backlog.pop()
+                    return self._handle.take_event()
         return None
 
     async def join(self, seed: str) -> int:

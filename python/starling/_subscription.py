@@ -25,7 +25,8 @@ class AsyncSubscription:
         self._resume()
 
     def _resume(self) -> None:
-        with self._handle.use() as self._node:
+        with self._handle.use():
+            self._node = self._handle.node()
             if not self._request and not self._backlog and not self._error:
                 self._request = native.call("subscribe", self._node, self._options)
                 self._handle.receivers[self._request] = self._receive

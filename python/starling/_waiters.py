@@ -5,6 +5,7 @@ import contextlib
 import math
 import os
 import select
+import socket
 import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
@@ -49,24 +50,25 @@ class ThreadWaiter(Waiter):
     async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
         if self.handle.read_until(ready):
             return True
-        with contextlib.ExitStack() as stack:
-            stack.callback(os.close, events := self.handle.descriptor())
-            wakeup, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-            stack.callback(os.close, wakeup)
-            stack.callback(os.close, waker)
+        # Objects own the descriptors, because a KeyboardInterrupt can skip any cleanup.
+        wakeup, waker = socket.socketpair(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
 
-            def wake() -> None:
-                with contextlib.suppress(BlockingIOError):  # a full pipe is already readable
-                    os.write(waker, b"!")
-            stack.enter_context(self.handle.watch(wake))
+        def wake() -> None:
+            with contextlib.suppress(OSError):  # the socket is full and so readable, or the wait has ended
+                waker.send(b"!")
+        with wakeup, waker, open(self.handle.descriptor(), "rb", buffering=0) as events:
             poller = select.poll()
             poller.register(events, select.POLLIN)
             poller.register(wakeup, select.POLLIN)
-            while not self.handle.read_until(ready):
-                if (seconds := deadline - time.monotonic()) <= 0:
-                    return False
-                if wakeup in dict(poller.poll(1000 * min(seconds, _SLEEP_SECONDS_MAX))):
-                    os.read(wakeup, 4096)
+            try:
+                self.handle.wakers.add(wake)
+                while not self.handle.read_until(ready):
+                    if (seconds := deadline - time.monotonic()) <= 0:
+                        return False
+                    if wakeup.fileno() in dict(poller.poll(1000 * min(seconds, _SLEEP_SECONDS_MAX))):
+                        wakeup.recv(1)
+            finally:
+                self.handle.remove_waker(wake)
         return True
 
 
@@ -88,7 +90,8 @@ class LoopWaiter(Waiter):
         self._registration.callback(os.close, events := self.handle.descriptor())
         self._loop.add_reader(events, self._changed.set)
         self._registration.callback(self._loop.remove_reader, events)
-        self._registration.enter_context(self.handle.watch(self._wake))
+        self.handle.wakers.add(self._wake)
+        self._registration.callback(self.handle.remove_waker, self._wake)
 
     async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
         await asyncio.sleep(0)  # a steady stream of events must not starve other tasks

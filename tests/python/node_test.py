@@ -150,6 +150,7 @@ class NodeTest(unittest.TestCase):
     def test_full_backlog_counts_drops_and_keeps_newest_keyring(self):
         node = self.node(backlog_bytes=10_000, encrypt_key=KEYS[0], log_level="err")
         next_of(node, starling.MemberJoin)
+        time.sleep(1)  # until then, the program counts as reading, and backpressure prevents drops
         for _ in range(100):
             node.broadcast("unread")
         node.install_key(KEYS[1], local=True)
@@ -231,6 +232,29 @@ class NodeTest(unittest.TestCase):
             with self.assertRaises(starling.ClosedError):
                 while True:
                     getattr(node, method)()
+
+    def test_keyboard_interrupt_leaves_the_node_usable(self):
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.SIG_DFL)
+        node = self.node()
+        signal.signal(signal.SIGALRM, signal.default_int_handler)
+        for _ in range(300):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, 0.001)
+                for _ in range(10_000):  # Python discards an interrupt that arrives in a finalizer
+                    node.members()
+            except KeyboardInterrupt:
+                self.assertEqual(len(node.members()), 1)
+
+    def test_slow_consumer_that_makes_requests_loses_no_event(self):
+        consumer = self.node("consumer", backlog_bytes=6 << 20)
+        sender = self.node("sender", start_join=consumer.address)
+        next_of(consumer, starling.MemberJoin, lambda event: event.member.name == "sender")
+        sent = self.pool.submit(lambda: [sender.broadcast(str(number), bytes(100_000)) for number in range(150)])
+        for number in range(150):
+            self.assertEqual(next_of(consumer, starling.UserEvent).name, str(number))
+            consumer.counters()
+            time.sleep(0.01)
+        sent.result(SECONDS)
 
     def test_unreferenced_node_releases_its_port(self):
         address = starling.Node(**OPTIONS).address
