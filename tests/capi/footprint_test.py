@@ -19,6 +19,8 @@ def output(*command):
     return subprocess.check_output(command, text=True)
 
 
+# Meson sets this variable. It makes malloc() fill each allocation, including buffers that are never used.
+os.environ.pop("MALLOC_PERTURB_", None)
 library, optimization, resident_memory = sys.argv[1:]
 found = {"resident": int(output(resident_memory, "0", "false").split()[0]),
          "with 150 bytes": int(output(resident_memory, "150", "false").split()[0])}

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 
 enum { members = 1000, buffers = 8, buffer_bytes = 2048 };
 
@@ -31,6 +32,7 @@ static size_t alive(char* out, int number, uint8_t tag_bytes) {
 
 int main(int argc, char** argv) {
   if (argc != 3) return 2;
+  prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0); /* the README's figures are for small pages */
   static char space[buffers][buffer_bytes], packet[1000];
   starling_tx tx[buffers];
   for (int i = 0; i < buffers; ++i) {
