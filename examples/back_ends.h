@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "io/dpdk/discovery.h"
+#include <starling/dpdk.hpp>
 
 namespace starling::example {
 

@@ -25,11 +25,10 @@
 #include <optional>
 #include <vector>
 
-#include "examples/back_ends.h"
-#include "examples/ring_lan.h"
-#include "io/address.h"
-#include "io/clock.h"
-#include "io/dpdk/neighbours.h"
+#include <starling/dpdk.hpp>
+#include <starling/transport.hpp>
+#include "back_ends.h"
+#include "ring_lan.h"
 
 namespace starling::example {
 
@@ -67,12 +66,12 @@ class Balancer {
         engine_(std::move(engine)),
         back_ends_(engine_.member_index_limit()) {
     rte_eth_conf conf{};
-    CHECK(rte_eth_dev_configure(device_, 1, 1, &conf) == 0);
-    CHECK(rte_eth_rx_queue_setup(device_, 0, 512, 0, nullptr, pool_) == 0);
-    CHECK(rte_eth_tx_queue_setup(device_, 0, 512, 0, nullptr) == 0);
-    CHECK(rte_eth_dev_start(device_) == 0);
+    STARLING_CHECK(rte_eth_dev_configure(device_, 1, 1, &conf) == 0);
+    STARLING_CHECK(rte_eth_rx_queue_setup(device_, 0, 512, 0, nullptr, pool_) == 0);
+    STARLING_CHECK(rte_eth_tx_queue_setup(device_, 0, 512, 0, nullptr) == 0);
+    STARLING_CHECK(rte_eth_dev_start(device_) == 0);
     rte_ether_addr address{};
-    CHECK(rte_eth_macaddr_get(device_, &address) == 0);
+    STARLING_CHECK(rte_eth_macaddr_get(device_, &address) == 0);
     mac_ = io::mac_at(std::as_bytes(std::span(address.addr_bytes)), 0);
     member_ = io::LocalAddress::from(mac_, settings.own);
     service_ = io::LocalAddress::from(mac_, settings.service);
@@ -283,7 +282,7 @@ EngineOptions member(const Endpoint& own) {
   options.swim.streams = false;  // this program has no TCP stack
   options.capacity.members_max = 1024;
   // Required with a keyring. Without one, it prevents untrusted senders from forging cookies.
-  CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
+  STARLING_CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
   return options;
 }
 
@@ -319,7 +318,7 @@ int run(int argc, char** argv) {
   std::signal(SIGINT, [](int) { stopped = 1; });
   rte_mempool* const pool =
       rte_pktmbuf_pool_create("packets", 8191, 256, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
-  CHECK(pool != nullptr);
+  STARLING_CHECK(pool != nullptr);
   const Instant start = io::MonotonicClock::now();
   std::optional<RingLan> lan;
   if (alone) {
@@ -330,9 +329,9 @@ int run(int argc, char** argv) {
   const int device = lan ? lan->make_device() : 0;
   const EngineOptions options = member(settings->own);
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
-  CHECK(device >= 0 && memory.has_value());
+  STARLING_CHECK(device >= 0 && memory.has_value());
   auto engine = Engine::create(options, memory->bytes(), start);
-  CHECK(engine.has_value());
+  STARLING_CHECK(engine.has_value());
   Balancer balancer(static_cast<std::uint16_t>(device), pool, *settings, std::move(*engine));
   for (unsigned idle = 0; !balancer.left();) {
     const Instant real = io::MonotonicClock::now(), now = lan ? lan->time_at(real) : real;

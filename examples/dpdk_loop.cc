@@ -23,10 +23,8 @@
 #include <cstdlib>
 #include <vector>
 
-#include "core/base/endpoint.h"
-#include "core/engine/engine.h"
-#include "io/dpdk/mbuf_burst.h"
-#include "wire/messages.h"
+#include <starling/dpdk.hpp>
+#include <starling/engine.hpp>
 
 namespace starling::example {
 
@@ -43,7 +41,7 @@ class Wire {
     to_device_ = rte_ring_create("to_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
     from_device_ =
         rte_ring_create("from_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
-    CHECK(to_device_ != nullptr && from_device_ != nullptr);
+    STARLING_CHECK(to_device_ != nullptr && from_device_ != nullptr);
   }
   int make_device() {
     return rte_eth_from_rings("wire", &to_device_, 1, &from_device_, 1, SOCKET_ID_ANY);
@@ -64,7 +62,7 @@ class Wire {
                                                         .destination = own.address,
                                                         .source_port = peer.port,
                                                         .destination_port = own.port});
-      CHECK(rte_ring_enqueue(to_device_, mbuf) == 0);
+      STARLING_CHECK(rte_ring_enqueue(to_device_, mbuf) == 0);
     }
   }
   void take_acks() {
@@ -97,12 +95,12 @@ class Application {
   Application(std::uint16_t device, rte_mempool* pool, Engine engine)
       : device_(device), pool_(pool), engine_(std::move(engine)) {
     rte_eth_conf conf{};
-    CHECK(rte_eth_dev_configure(device_, 1, 1, &conf) == 0);
-    CHECK(rte_eth_rx_queue_setup(device_, 0, 512, 0, nullptr, pool_) == 0);
-    CHECK(rte_eth_tx_queue_setup(device_, 0, 512, 0, nullptr) == 0);
-    CHECK(rte_eth_dev_start(device_) == 0);
+    STARLING_CHECK(rte_eth_dev_configure(device_, 1, 1, &conf) == 0);
+    STARLING_CHECK(rte_eth_rx_queue_setup(device_, 0, 512, 0, nullptr, pool_) == 0);
+    STARLING_CHECK(rte_eth_tx_queue_setup(device_, 0, 512, 0, nullptr) == 0);
+    STARLING_CHECK(rte_eth_dev_start(device_) == 0);
     rte_ether_addr address{};
-    CHECK(rte_eth_macaddr_get(device_, &address) == 0);
+    STARLING_CHECK(rte_eth_macaddr_get(device_, &address) == 0);
     mac_ = io::mac_at(std::as_bytes(std::span(address.addr_bytes)), 0);
     local_ = io::LocalAddress::from(mac_, own);
   }
@@ -210,19 +208,19 @@ int run(int argc, char** argv) {
   const double seconds = argc > taken + 1 ? std::atof(argv[taken + 1]) : 1.0;
   rte_mempool* const pool =
       rte_pktmbuf_pool_create("packets", 4095, 256, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
-  CHECK(pool != nullptr);
+  STARLING_CHECK(pool != nullptr);
   Wire wire(pool);
   const int device = wire.make_device();
-  CHECK(device >= 0);
+  STARLING_CHECK(device >= 0);
 
   // The application provides the zeroed memory; huge pages also work.
   const EngineOptions options = member();
   const std::size_t bytes = (Engine::footprint(options) + 63) / 64 * 64;
   void* const memory = std::aligned_alloc(64, bytes);
-  CHECK(memory != nullptr);
+  STARLING_CHECK(memory != nullptr);
   std::memset(memory, 0, bytes);
   auto engine = Engine::create(options, {static_cast<std::byte*>(memory), bytes}, now());
-  CHECK(engine.has_value());
+  STARLING_CHECK(engine.has_value());
   {
     Application application(static_cast<std::uint16_t>(device), pool, std::move(*engine));
     const Instant end =

@@ -15,11 +15,10 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "core/engine/engine.h"
-#include "io/dpdk/discovery.h"
-#include "io/dpdk/mbuf_burst.h"
-#include "io/mapped_memory.h"
-#include "wire/tags.h"
+#include <starling/dpdk.hpp>
+#include <starling/engine.hpp>
+#include <starling/tags.hpp>
+#include <starling/transport.hpp>
 
 namespace starling::example {
 
@@ -41,7 +40,7 @@ class RingLan {
     to_device_ = rte_ring_create("to_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
     from_device_ =
         rte_ring_create("from_device", 1024, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
-    CHECK(to_device_ != nullptr && from_device_ != nullptr);
+    STARLING_CHECK(to_device_ != nullptr && from_device_ != nullptr);
 
     // One engine hosts all three back ends; pings name their target.
     EngineOptions options;
@@ -50,14 +49,14 @@ class RingLan {
     options.meta = tags_of({{"backend", "9001"}, {"detect", "1s"}});
     options.hosted = {{"back-2", members, tags_of({{"backend", "9002"}, {"detect", "1s"}})},
                       {"back-3", members, tags_of({{"backend", "9003"}, {"detect", "1s"}})}};
-    CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
+    STARLING_CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
     options.swim.streams = false;
     options.capacity.members_max = 64;
     auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
-    CHECK(memory.has_value());
+    STARLING_CHECK(memory.has_value());
     memory_ = std::move(*memory);
     auto engine = Engine::create(options, memory_.bytes(), start);
-    CHECK(engine.has_value());
+    STARLING_CHECK(engine.has_value());
     engine_.emplace(std::move(*engine));
   }
   int make_device() {
@@ -138,11 +137,11 @@ class RingLan {
     const auto asked = io::read_discovery(frame, own);
     if (!asked || !asked->targets_own_address || !asked->sender) return;
     rte_mbuf* const mbuf = rte_pktmbuf_alloc(pool_);
-    CHECK(mbuf != nullptr);
+    STARLING_CHECK(mbuf != nullptr);
     const MutableBytes buffer{rte_pktmbuf_mtod(mbuf, std::byte*), io::discovery_bytes_max};
     const std::size_t bytes = io::write_answer(buffer, own, *asked->sender);
     rte_pktmbuf_append(mbuf, static_cast<std::uint16_t>(bytes));
-    CHECK(rte_ring_enqueue(to_device_, mbuf) == 0);
+    STARLING_CHECK(rte_ring_enqueue(to_device_, mbuf) == 0);
   }
   // Checks and records a request that reached a back end.
   void serve(Instant now, Bytes frame) {
@@ -211,8 +210,8 @@ class RingLan {
                        .source_port = static_cast<std::uint16_t>(first_client_port + flow),
                        .destination_port = service_.port});
     }
-    CHECK(rte_ring_enqueue_bulk(to_device_, reinterpret_cast<void**>(mbufs.data()), burst,
-                                nullptr) == burst);
+    STARLING_CHECK(rte_ring_enqueue_bulk(to_device_, reinterpret_cast<void**>(mbufs.data()), burst,
+                                         nullptr) == burst);
   }
 
   rte_mempool* pool_;

@@ -372,7 +372,12 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
   std::span<const Bytes> parts = shard.parts.first(allowed);
   if (parts.size() == 1) {
     RoutedMessage routed{.message = parts.front()};
-    dispatch_messages(shard, components, now, std::span(&routed, 1), packet.from);
+    // A single message, such as a ping, needs neither prefetching nor ordering.
+    if (shard.alone()) {
+      apply_message(shard, components, now, routed, packet.from);
+    } else {
+      route_to_owners(shard, components, now, std::span(&routed, 1), packet.from);
+    }
     return false;
   }
   while (!parts.empty()) {

@@ -1,5 +1,5 @@
 # The C headers (.h) are installed unchanged. The C++ headers (.hpp) are exported with the internal headers they need.
-cpp_header_names = ['engine.hpp', 'kv.hpp', 'member.hpp', 'ordering.hpp', 'tags.hpp', 'transport.hpp']
+cpp_header_names = ['dpdk.hpp', 'engine.hpp', 'kv.hpp', 'member.hpp', 'ordering.hpp', 'tags.hpp', 'transport.hpp']
 cpp_headers = custom_target('cpp_headers', input: cpp_header_names, output: cpp_header_names + 'internal',
   command: [find_program('../../capi/packaging/export_headers.py'), '@OUTDIR@', '@DEPFILE@', '@INPUT@'],
   depfile: 'cpp_headers.d', install: true, install_dir: get_option('includedir') / 'starling', install_tag: 'devel')

@@ -65,7 +65,7 @@ class InternetSum {
  public:
   // Adds `bytes`. Only the last piece may have an odd length. Frames are too short to overflow the
   // sum.
-  InternetSum& add(Bytes bytes) {
+  [[gnu::always_inline]] InternetSum& add(Bytes bytes) {
     const std::byte* at = bytes.data();
     std::size_t left = bytes.size();
     for (; left >= 8; left -= 8, at += 8) {
@@ -174,7 +174,9 @@ struct LocalAddress {
   // Returns true if `destination`, an IP address of 4 or 16 bytes, matches.
   bool is(Bytes destination) const {
     if (any) return destination.size() == 4 || !only_ipv4;
-    return address == IpAddress(destination);
+    const Bytes own = address.bytes();
+    return own.size() == destination.size() &&
+           std::memcmp(own.data(), destination.data(), destination.size()) == 0;
   }
 };
 
@@ -274,13 +276,14 @@ inline std::size_t headers_bytes(const IpAddress& destination) {
   return ethernet_bytes + (ipv4 ? ipv4_bytes : ipv6_bytes) + udp_bytes;
 }
 
-// Writes the headers at the start of `frame`, which consists of headers_bytes() bytes of space
-// followed by the finished payload. The part after the Ethernet header must not exceed 65535 bytes.
-inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checksums checksums) {
+// Part of write_headers(). The address size is a template parameter, so that the offsets are
+// constants and the addresses are summed without loops.
+template <std::size_t AddressBytes>
+void write_family_headers(MutableBytes frame, const DatagramRoute& route, Checksums checksums) {
   constexpr std::size_t ip = ethernet_bytes;
   const Bytes source = route.source.bytes(), destination = route.destination.bytes();
-  const bool ipv4 = destination.size() == 4;
-  const std::size_t udp = ip + (ipv4 ? ipv4_bytes : ipv6_bytes);
+  constexpr bool ipv4 = AddressBytes == 4;
+  constexpr std::size_t udp = ip + (ipv4 ? ipv4_bytes : ipv6_bytes);
   CHECK(source.size() == destination.size() && frame.size() >= udp + udp_bytes);
   CHECK(frame.size() - ip <= 0xffff);
   const auto udp_length = static_cast<std::uint16_t>(frame.size() - udp);
@@ -289,8 +292,9 @@ inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checks
   put_big16(frame, 12, ipv4 ? ethertype_ipv4 : ethertype_ipv6);
   // The checksums are summed from the field values. Reading the header back right after writing it
   // in pieces would cost more than the rest of this function.
-  const InternetSum addresses = InternetSum().add(source).add(destination);
-  if (ipv4) {
+  const InternetSum addresses =
+      InternetSum().add(source.first(AddressBytes)).add(destination.first(AddressBytes));
+  if constexpr (ipv4) {
     const auto ip_length = static_cast<std::uint16_t>(frame.size() - ip);
     constexpr std::uint16_t first = 0x4500, no_fragments = 0x4000, kind = 64 << 8 | protocol_udp;
     put_big16(frame, ip, first);
@@ -326,6 +330,14 @@ inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checks
     if (checksum == 0) checksum = 0xffff;  // zero would mean "none"
   }
   std::memcpy(frame.data() + udp + 6, &checksum, sizeof checksum);
+}
+
+// Writes the headers at the start of `frame`, which consists of headers_bytes() bytes of space
+// followed by the finished payload. The part after the Ethernet header must not exceed 65535 bytes.
+inline void write_headers(MutableBytes frame, const DatagramRoute& route, Checksums checksums) {
+  if (route.destination.bytes().size() == 4)
+    return write_family_headers<4>(frame, route, checksums);
+  write_family_headers<16>(frame, route, checksums);
 }
 
 }  // namespace starling::io

@@ -56,18 +56,27 @@ class Installation(unittest.TestCase):
         return run("pkg-config", *arguments, PKG_CONFIG_PATH=self.shared.parent / "pkgconfig",
                    PKG_CONFIG_SYSROOT_DIR=self.directory).split()
 
-    def build(self, source, package):
+    def build(self, source, package, *flags):
         program = self.directory / f"{source.stem}-{package}"
         compiler = ("cc", "-std=c11") if source.suffix == ".c" else ("c++", "-std=c++23", "-Wno-missing-field-initializers")
-        run(*compiler, *WARNINGS, source, *self.pkg_config("--cflags", "--libs", package),
+        run(*compiler, *WARNINGS, source, *self.pkg_config("--cflags", "--libs", package), *flags,
             f"-Wl,-rpath,{self.shared.parent}", "-o", program)
         return program
 
     def test_examples_build_with_pkg_config(self):
-        for source, package in ((APPLIANCE, "starling"), (ROOT / "examples/member.cc", "starling-static")):
+        for source, package in ((APPLIANCE, "starling"), (ROOT / "examples/memberlist.c", "starling"),
+                                (ROOT / "examples/member.cc", "starling-static")):
             program = self.build(source, package)
             self.assertIn(f"usage: {source.stem} ", subprocess.run([program], capture_output=True, text=True).stderr)
             self.assertEqual("starling" in loaded_by(program), package == "starling")
+
+    @unittest.skipIf(subprocess.run(["pkg-config", "--exists", "libdpdk"]).returncode, "DPDK is not installed")
+    def test_dpdk_examples_build_with_pkg_config(self):
+        # DPDK's headers are not clean under -Wpedantic.
+        flags = [re.sub("^-I", "-isystem", flag) for flag in run("pkg-config", "--cflags", "--libs", "libdpdk").split()]
+        self.build(ROOT / "examples/dpdk_balancer.cc", "starling-static", *flags, "-lrte_net_ring")
+        loop = self.build(ROOT / "examples/dpdk_loop.cc", "starling-static", *flags, "-lrte_net_ring")
+        run(loop, *"--no-huge --no-shconf --no-pci --no-telemetry -m 64 -l 0 -- 1".split())
 
     @unittest.skipUnless(shutil.which("cmake"), "cmake is not installed")
     def test_cmake_links_the_shared_and_the_static_library(self):
