@@ -62,6 +62,7 @@ backends_lib = portable_backends_lib
 if backend_arguments.length() > 0
   backends_lib = static_library('starling_backends', backend_sources, include_directories: root,
     dependencies: [openssl, ipsec_mb, isal], cpp_args: engine_arguments + backend_arguments,
-    override_options: simulated_options + 'unity=off')
+    # One unit, so that the compiler can inline the backend into Cipher.
+    override_options: simulated_options + ['unity=on', 'unity_size=4'])
 endif
 wire = declare_dependency(link_with: [wire_lib, backends_lib], include_directories: root, dependencies: [openssl])
