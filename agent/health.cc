@@ -10,6 +10,7 @@ std::string_view Health::liveness_error(Instant now) const {
 std::string_view Health::readiness_error(Instant now) const {
   if (leaving_) return "leaving the cluster";
   if (!started_) return "starting";
+  if (!limit_error_.empty()) return limit_error_;
   if (!joins_tried_ && now - *started_ < join_time_max) return "joining the cluster";
   return liveness_error(now);
 }

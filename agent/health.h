@@ -5,7 +5,9 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include "core/base/time.h"
 
@@ -25,6 +27,9 @@ class Health {
   void started(Instant now) { started_ = now; }
   void joins_tried() { joins_tried_ = true; }  // successfully or not
   void leaving() { leaving_ = true; }
+  // Records that a limit keeps members out of the table, which makes the agent unready with
+  // `error` as the reason. An empty string clears the condition.
+  void set_limit_error(std::string error) { limit_error_ = std::move(error); }
 
   // Returns why the agent is unhealthy, or an empty string if it is healthy.
   std::string_view liveness_error(Instant now) const;
@@ -34,6 +39,7 @@ class Health {
  private:
   Instant last_response_;
   std::optional<Instant> started_;
+  std::string limit_error_;
   bool joins_tried_ = false, leaving_ = false;
 };
 
