@@ -5,6 +5,8 @@ waits, events stay in the library, whose backpressure slows their senders.
 """
 import contextlib
 import ctypes
+import io
+import itertools
 import os
 import threading
 import time
@@ -20,6 +22,14 @@ from .events import Event
 Option = str | int | bool | Sequence[str] | Mapping[str, str] | None
 # The events that a caller reads before it lets other threads or tasks run.
 _BATCH = 256
+
+
+def owned_file(create: Callable[..., int], *arguments: int) -> io.FileIO:
+    """Returns a file that owns the descriptor from the built-in function `create`.
+
+    The iterators run no bytecode between the two calls, so a KeyboardInterrupt cannot leak the descriptor.
+    """
+    return next(map(io.FileIO, itertools.starmap(create, [arguments]), ["r+"]))
 
 
 def _values(option: Option) -> list[str]:
@@ -130,11 +140,11 @@ class Handle:
             node = self.node()
             self.receivers[native.call(name, node, *arguments)] = receiver
 
-    def descriptor(self) -> int:
+    def descriptor(self) -> io.FileIO:
         """Returns a duplicate of the event descriptor, which stays valid if another thread closes the node."""
         with self.use():
             node = self.node()
-            return os.dup(native.call("event_fd", node))
+            return owned_file(os.dup, native.call("event_fd", node))
 
     def remove_waker(self, wake: Callable[[], None]) -> None:
         """Removes `wake` from `wakers`, and waits for a call of it that is in progress."""

@@ -5,12 +5,12 @@ import contextlib
 import math
 import os
 import select
-import socket
+import sys
 import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from ._handle import Handle
+from ._handle import Handle, owned_file
 from .errors import BusyError
 
 T = TypeVar("T")
@@ -51,12 +51,12 @@ class ThreadWaiter(Waiter):
         if self.handle.read_until(ready):
             return True
         # Objects own the descriptors, because a KeyboardInterrupt can skip any cleanup.
-        wakeup, waker = socket.socketpair(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+        wakeup = owned_file(os.eventfd, 0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
 
         def wake() -> None:
-            with contextlib.suppress(OSError):  # the socket is full and so readable, or the wait has ended
-                waker.send(b"!")
-        with wakeup, waker, open(self.handle.descriptor(), "rb", buffering=0) as events:
+            with contextlib.suppress(OSError, ValueError):  # the wait has ended
+                wakeup.write((1).to_bytes(8, sys.byteorder))
+        with wakeup, self.handle.descriptor() as events:
             poller = select.poll()
             poller.register(events, select.POLLIN)
             poller.register(wakeup, select.POLLIN)
@@ -66,7 +66,7 @@ class ThreadWaiter(Waiter):
                     if (seconds := deadline - time.monotonic()) <= 0:
                         return False
                     if wakeup.fileno() in dict(poller.poll(1000 * min(seconds, _SLEEP_SECONDS_MAX))):
-                        wakeup.recv(1)
+                        wakeup.read(8)
             finally:
                 self.handle.remove_waker(wake)
         return True
@@ -87,7 +87,7 @@ class LoopWaiter(Waiter):
             self._loop.call_soon_threadsafe(self._changed.set)
 
     def _register(self) -> None:
-        self._registration.callback(os.close, events := self.handle.descriptor())
+        events = self._registration.enter_context(self.handle.descriptor())
         self._loop.add_reader(events, self._changed.set)
         self._registration.callback(self._loop.remove_reader, events)
         self.handle.wakers.add(self._wake)

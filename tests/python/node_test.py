@@ -11,6 +11,7 @@ import sys
 import tempfile
 import time
 import unittest
+import warnings
 
 import starling
 from starling import Order
@@ -244,6 +245,21 @@ class NodeTest(unittest.TestCase):
                     node.members()
             except KeyboardInterrupt:
                 self.assertEqual(len(node.members()), 1)
+
+    def test_keyboard_interrupt_leaks_no_descriptor(self):
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.SIG_DFL)
+        node = self.node()
+        signal.signal(signal.SIGALRM, signal.default_int_handler)
+        before = descriptors()
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # finalizers close the interrupted files and coroutines
+            for _ in range(500):
+                with contextlib.suppress(KeyboardInterrupt):
+                    signal.setitimer(signal.ITIMER_REAL, 0.001)
+                    for _ in range(10_000):
+                        node.next_event(0)
+            gc.collect()
+        self.assertLessEqual(descriptors(), before)
 
     def test_slow_consumer_that_makes_requests_loses_no_event(self):
         consumer = self.node("consumer", backlog_bytes=6 << 20)
