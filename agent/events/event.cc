@@ -1,5 +1,6 @@
 #include "agent/events/event.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/base/deprecated_names.h"
@@ -29,6 +30,12 @@ std::string tag_variable(std::string_view key) {
     variable += keeps ? static_cast<char>(code) : '_';
   }
   return variable;
+}
+
+// Replaces each NUL with 0x1a, as the library does. A NUL ends an environment variable, and a shell
+// removes it from its input, so a handler would mistake the text for another name.
+void replace_nul(std::string& text) {
+  std::ranges::replace(text, '\0', '\x1a');
 }
 
 // Escapes tabs and newlines, which delimit fields and lines.
@@ -167,6 +174,7 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
       variables.push_back("STARLING_TIMESTAMP=" + std::to_string(event.position->timestamp));
     }
   }
+  for (std::string& variable : variables) replace_nul(variable);
   return variables;
 }
 
@@ -174,6 +182,7 @@ std::string handler_input(const HandlerEvent& event) {
   std::string input;
   if (event.kind == HandlerEvent::Kind::member) {
     for (const MemberInfo& member : event.members) append_member(input, member);
+    replace_nul(input);
     return input;
   }
   input = event.payload;
