@@ -286,15 +286,7 @@ std::expected<void, std::string> Agent::open_snapshot() {
 }
 
 bool Agent::start_rpc() {
-  auto server = RpcServer::listen(
-      config_.rpc_addr, loop_, *backend_,
-      {.access = {.token = config_.rpc_auth,
-                  .request_bytes_max = static_cast<std::size_t>(config_.rpc_request_bytes_max)},
-       .clients_max = static_cast<std::size_t>(config_.rpc_clients_max),
-       .handshake_timeout = config_.rpc_handshake_timeout,
-       .request_timeout = config_.rpc_request_timeout,
-       .stall_timeout = config_.rpc_stall_timeout},
-      *socket_mode_from(config_.rpc_socket_mode));
+  auto server = RpcServer::listen(config_, loop_, *backend_);
   if (!server) {
     output("Error starting RPC listener: " + server.error());
     return false;
@@ -306,21 +298,23 @@ bool Agent::start_rpc() {
 }
 
 bool Agent::start_servers() {
-  auto servers = Servers::open({.config = config_,
-                                .loop = loop_,
-                                .log = log_,
-                                .health = health_,
-                                .backend = *backend_,
-                                .kv = ordered_broadcast_->map(),
-                                .history = history_,
-                                .metrics = metrics_,
-                                .facts = {.bind = format_endpoint(addresses_.bind),
-                                          .advertise = format_endpoint(advertise_),
-                                          .io = std::string(engine_->transport().name()),
-                                          .shards = shards_,
-                                          .memory_reserved = memory_.reserved_bytes()},
-                                .handler_stats = [this] { return router_->handler_stats(); },
-                                .transport_stats = [this] { return transport_monitor_.total(); }});
+  auto servers =
+      Servers::open({.config = config_,
+                     .loop = loop_,
+                     .log = log_,
+                     .health = health_,
+                     .backend = *backend_,
+                     .kv = ordered_broadcast_->map(),
+                     .history = history_,
+                     .metrics = metrics_,
+                     .facts = {.bind = format_endpoint(addresses_.bind),
+                               .advertise = format_endpoint(advertise_),
+                               .io = std::string(engine_->transport().name()),
+                               .shards = shards_,
+                               .memory_reserved = memory_.reserved_bytes()},
+                     .rpc_closed = [this] { return rpc_ ? rpc_->closed() : ClosedConnections(); },
+                     .handler_stats = [this] { return router_->handler_stats(); },
+                     .transport_stats = [this] { return transport_monitor_.total(); }});
   if (!servers) {
     output(servers.error());
     return false;
@@ -441,6 +435,7 @@ void Agent::reload() {
   for (const std::string& warning : loaded->warnings) output(warning);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
   apply_config(loaded->config);
+  if (const auto read = rpc_->reload(config_); !read) output("Failed to reload: " + read.error());
   if (const auto read = servers_->reload(); !read) output("Failed to reload: " + read.error());
 }
 

@@ -32,6 +32,18 @@ std::string journal_error(const order::Ordering& ordering) {
   return "journal is failing: " + printable(ordering.status(EventLoop::now()).sequencer_detail);
 }
 
+std::string connection_metrics(const std::string& server, const ClosedConnections& closed) {
+  std::string page;
+  const auto add = [&](const char* what, std::uint64_t count, const std::string& why) {
+    append_scalar(page, "starling_" + server + "_connections_" + what + "_total", "counter",
+                  to_upper(server) + " connections " + why, static_cast<double>(count));
+  };
+  add("evicted", closed.evicted, "closed to admit a new one at the connection limit.");
+  add("refused", closed.refused, "refused because authenticated clients filled the limit.");
+  add("revoked", closed.revoked, "closed because their token was replaced.");
+  return page;
+}
+
 }  // namespace
 
 Servers::Servers(const Parts& parts)
@@ -94,7 +106,6 @@ void Servers::add_page() {
   routes_.add({.method = "GET",
                .path = "/",
                .description = "Serves the web page.",
-               .right = HttpPermission::open,
                .handler = [](const HttpRequest&, const HttpDone& done) {
                  done({.body = std::string(page_html),
                        .type = "text/html; charset=utf-8",
@@ -114,7 +125,6 @@ void Servers::add_metrics() {
       {.method = "GET",
        .path = "/metrics",
        .description = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
-       .right = HttpPermission::open,
        .handler = [this](const HttpRequest& request, const HttpDone& done) {
          if (request.argument("names") == "serf") {
            return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
@@ -133,6 +143,8 @@ void Servers::add_metrics() {
                        path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
                        missed_event_metrics({.by_streams = parts_.backend.backpressure().missed(),
                                              .by_handlers = handlers.dropped}) +
+                       connection_metrics("rpc", parts_.rpc_closed()) +
+                       connection_metrics("http", http_ ? http_->closed() : ClosedConnections()) +
                        order_metrics(parts_.backend.ordering().status(EventLoop::now()),
                                      handlers.lags) +
                        propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
@@ -145,7 +157,6 @@ void Servers::add_health() {
   routes_.add({.method = "GET",
                .path = "/healthz",
                .description = "Liveness check: returns ok, or 503 with the reason.",
-               .right = HttpPermission::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
                  // A restart does not repair a journal, so its error does not change the status.
                  const std::string journal = journal_error(parts_.backend.ordering());
@@ -155,7 +166,6 @@ void Servers::add_health() {
   routes_.add({.method = "GET",
                .path = "/readyz",
                .description = "Readiness check: returns ready, or 503 with the reason.",
-               .right = HttpPermission::open,
                .handler = [this](const HttpRequest&, const HttpDone& done) {
                  std::string error(parts_.health.readiness_error(EventLoop::now()));
                  if (error.empty()) error = journal_error(parts_.backend.ordering());
@@ -163,24 +173,12 @@ void Servers::add_health() {
                }});
 }
 
-std::expected<std::string, std::string> Servers::http_token() const {
-  if (parts_.config.http_auth_file.empty()) return std::string();
-  auto text = read_text_file(parts_.config.http_auth_file);
-  if (!text) return std::unexpected("http_auth_file: " + text.error());
-  std::string token(trim_space(*text));
-  if (token.empty()) {
-    return std::unexpected("http_auth_file: " + parts_.config.http_auth_file +
-                           " contains no token");
-  }
-  return token;
-}
-
 std::expected<void, std::string> Servers::open_http() {
   const Config& config = parts_.config;
   if (config.http_addr.empty()) return {};
-  auto token = http_token();
-  if (!token) return std::unexpected(token.error());
-  const bool has_token = !token->empty();
+  auto tokens = read_http_tokens(parts_.config);
+  if (!tokens) return std::unexpected(tokens.error());
+  const bool has_token = tokens->highest() != Privilege::none;
   HttpServer::Options options{.clients_max = static_cast<std::size_t>(config.http_clients_max)};
   if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
     return std::unexpected("http_tls_cert and http_tls_key must be set together");
@@ -193,9 +191,11 @@ std::expected<void, std::string> Servers::open_http() {
     options.tls_certificate = std::move(*certificate);
     options.tls_key = std::move(*key);
   }
-  auto server = HttpServer::listen(
-      config.http_addr, parts_.loop, parts_.log, routes_,
-      HttpAccess({.token = std::move(*token), .hosts = config.http_hosts}), options);
+  auto server = HttpServer::listen(config.http_addr, parts_.loop, parts_.log, routes_,
+                                   HttpAccess({.tokens = std::move(*tokens),
+                                               .read_only = config.read_only,
+                                               .hosts = config.http_hosts}),
+                                   options);
   if (!server) return std::unexpected("Error starting HTTP listener: " + server.error());
   http_ = std::move(*server);
   parts_.metrics.keep_totals();
@@ -209,9 +209,9 @@ std::expected<void, std::string> Servers::open_http() {
 std::expected<void, std::string> Servers::reload() {
   discovery_->reload();
   if (!http_) return {};
-  auto token = http_token();
-  if (!token) return std::unexpected(token.error());
-  http_->access().set_token(std::move(*token));
+  auto tokens = read_http_tokens(parts_.config);
+  if (!tokens) return std::unexpected(tokens.error());
+  http_->set_tokens(std::move(*tokens));
   return {};
 }
 

@@ -45,6 +45,7 @@ class Servers {
     const MemberHistory& history;
     Metrics& metrics;
     AgentProperties facts;
+    std::function<ClosedConnections()> rpc_closed = [] { return ClosedConnections(); };
     std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
     std::function<io::TransportStats()> transport_stats = [] { return io::TransportStats(); };
   };
@@ -64,8 +65,8 @@ class Servers {
   void on_event(const Event& event) { accusations_.apply(event); }
   void on_stats(const starling::Stats& stats) { stats_history_.add(EventLoop::now(), stats); }
   void publish(const HandlerEvent& event) { events_.notify(event); }
-  // On SIGHUP, reloads the services and the auth token, but not the TLS certificate. On failure the
-  // error names the invalid file, and the previous value stays in effect.
+  // On SIGHUP, reloads the services and the HTTP tokens, but not the TLS certificate. On failure
+  // the error names the invalid file, and the previous value stays in effect.
   std::expected<void, std::string> reload();
 
  private:
@@ -75,7 +76,6 @@ class Servers {
   void add_metrics();
   void add_page();
   std::expected<void, std::string> open_http();
-  std::expected<std::string, std::string> http_token() const;
 
   const Parts parts_;
   StatsHistory stats_history_;

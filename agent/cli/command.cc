@@ -1,17 +1,42 @@
 #include "agent/cli/command.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <cstdlib>
 #include <iterator>
 
+#include <unistd.h>
+
 #include <fmt/format.h>
 #include <re2/re2.h>
 
+#include "agent/config/listen_socket.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {
+
+constexpr const char* service_directory = "/run/starling";
+constexpr std::string_view service_socket = "/run/starling/rpc";
+
+// Tests the directory, because the socket is absent while the agent restarts. Any local user could
+// then listen on the TCP port, receive tokens and keys, and return forged members.
+std::string_view default_rpc_address() {
+  return access(service_directory, F_OK) == 0 ? service_socket : "127.0.0.1:7373";
+}
+
+// Returns the remedy for a failed connection to `address`, or an empty string.
+std::string connection_advice(std::string_view address) {
+  const std::string path(unix_path_of(address));
+  if (path.empty() || access(path.c_str(), W_OK) == 0) return "";
+  if (errno == EACCES) {
+    return "\nRun the command as root or as a member of the socket's group. With the Debian "
+           "package, run 'usermod -aG starling USER' and log in again.";
+  }
+  if (path != service_socket) return "";
+  return "\nStart the agent. If it listens on another address, set -rpc-addr or SERF_RPC_ADDR.";
+}
 
 std::string from_environment(const char* name, std::string_view fallback) {
   const char* const value = std::getenv(name);
@@ -46,14 +71,15 @@ std::string printable_json(std::string_view json) {
 }  // namespace
 
 RpcFlags::RpcFlags()
-    : address(from_environment("SERF_RPC_ADDR", "127.0.0.1:7373")),
+    : address(from_environment("SERF_RPC_ADDR", default_rpc_address())),
       token(from_environment("SERF_RPC_AUTH", "")) {}
 
 void RpcFlags::define(FlagSet& flags) {
   flags.text({"rpc-addr", "127.0.0.1:7373",
               "RPC address of the agent: host:port, or the path of a UNIX\n"
               "socket such as /run/starling.sock. Defaults to\n"
-              "SERF_RPC_ADDR if that is set."},
+              "SERF_RPC_ADDR if that is set, or else to /run/starling/rpc\n"
+              "if the directory /run/starling exists."},
              address);
   flags.text({"rpc-auth", "token",
               "RPC authentication token. Defaults to SERF_RPC_AUTH if\n"
@@ -164,7 +190,8 @@ std::expected<std::string, int> parse_flags_and_name(FlagSet& flags,
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console) {
   auto client = RpcClient::connect(rpc.address, rpc.token);
   if (client) return std::move(*client);
-  console.fail("Error connecting to starling agent: " + client.error());
+  console.fail("Error connecting to starling agent: " + client.error() +
+               connection_advice(rpc.address));
   return std::nullopt;
 }
 

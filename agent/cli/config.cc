@@ -1,5 +1,6 @@
 #include <filesystem>
 
+#include "agent/access/tokens.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/config/file.h"
@@ -46,10 +47,11 @@ std::vector<std::string> startup_errors(const Config& config) {
   }
   if (unix_path_of(config.rpc_addr).empty())
     address("rpc_addr", io::split_host_port(config.rpc_addr));
+  record_error("", read_rpc_tokens(config));
   if (!config.dns_addr.empty()) address("dns_addr", io::split_host_port(config.dns_addr));
   if (!config.http_addr.empty()) {
     address("http_addr", io::split_host_port(config.http_addr));
-    file("http_auth_file", config.http_auth_file);
+    record_error("", read_http_tokens(config));
     file("http_tls_cert", config.http_tls_cert);
     file("http_tls_key", config.http_tls_key);
     if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {

@@ -43,19 +43,13 @@ Acceptor::~Acceptor() {
   loop_.forget(listen_socket_.descriptor());
 }
 
-void Acceptor::set_full(bool full) {
-  if (full_ == full) return;
-  full_ = full;
-  update_interest();
-}
-
 void Acceptor::update_interest() {
-  loop_.change(listen_socket_.descriptor(),
-               full_ || backoff_timer_ != 0 ? short{0} : short{POLLIN});
+  loop_.change(listen_socket_.descriptor(), backoff_timer_ != 0 ? short{0} : short{POLLIN});
 }
 
 void Acceptor::accept_pending() {
-  for (int i = 0; i < accepts_per_iteration && !full_; ++i) {
+  batch_ended_ = false;
+  for (int i = 0; i < accepts_per_iteration && !batch_ended_; ++i) {
     auto connection = listen_socket_.accept_connection();
     if (!connection) {
       const int error = connection.error();

@@ -29,21 +29,21 @@ class Acceptor {
   Acceptor& operator=(const Acceptor&) = delete;
 
   const Endpoint& bound() const { return listen_socket_.bound(); }
-  // Pauses accepting while the server is full; new connections then wait in the listen backlog. May
-  // be called from on_connection.
-  void set_full(bool full);
+  // Accepts no further connection in this loop iteration. A server calls it from on_connection
+  // after an eviction, so that it reads from a new connection before a flood can evict that one.
+  void end_batch() { batch_ended_ = true; }
 
  private:
   void accept_pending();
   void back_off(int error);
-  void update_interest();  // polls the listener unless full or backing off
+  void update_interest();  // polls the listener unless backing off
 
   EventLoop& loop_;
   Log& log_;
   RpcListenSocket listen_socket_;
   const Names names_;
   const OnConnection on_connection_;
-  bool full_ = false;
+  bool batch_ended_ = false;
   EventLoop::TimerId backoff_timer_ = 0;
 };
 

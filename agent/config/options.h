@@ -33,6 +33,8 @@ struct Config {
   std::string rpc_addr = "127.0.0.1:7373";
   std::string rpc_socket_mode = "0600";  // for a UNIX socket
   std::string rpc_auth;
+  std::string rpc_auth_file, rpc_read_auth_file;
+  bool read_only = false;
   int rpc_clients_max = 128;
   int rpc_request_bytes_max = 1 << 20;
   // See RpcOptions. Zero disables a timeout.
@@ -40,7 +42,7 @@ struct Config {
   Duration rpc_request_timeout = std::chrono::seconds(10);
   Duration rpc_stall_timeout = std::chrono::minutes(1);
   std::string http_addr;  // empty: no HTTP
-  std::string http_auth_file;
+  std::string http_auth_file, http_read_auth_file;
   std::vector<std::string> http_hosts;
   int http_clients_max = 128;
   std::string http_tls_cert, http_tls_key;  // both or neither
@@ -230,12 +232,29 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Token that RPC clients must present. Default: no\n"
       "authentication."},
      {.secret = true}},
+    {"rpc_auth_file",
+     &Config::rpc_auth_file,
+     {"", "path",
+      "File with the token of RPC administrators, instead of\n"
+      "rpc_auth. Reread on SIGHUP."}},
+    {"rpc_read_auth_file",
+     &Config::rpc_read_auth_file,
+     {"", "path",
+      "File with the token of read-only RPC clients. If it is set,\n"
+      "every RPC client needs a token. Reread on SIGHUP."}},
+    {"read_only",
+     &Config::read_only,
+     {"read-only", "",
+      "Give every RPC and HTTP client read access at most, with\n"
+      "any token. The agent still applies key changes that other\n"
+      "members start."}},
     // Each client needs a file descriptor, and the usual process limit is 1024.
     {"rpc_clients_max",
      &Config::rpc_clients_max,
      {"", "",
-      "Maximum number of RPC connections, 1 to 900. Further\n"
-      "connections are closed. Default: 128."},
+      "Maximum number of RPC connections, 1 to 900. A further\n"
+      "connection evicts an unauthenticated one, or is closed.\n"
+      "Default: 128."},
      {.min = 1, .max = 900}},
     // The minimum must fit the largest allowed event or query. There is a maximum because each
     // request is buffered whole.
@@ -273,6 +292,11 @@ inline constexpr auto all_options = std::to_array<Option>({
       "File with the HTTP bearer token, which is required for\n"
       "writes and for reads on non-loopback addresses, except\n"
       "health checks and metrics. Reread on SIGHUP."}},
+    {"http_read_auth_file",
+     &Config::http_read_auth_file,
+     {"", "path",
+      "File with a second HTTP bearer token, which allows only\n"
+      "reads. Reread on SIGHUP."}},
     {"http_hosts",
      &Config::http_hosts,
      {"", "name",

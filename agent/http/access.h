@@ -1,57 +1,54 @@
 // Access control for the HTTP API.
 //
-// On a loopback address, reads need no token, as with RPC. Actions always need the token, and so do
-// reads on any other address. Health checks, metrics and the static web page never need it. Clients
-// send the token as `Authorization: Bearer TOKEN`. There are no cookies, so another site cannot use
-// a browser's credentials. To prevent DNS rebinding, a loopback listener requires the Host header
-// to name this machine. Owned by the server; control thread only.
+// On a loopback address, Privilege::read needs no token. Clients send a token as `Authorization:
+// Bearer TOKEN`. There are no cookies, so another site cannot use a browser's credentials, and
+// requests that a browser sends for another site are refused. To prevent DNS rebinding, a loopback
+// listener requires the Host header to name this machine. Owned by the server; control thread only.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "agent/access/tokens.h"
 #include "agent/http/exchange.h"
 #include "wire/base/types.h"
 
 namespace starling::agent {
-
-enum class HttpPermission : std::uint8_t {
-  open,    // needs no token
-  reader,  // needs the token, except on a loopback listener
-  actor,   // always needs the token
-};
 
 bool is_loopback(const IpAddress& address);
 
 class HttpAccess {
  public:
   struct Rules {
-    std::string token;               // empty if no token is configured
-    std::vector<std::string> hosts;  // additional names accepted in the Host header
+    AccessTokens tokens;
+    bool read_only = false;          // limits every client to Privilege::read
+    std::vector<std::string> hosts;  // additional names accepted in Host and Origin
   };
   explicit HttpAccess(Rules rules) : rules_(std::move(rules)) {}
 
   // Sets the listen address. Until this call, the address is assumed not to be loopback.
   void set_listen_address(const IpAddress& address) { loopback_ = is_loopback(address); }
-  void set_token(std::string token) { rules_.token = std::move(token); }
+  void set_tokens(AccessTokens tokens) { rules_.tokens = std::move(tokens); }
+  const AccessTokens& tokens() const { return rules_.tokens; }
 
   struct ClientHeaders {
-    std::string_view host, authorization;  // header values; empty if absent
+    std::string_view host, authorization;           // header values; empty if absent
+    std::string_view origin = {}, fetch_site = {};  // Origin and Sec-Fetch-Site
   };
   struct Decision {
     std::optional<HttpResponse> refusal;
     // If set, the caller must apply the authentication throttle and then verify this token with
-    // is_token() before it serves the request.
+    // tokens() before it serves the request.
     std::optional<std::string> token;
   };
-  Decision authorize(HttpPermission right, const ClientHeaders& client) const;
-  bool is_token(std::string_view presented) const;
+  Decision authorize(Privilege required, const ClientHeaders& client) const;
   static HttpResponse wrong_token();
 
  private:
+  bool is_listed_host(std::string_view host) const;
+  bool is_foreign_origin(const ClientHeaders& client) const;
   bool is_allowed_host(std::string_view host) const;
 
   Rules rules_;

@@ -214,7 +214,6 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
         {.method = "POST",
          .path = path,
          .description = description,
-         .right = HttpPermission::actor,
          .body_bytes_max = path == "/v1/event" ? event_body_bytes_max : http_body_bytes_usual,
          .handler = [action = std::move(action)](const HttpRequest& request, const HttpDone& done) {
            Fields fields(request.body);

@@ -134,7 +134,6 @@ void add_kv_routes(HttpRoutes& routes, EventStreams& streams, KvManager& store) 
     routes.add({.method = method,
                 .path = "/v1/kv/KEY",
                 .description = description,
-                .right = method == "GET" ? HttpPermission::reader : HttpPermission::actor,
                 .handler = [&store, operation](const HttpRequest& request, const HttpDone& done) {
                   done(execute_kv(store, operation, request));
                 }});

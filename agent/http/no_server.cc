@@ -6,7 +6,6 @@ namespace starling::agent {
 class HttpServer::Inside {
  public:
   Endpoint bound;
-  HttpAccess access{{}};
 };
 
 HttpServer::HttpServer(std::unique_ptr<Inside> inside) : inside_(std::move(inside)) {}
@@ -23,8 +22,9 @@ const Endpoint& HttpServer::bound() const {
 std::size_t HttpServer::clients() const {
   return 0;
 }
-HttpAccess& HttpServer::access() {
-  return inside_->access;
+ClosedConnections HttpServer::closed() const {
+  return {};
 }
+void HttpServer::set_tokens(AccessTokens) {}
 
 }  // namespace starling::agent

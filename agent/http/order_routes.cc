@@ -219,7 +219,6 @@ void add_order_routes(HttpRoutes& routes, Backend& backend, EventLoop& loop) {
   routes.add({.method = "POST",
               .path = "/v1/publish",
               .description = "Publishes an ordered event. The body is its payload.",
-              .right = HttpPermission::actor,
               .raw_body = true,
               .body_bytes_max = sequenced_bytes_max,
               .handler = writer(&publish_request)});
@@ -244,12 +243,10 @@ void add_order_routes(HttpRoutes& routes, Backend& backend, EventLoop& loop) {
   routes.add({.method = "PUT",
               .path = "/v1/consumers/NAME",
               .description = "Commits the cursor in the body for a named consumer.",
-              .right = HttpPermission::actor,
               .handler = writer(&commit_request)});
   routes.add({.method = "DELETE",
               .path = "/v1/consumers/NAME",
               .description = "Deletes a named consumer.",
-              .right = HttpPermission::actor,
               .handler = writer(&commit_request)});
 }
 

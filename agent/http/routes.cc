@@ -26,7 +26,7 @@ std::optional<std::string_view> match_path(std::string_view pattern, std::string
 }  // namespace
 
 void HttpRoutes::add(HttpRoute route) {
-  CHECK(!route.raw_body || route.right == HttpPermission::actor);
+  CHECK(!route.raw_body || route.privilege == Privilege::admin);
   routes_.push_back(std::move(route));
 }
 
@@ -49,7 +49,7 @@ void HttpRoutes::add_index() {
       body += "  {\"method\": " + json_quote(route.method) +
               ", \"path\": " + json_quote(route.path) +
               ", \"description\": " + json_quote(route.description) +
-              ", \"token\": " + (route.right == HttpPermission::actor ? "true" : "false") + "}";
+              ", \"token\": " + (route.privilege == Privilege::admin ? "true" : "false") + "}";
     }
     done({.body = body + "\n]}\n"});
   };

@@ -21,8 +21,8 @@ struct HttpRoute {
   // into HttpRequest::name.
   std::string_view path;
   std::string_view description;  // shown by GET /v1/ and in the documentation
-  HttpPermission right = HttpPermission::reader;
-  // Accepts a body of any content type. Otherwise a POST must be JSON. Only for an `actor` route,
+  Privilege privilege = required_privilege(method, path);
+  // Accepts a body of any content type. Otherwise a POST must be JSON. Only for an `admin` route,
   // because another site can make a browser send a form, but not an Authorization header.
   bool raw_body = false;
   // A body above http_body_bytes_usual needs the token.

@@ -25,6 +25,9 @@ namespace {
 constexpr std::size_t connection_memory = 32 * 1024;
 // How often HttpServer::Options::request_time_max is checked.
 constexpr Duration check_interval = std::chrono::milliseconds(500);
+// Evicted connections that the library has yet to release. Each loop iteration adds at most one.
+constexpr std::size_t closing_connections_max = 16;
+constexpr const char* tls_priorities = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
 
 std::string_view text_or_empty(const char* text) {
   return text == nullptr ? std::string_view() : std::string_view(text);
@@ -58,10 +61,16 @@ class HttpServer::Inside {
 
   const Endpoint& bound() const { return acceptor_.bound(); }
   std::size_t clients() const { return connections_.size(); }
-  HttpAccess& access() { return access_; }
+  ClosedConnections closed() const { return closed_; }
+  void set_tokens(AccessTokens tokens);
 
  private:
+  struct Exchange;
   struct Connection {
+    IpAddress from;
+    Instant idle_since;                  // when it was accepted, or its last response was complete
+    AccessTokens presented;              // the last correct token
+    Exchange* exchange = nullptr;        // the request in progress
     std::optional<Instant> waits_since;  // set while waiting for a complete request
     bool uri_has_nul = false;            // the library would cut the decoded text there
   };
@@ -78,6 +87,7 @@ class HttpServer::Inside {
     bool suspended = false;  // the library does not poll the connection
     bool queued = false;     // waiting in queue_ for a time slice
     bool has_slice = false;
+    bool authorized = false;      // its route requires a privilege, which the client has
     std::size_t large_bytes = 0;  // its share of large_bodies_bytes_max
     std::optional<HttpResponse> response;
     EventLoop::TimerId token_timer = 0;
@@ -104,6 +114,11 @@ class HttpServer::Inside {
                    void** context);
   // Reserves memory for a request body of `bytes`, or returns the response that refuses it.
   std::optional<HttpResponse> reserve_body(Exchange& exchange, std::size_t bytes);
+  HttpAccess::Decision authorize(const Exchange& exchange, Privilege required) const;
+  // Returns the refusal unless `token` has the privilege. `throttled` is true if the caller has
+  // recorded the attempt.
+  std::optional<HttpResponse> verify(Exchange& exchange, std::string_view token, Privilege required,
+                                     bool throttled);
   void dispatch(Exchange& exchange);
   void admit(Exchange& exchange, const HttpRoute& route);
   void respond(Exchange& exchange, HttpResponse response);
@@ -111,6 +126,7 @@ class HttpServer::Inside {
   static std::string_view header(const Exchange& exchange, const char* name) {
     return text_or_empty(MHD_lookup_connection_value(exchange.connection, MHD_HEADER_KIND, name));
   }
+  // Returns nullptr after disconnect().
   Connection* connection_of(MHD_Connection* connection);
 
   // Returns true if the exchange may run now. Otherwise suspends it and queues it for later.
@@ -124,6 +140,9 @@ class HttpServer::Inside {
   void resume_soon(Exchange& exchange);
   void watch_for_disconnect(Exchange& exchange);
   void add_connection(RpcListenSocket::Connection accepted);
+  // Evicts a connection if a new one would exceed a limit. Returns false if it cannot.
+  bool make_space(const IpAddress& from);
+  void disconnect(int socket);
   void run_soon();
   void run();
   void check_deadlines();
@@ -136,6 +155,7 @@ class HttpServer::Inside {
   const Options options_;
   Acceptor acceptor_;  // libmicrohttpd stops accepting, or spins, when descriptors run out
   AuthThrottle throttle_;
+  ClosedConnections closed_;
   MHD_Daemon* daemon_ = nullptr;
   int poll_descriptor_ = -1;
   std::map<int, Connection> connections_;  // by socket
@@ -153,6 +173,7 @@ bool HttpServer::Inside::start() {
   std::vector<MHD_OptionItem> tls_options;
   if (!options_.tls_key.empty()) {
     flags |= MHD_USE_TLS;
+    tls_options.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(tls_priorities)});
     tls_options.push_back({MHD_OPTION_HTTPS_MEM_KEY, 0, text(options_.tls_key)});
     tls_options.push_back({MHD_OPTION_HTTPS_MEM_CERT, 0, text(options_.tls_certificate)});
   }
@@ -160,8 +181,8 @@ bool HttpServer::Inside::start() {
   // clang-format off
   daemon_ = MHD_start_daemon(
       flags, 0, nullptr, nullptr, &on_request, this,
-      MHD_OPTION_CONNECTION_LIMIT, static_cast<unsigned>(options_.clients_max),
-      MHD_OPTION_PER_IP_CONNECTION_LIMIT, static_cast<unsigned>(options_.clients_of_source_max),
+      MHD_OPTION_CONNECTION_LIMIT,
+          static_cast<unsigned>(options_.clients_max + closing_connections_max),
       MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_memory,
       MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(in_seconds(options_.stall_time_max)),
       MHD_OPTION_NOTIFY_CONNECTION, &on_connection, this,
@@ -179,11 +200,79 @@ bool HttpServer::Inside::start() {
 
 // If the library rejects the connection, it closes the socket.
 void HttpServer::Inside::add_connection(RpcListenSocket::Connection accepted) {
+  if (!make_space(accepted.from)) {
+    ++closed_.refused;
+    log_.refused("http-too-many-clients")
+        .warn("agent.http: Too many clients, refusing connection: from={} http_clients_max={}",
+              io::to_text(accepted.from), options_.clients_max);
+    return;
+  }
   io::SocketAddress from;
   io::to_socket_address({accepted.from, 0}, io::family_of(accepted.from), io::Zone::none, from);
-  MHD_add_connection(daemon_, accepted.socket.release(), from.get(), from.bytes);
-  acceptor_.set_full(connections_.size() >= options_.clients_max);
+  const int socket = accepted.socket.release();
+  if (MHD_add_connection(daemon_, socket, from.get(), from.bytes) != MHD_YES) {
+    ++closed_.refused;
+    return run_soon();
+  }
+  const Instant now = EventLoop::now();
+  connections_[socket] = {
+      .from = accepted.from, .idle_since = now, .presented = {}, .waits_since = now};
+  if (check_timer_ == 0) check_timer_ = loop_.after(check_interval, [this] { check_deadlines(); });
   run_soon();
+}
+
+bool HttpServer::Inside::make_space(const IpAddress& from) {
+  const auto of_source = std::ranges::count_if(
+      connections_, [&](const auto& entry) { return entry.second.from == from; });
+  const bool source_is_full = std::cmp_greater_equal(of_source, options_.clients_of_source_max);
+  if (!source_is_full && connections_.size() < options_.clients_max) return true;
+  std::vector<EvictableConnection> candidates;
+  for (const auto& [socket, connection] : connections_) {
+    const bool has_token = connection.presented.highest() != Privilege::none;
+    const bool is_served = connection.exchange != nullptr && connection.exchange->authorized;
+    if ((has_token && is_served) || (source_is_full && connection.from != from)) continue;
+    candidates.push_back({.socket = socket,
+                          .from = connection.from,
+                          .idle_since = connection.idle_since,
+                          .last_resort = has_token || is_served});
+  }
+  const std::optional<int> evicted = connection_to_evict(candidates);
+  if (!evicted) return false;
+  ++closed_.evicted;
+  log_.refused("http-client-evicted")
+      .warn("agent.http: Too many clients, evicting connection: from={} {}={}",
+            io::to_text(connections_.at(*evicted).from),
+            source_is_full ? "limit_per_address" : "http_clients_max",
+            source_is_full ? options_.clients_of_source_max : options_.clients_max);
+  disconnect(*evicted);
+  acceptor_.end_batch();
+  return true;
+}
+
+// The library owns the socket, and closes it in its next run.
+void HttpServer::Inside::disconnect(int socket) {
+  Exchange* const exchange = connections_.at(socket).exchange;
+  connections_.erase(socket);
+  loop_.forget(socket);
+  shutdown(socket, SHUT_RDWR);
+  if (exchange != nullptr) {
+    loop_.cancel(std::exchange(exchange->token_timer, 0));
+    resume(*exchange);
+  }
+  run_soon();
+}
+
+void HttpServer::Inside::set_tokens(AccessTokens tokens) {
+  access_.set_tokens(std::move(tokens));
+  for (auto next = connections_.begin(); next != connections_.end();) {
+    const auto& [socket, connection] = *next++;
+    if (!access_.tokens().revokes(connection.presented)) continue;
+    ++closed_.revoked;
+    log_.refused("http-token-revoked")
+        .warn("agent.http: Token revoked, closing connection: from={}",
+              io::to_text(connection.from));
+    disconnect(socket);
+  }
 }
 
 void HttpServer::Inside::run_soon() {
@@ -245,16 +334,9 @@ void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection,
                                        MHD_ConnectionNotificationCode what) {
   Inside& self = *static_cast<Inside*>(inside);
   const int socket = socket_of(connection);
-  if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-    self.loop_.forget(socket);
-    self.connections_.erase(socket);
-    self.acceptor_.set_full(false);
-    return;
-  }
-  self.connections_[socket].waits_since = EventLoop::now();
-  if (self.check_timer_ == 0) {
-    self.check_timer_ = self.loop_.after(check_interval, [&self] { self.check_deadlines(); });
-  }
+  if (what != MHD_CONNECTION_NOTIFY_CLOSED) return;
+  self.loop_.forget(socket);
+  self.connections_.erase(socket);
 }
 
 // Closes connections that missed the request deadline. The scheduled run also lets the library
@@ -296,17 +378,11 @@ MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* pat
     return MHD_YES;
   };
   MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, add, &request.arguments);
-  const MHD_ConnectionInfo* const info =
-      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
-  if (info != nullptr && info->client_addr != nullptr) {
-    sockaddr_storage address{};
-    const bool v6 = info->client_addr->sa_family == AF_INET6;
-    std::memcpy(&address, info->client_addr, v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in));
-    exchange->from = io::to_endpoint(address).address;
-  }
+  Connection& state = *connection_of(connection);
+  state.exchange = exchange.get();
+  exchange->from = state.from;
   const std::string length(header(*exchange, "Content-Length"));
-  const Connection* const state = connection_of(connection);
-  exchange->response = state != nullptr && state->uri_has_nul
+  exchange->response = state.uri_has_nul
                            ? http_error(400, "the URL must not contain %00")
                            : reserve_body(*exchange, std::strtoull(length.c_str(), nullptr, 10));
   return exchange->response ? send(*exchange) : MHD_YES;
@@ -317,7 +393,7 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
                                           const char* body, std::size_t* body_bytes,
                                           void** context) {
   Inside& self = *static_cast<Inside*>(inside);
-  if (self.closing_) return MHD_NO;
+  if (self.closing_ || self.connection_of(connection) == nullptr) return MHD_NO;
   if (*context == nullptr) return self.begin(connection, path, method, context);
   Exchange& exchange = *static_cast<Exchange*>(*context);
   if (*body_bytes > 0) {
@@ -350,16 +426,16 @@ std::optional<HttpResponse> HttpServer::Inside::reserve_body(Exchange& exchange,
     return http_error(413, "request body too large: bytes_max=" + std::to_string(bytes_max));
   }
   if (exchange.large_bytes == 0) {
-    HttpAccess::Decision decision = access_.authorize(
-        HttpPermission::actor,
-        {.host = header(exchange, "Host"), .authorization = header(exchange, "Authorization")});
+    HttpAccess::Decision decision = authorize(exchange, Privilege::admin);
     if (decision.refusal) return std::move(decision.refusal);
     // This comparison counts as an attempt, or it would bypass the throttle.
-    if (throttle_.record_attempt(exchange.from, EventLoop::now()) > Duration::zero()) {
+    const bool throttled = !access_.tokens().bypasses_throttle(*decision.token);
+    if (throttled && throttle_.record_attempt(exchange.from, EventLoop::now()) > Duration::zero()) {
       return http_error(429, "too many invalid tokens from this address");
     }
-    if (!access_.is_token(*decision.token)) return HttpAccess::wrong_token();
-    throttle_.right(exchange.from);
+    if (auto refusal = verify(exchange, *decision.token, Privilege::admin, throttled))
+      return refusal;
+    exchange.authorized = true;
   }
   if (large_bytes_ - exchange.large_bytes + bytes > large_bodies_bytes_max) {
     log_.refused("http-large-body")
@@ -370,6 +446,32 @@ std::optional<HttpResponse> HttpServer::Inside::reserve_body(Exchange& exchange,
   exchange.large_bytes = bytes;
   exchange.request.body.reserve(bytes);
   return std::nullopt;
+}
+
+HttpAccess::Decision HttpServer::Inside::authorize(const Exchange& exchange,
+                                                   Privilege required) const {
+  return access_.authorize(required, {.host = header(exchange, "Host"),
+                                      .authorization = header(exchange, "Authorization"),
+                                      .origin = header(exchange, "Origin"),
+                                      .fetch_site = header(exchange, "Sec-Fetch-Site")});
+}
+
+std::optional<HttpResponse> HttpServer::Inside::verify(Exchange& exchange, std::string_view token,
+                                                       Privilege required, bool throttled) {
+  // Only this request's token counts, because a proxy uses one connection for several clients.
+  AccessTokens presented;
+  if (!access_.tokens().verify(token, presented)) {
+    log_.refused("http-token")
+        .warn("agent.http: Invalid token: from={}", io::to_text(exchange.from));
+    return HttpAccess::wrong_token();
+  }
+  if (throttled) throttle_.right(exchange.from);
+  if (Connection* const state = connection_of(exchange.connection)) state->presented = presented;
+  if (presented.highest() >= required) return std::nullopt;
+  log_.refused("http-permission-denied")
+      .warn("agent.http: Permission denied: from={} route={}", io::to_text(exchange.from),
+            exchange.found.route->path);
+  return http_error(403, permission_error(false));
 }
 
 void HttpServer::Inside::dispatch(Exchange& exchange) {
@@ -394,25 +496,23 @@ void HttpServer::Inside::dispatch(Exchange& exchange) {
 
 void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
   const auto handle = [&route](Exchange& one) {
+    one.authorized = route.privilege != Privilege::none;
     route.handler(one.request, [weak = one.weak_from_this()](HttpResponse response) {
       if (const auto locked = weak.lock()) locked->server.respond(*locked, std::move(response));
     });
   };
-  HttpAccess::Decision decision = access_.authorize(
-      route.right,
-      {.host = header(exchange, "Host"), .authorization = header(exchange, "Authorization")});
+  HttpAccess::Decision decision = authorize(exchange, route.privilege);
   if (decision.refusal) return respond(exchange, std::move(*decision.refusal));
   if (!decision.token) return handle(exchange);
-  const auto compare = [this, handle, token = std::move(*decision.token), &exchange] {
+  const bool throttled = !access_.tokens().bypasses_throttle(*decision.token);
+  const auto compare = [this, handle, throttled, token = std::move(*decision.token), &route,
+                        &exchange] {
     exchange.token_timer = 0;
-    if (!access_.is_token(token)) {
-      log_.refused("http-token")
-          .warn("agent.http: Invalid token: from={}", io::to_text(exchange.from));
-      return respond(exchange, HttpAccess::wrong_token());
-    }
-    throttle_.right(exchange.from);
+    auto refusal = verify(exchange, token, route.privilege, throttled);
+    if (refusal) return respond(exchange, std::move(*refusal));
     handle(exchange);
   };
+  if (!throttled) return compare();
   const Duration wait = throttle_.record_attempt(exchange.from, EventLoop::now());
   if (wait == Duration::zero()) return compare();
   // The reference stays valid: on_completed() cancels this timer before it destroys the exchange.
@@ -458,7 +558,8 @@ MHD_Result HttpServer::Inside::send(Exchange& exchange) {
 
 ssize_t HttpServer::Inside::on_body_read(void* of, std::uint64_t, char* buffer, std::size_t bytes) {
   Exchange& exchange = *static_cast<Exchange*>(of);
-  if (exchange.server.closing_) return MHD_CONTENT_READER_END_WITH_ERROR;
+  if (exchange.server.closing_ || exchange.server.connection_of(exchange.connection) == nullptr)
+    return MHD_CONTENT_READER_END_WITH_ERROR;
   if (exchange.taken == exchange.chunk.size()) {
     exchange.server.loop_.forget(socket_of(exchange.connection));  // undoes watch_for_disconnect()
     exchange.chunk.clear();
@@ -499,8 +600,10 @@ void HttpServer::Inside::on_completed(void* inside, MHD_Connection* connection, 
     *context = nullptr;
   }
   // Start the deadline for the next request.
-  if (Connection* const state = self.connection_of(connection))
-    state->waits_since = EventLoop::now();
+  if (Connection* const state = self.connection_of(connection)) {
+    state->waits_since = state->idle_since = EventLoop::now();
+    state->exchange = nullptr;
+  }
 }
 
 void HttpServer::Inside::suspend(Exchange& exchange) {
@@ -575,8 +678,11 @@ const Endpoint& HttpServer::bound() const {
 std::size_t HttpServer::clients() const {
   return inside_->clients();
 }
-HttpAccess& HttpServer::access() {
-  return inside_->access();
+ClosedConnections HttpServer::closed() const {
+  return inside_->closed();
+}
+void HttpServer::set_tokens(AccessTokens tokens) {
+  inside_->set_tokens(std::move(tokens));
 }
 
 }  // namespace starling::agent

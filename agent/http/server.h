@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "agent/access/eviction.h"
 #include "agent/http/access.h"
 #include "agent/http/routes.h"
 #include "agent/log/log.h"
@@ -26,6 +27,8 @@ class HttpServer {
   static constexpr Duration iteration_budget = std::chrono::milliseconds(1);
 
   struct Options {
+    // At either limit, a new connection evicts another one, but never one with an authenticated
+    // request in progress.
     std::size_t clients_max = 128;
     std::size_t clients_of_source_max = 32;
     // Deadline for a complete request, from when the server is ready for it. Accurate to one
@@ -50,7 +53,9 @@ class HttpServer {
   // The bound address, with the actual port if port 0 was requested.
   const Endpoint& bound() const;
   std::size_t clients() const;
-  HttpAccess& access();
+  ClosedConnections closed() const;
+  // Replaces the tokens, and closes the connections that have presented a replaced one.
+  void set_tokens(AccessTokens tokens);
 
  private:
   class Inside;  // hides libmicrohttpd

@@ -4,14 +4,6 @@
 
 namespace starling::agent {
 
-bool same_token(std::string_view presented, std::string_view expected) {
-  unsigned difference = presented.size() == expected.size() ? 0 : 1;
-  for (std::size_t i = 0; i < std::min(presented.size(), expected.size()); ++i) {
-    difference |= static_cast<unsigned char>(presented[i] ^ expected[i]);
-  }
-  return difference == 0;
-}
-
 Duration AuthThrottle::record_attempt(const IpAddress& from, Instant now) {
   const IpAddress key = source_of(from);
   if (sources_.size() >= sources_max && !sources_.contains(key)) evict(now);

@@ -4,7 +4,8 @@
 // each failure up to a few seconds. The delay precedes the comparison, so disconnecting early and
 // reconnecting gains nothing. Pending attempts count as failures until they succeed, so parallel
 // connections gain nothing either. A correct token from a throttled source is delayed as well, by
-// at most longest_wait. Other sources are unaffected.
+// at most longest_wait, unless AccessTokens::bypasses_throttle() applies. Other sources are
+// unaffected.
 //
 // Sources are defined in core/base/source.h. Owned by RpcServer; control thread only. Tracks at
 // most sources_max sources and evicts the least recently seen.
@@ -12,15 +13,11 @@
 
 #include <algorithm>
 #include <map>
-#include <string_view>
 
 #include "core/base/time.h"
 #include "wire/base/types.h"
 
 namespace starling::agent {
-
-// Compares without an early exit, so that timing does not reveal how many bytes matched.
-bool same_token(std::string_view presented, std::string_view expected);
 
 class AuthThrottle {
  public:

@@ -5,6 +5,8 @@
 
 #include <sys/socket.h>
 
+#include "agent/config/options.h"
+
 namespace starling::agent {
 namespace {
 
@@ -44,12 +46,65 @@ std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const s
       new RpcServer(loop, backend, options, std::move(*listen_socket)));
 }
 
+std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const Config& config,
+                                                                         EventLoop& loop,
+                                                                         Backend& backend) {
+  const auto tokens = read_rpc_tokens(config);
+  if (!tokens) return std::unexpected(tokens.error());
+  return listen(
+      config.rpc_addr, loop, backend,
+      {.access = {.tokens = *tokens,
+                  .read_only = config.read_only,
+                  .request_bytes_max = static_cast<std::size_t>(config.rpc_request_bytes_max)},
+       .clients_max = static_cast<std::size_t>(config.rpc_clients_max),
+       .handshake_timeout = config.rpc_handshake_timeout,
+       .request_timeout = config.rpc_request_timeout,
+       .stall_timeout = config.rpc_stall_timeout},
+      *socket_mode_from(config.rpc_socket_mode));
+}
+
+std::expected<void, std::string> RpcServer::reload(const Config& config) {
+  auto tokens = read_rpc_tokens(config);
+  if (!tokens) return std::unexpected(tokens.error());
+  options_.access.tokens = std::move(*tokens);
+  std::vector<int> revoked;
+  for (const auto& [descriptor, client] : clients_) {
+    if (!client.session->revoked()) continue;
+    client.session->cut_off("its token was revoked");
+    revoked.push_back(descriptor);
+  }
+  closed_.revoked += revoked.size();
+  for (const int descriptor : revoked) drop(descriptor);
+  return {};
+}
+
+bool RpcServer::evict_client() {
+  std::vector<EvictableConnection> candidates;
+  for (const auto& [descriptor, client] : clients_) {
+    if (client.session->introduced()) continue;
+    candidates.push_back(
+        {.socket = descriptor, .from = client.from, .idle_since = client.accepted});
+  }
+  const std::optional<int> evicted = connection_to_evict(candidates);
+  if (!evicted) return false;
+  ++closed_.evicted;
+  backend_.log()
+      .refused("rpc-client-evicted")
+      .warn("agent.ipc: Too many clients, evicting connection: client={} rpc_clients_max={}",
+            clients_.at(*evicted).session->peer(), options_.clients_max);
+  drop(*evicted);
+  acceptor_->end_batch();
+  return true;
+}
+
 void RpcServer::on_accept(RpcListenSocket::Connection connection) {
   const std::string& name = connection.name;
-  if (clients_.size() >= options_.clients_max) {
+  if (clients_.size() >= options_.clients_max && !evict_client()) {
+    ++closed_.refused;
     backend_.log()
         .refused("rpc-too-many-clients")
-        .warn("agent.ipc: Too many clients, refusing connection: client={}", name);
+        .warn("agent.ipc: Too many clients, refusing connection: client={} rpc_clients_max={}",
+              name, options_.clients_max);
     return;
   }
   backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);
@@ -66,6 +121,7 @@ void RpcServer::on_accept(RpcListenSocket::Connection connection) {
   const Instant now = EventLoop::now();
   clients_.emplace(descriptor, Client{.socket = std::move(connection.socket),
                                       .session = std::move(session),
+                                      .from = connection.from,
                                       .accepted = now,
                                       .taken = now,
                                       .incomplete_since = std::nullopt,

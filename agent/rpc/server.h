@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/access/eviction.h"
 #include "agent/config/acceptor.h"
 #include "agent/loop/event_loop.h"
 #include "agent/rpc/auth_throttle.h"
@@ -24,7 +25,7 @@ namespace starling::agent {
 // A timeout of zero disables that timeout. Timeouts are accurate to a second; see check_interval.
 struct RpcOptions {
   RpcAccess access;
-  std::size_t clients_max = 128;  // further connections are closed immediately
+  std::size_t clients_max = 128;  // a further one evicts an unauthenticated one, or is closed
   // Time allowed for the handshake and, if a token is required, authentication. A delay imposed by
   // AuthThrottle is capped at half of this time.
   Duration handshake_timeout = std::chrono::seconds(10);
@@ -42,6 +43,10 @@ class RpcServer {
   static std::expected<std::unique_ptr<RpcServer>, std::string> listen(
       const std::string& address, EventLoop& loop, Backend& backend, const RpcOptions& options,
       mode_t mode = rpc_socket_mode_default);
+  // Listens as `config` specifies. Also fails if a token file is invalid.
+  static std::expected<std::unique_ptr<RpcServer>, std::string> listen(const Config& config,
+                                                                       EventLoop& loop,
+                                                                       Backend& backend);
   ~RpcServer();
   RpcServer(const RpcServer&) = delete;
   RpcServer& operator=(const RpcServer&) = delete;
@@ -49,6 +54,10 @@ class RpcServer {
   // The bound TCP endpoint, with the actual port if port 0 was requested.
   const Endpoint& bound() const { return bound_; }
   std::size_t clients() const { return clients_.size(); }
+  const ClosedConnections& closed() const { return closed_; }
+  // Rereads the token files, and disconnects the clients whose token was replaced. After an error,
+  // the previous tokens stay in effect.
+  std::expected<void, std::string> reload(const Config& config);
 
   // Publishes to every client's streams; see RpcStreams::publish.
   template <class... Event>
@@ -62,6 +71,7 @@ class RpcServer {
   struct Client {
     io::File socket;
     std::shared_ptr<RpcSession> session;
+    IpAddress from;
     Instant accepted;
     Instant taken;                            // when output was last written, or was last empty
     std::optional<Instant> incomplete_since;  // when the current incomplete request began
@@ -71,6 +81,7 @@ class RpcServer {
   RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
             RpcListenSocket listen_socket);
   void on_accept(RpcListenSocket::Connection connection);
+  bool evict_client();  // returns false if all clients have authenticated
   TokenThrottle throttle_for(int descriptor, const IpAddress& from);
   void on_ready(int descriptor, short events);
   bool read_from(Client& client);  // false: the connection is broken
@@ -87,7 +98,8 @@ class RpcServer {
   Backend& backend_;
   const Endpoint bound_;
   std::map<int, Client> clients_;
-  const RpcOptions options_;
+  RpcOptions options_;
+  ClosedConnections closed_;
   AuthThrottle throttle_;
   std::optional<EventLoop::TimerId> check_timer_;
   std::optional<Acceptor> acceptor_;  // until shut_down()

@@ -50,7 +50,9 @@ struct RpcSession::Command {
   std::string_view name;
   bool has_body;
   void (*run)(RpcSession& session, std::string_view body);
+  bool response_has_body = false;
 
+  constexpr Command answered() const { return {name, has_body, run, true}; }
   template <void (RpcSession::*method)()>
   static constexpr Command bare(std::string_view name) {
     return {name, false, [](RpcSession& session, std::string_view) { (session.*method)(); }};
@@ -72,30 +74,32 @@ struct RpcSession::Command {
   // For a backend method whose response has a body.
   template <auto method>
   static constexpr Command with_answer(std::string_view name) {
-    return {name, true, [](RpcSession& session, std::string_view body) {
+    return {name, true,
+            [](RpcSession& session, std::string_view body) {
               decltype(request_of(method)) request;
               if (!session.read_body(body, request)) return;
               (session.backend_.*method)(request, session.answer());
-            }};
+            },
+            true};
   }
 };
 
-const RpcSession::Command* RpcSession::command_named(std::string_view name) {
+std::span<const RpcSession::Command> RpcSession::all_commands() {
   static constexpr std::array<Command, 32> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
       Command::with_body<&Backend::force_leave>("force-leave"),
-      Command::with_body<&RpcSession::join>("join"),
-      Command::bare<&RpcSession::members>("members"),
-      Command::with_body<&RpcSession::members_filtered>("members-filtered"),
+      Command::with_body<&RpcSession::join>("join").answered(),
+      Command::bare<&RpcSession::members>("members").answered(),
+      Command::with_body<&RpcSession::members_filtered>("members-filtered").answered(),
       Command::with_body<&RpcSession::query>("query"),
       Command::with_body<&RpcSession::respond_to_query>("respond"),
       Command::with_body<&RpcSession::stream>("stream"),
       Command::with_body<&RpcSession::follow>("follow"),
-      Command::with_body<&RpcSession::publish_ordered>("publish"),
+      Command::with_body<&RpcSession::publish_ordered>("publish").answered(),
       Command::with_body<&RpcSession::commit>("commit"),
-      Command::with_body<&RpcSession::topics>("topics"),
+      Command::with_body<&RpcSession::topics>("topics").answered(),
       Command::with_body<&RpcSession::monitor>("monitor"),
       Command::with_body<&RpcSession::stop>("stop"),
       Command::bare<&RpcSession::leave>("leave"),
@@ -103,18 +107,33 @@ const RpcSession::Command* RpcSession::command_named(std::string_view name) {
       Command::with_body<&Backend::host_member>("host-member"),
       Command::with_body<&Backend::unhost_member>("unhost-member"),
       Command::with_body<&Backend::change_member_tags>("member-tags"),
-      Command::bare<&RpcSession::hosted>("hosted"),
-      Command::with_body<&RpcSession::change_keys>("install-key"),
-      Command::with_body<&RpcSession::change_keys>("use-key"),
-      Command::with_body<&RpcSession::change_keys>("remove-key"),
-      Command::bare<&RpcSession::list_keys>("list-keys"),
-      Command::bare<&RpcSession::stats>("stats"),
-      Command::with_body<&RpcSession::coordinate>("get-coordinate"),
+      Command::bare<&RpcSession::hosted>("hosted").answered(),
+      Command::with_body<&RpcSession::change_keys>("install-key").answered(),
+      Command::with_body<&RpcSession::change_keys>("use-key").answered(),
+      Command::with_body<&RpcSession::change_keys>("remove-key").answered(),
+      Command::bare<&RpcSession::list_keys>("list-keys").answered(),
+      Command::bare<&RpcSession::stats>("stats").answered(),
+      Command::with_body<&RpcSession::coordinate>("get-coordinate").answered(),
       Command::with_answer<&Backend::explain>("explain"),
       Command::with_answer<&Backend::trace_event>("trace-event"),
-      Command::with_answer<&Backend::kv>("kv"),
+      Command::with_body<&RpcSession::kv_request>("kv").answered(),
       Command::with_answer<&Backend::bench>("bench"),
   }};
+  return commands;
+}
+
+std::vector<std::string_view> RpcSession::command_names() {
+  std::vector<std::string_view> names;
+  for (const Command& command : all_commands()) names.push_back(command.name);
+  return names;
+}
+
+void RpcSession::run_command(const Command& command, std::string_view body) {
+  if (authorize("rpc", command.name, command.response_has_body)) command.run(*this, body);
+}
+
+const RpcSession::Command* RpcSession::command_named(std::string_view name) {
+  const std::span<const Command> commands = all_commands();
   const auto at = std::ranges::find(commands, name, &Command::name);
   return at == commands.end() ? nullptr : &*at;
 }
@@ -186,7 +205,9 @@ void RpcSession::process() {
   const Instant until = EventLoop::now() + requests_time_max;
   while (!busy() && !requests_wait_ && !input().empty()) {
     // Events are not timed: the size of one read bounds their number.
-    if (scanned_ == 0 && awaits_body_ == nullptr && introduced() && take_whole_event()) continue;
+    if (scanned_ == 0 && awaits_body_ == nullptr && handshaken_ &&
+        privilege() == Privilege::admin && take_whole_event())
+      continue;
     if (!take_value()) break;
     requests_wait_ = !input().empty() && EventLoop::now() >= until;
   }
@@ -209,7 +230,7 @@ bool RpcSession::take_value() {
   if (!within_size_limit() || !scanner_.complete()) return false;
   const std::string_view value = input().substr(0, scanned_);
   if (const Command* const command = awaits_body_) {
-    command->run(*this, value);
+    run_command(*command, value);
     if (!blocked_) awaits_body_ = nullptr;
   } else {
     on_header(value);
@@ -244,7 +265,7 @@ void RpcSession::on_header(std::string_view value) {
   }
   // As in Serf, the body of a rejected request is read as the next header, so the client receives
   // the error twice.
-  if (!access_.token.empty() && !authenticated_ && !greeting && header_.command != "auth") {
+  if (privilege() == Privilege::none && !greeting && header_.command != "auth") {
     backend_.log()
         .refused("rpc-not-authenticated")
         .warn("agent.ipc: Client is not authenticated: client={}", peer_);
@@ -260,7 +281,7 @@ void RpcSession::on_header(std::string_view value) {
   if (command->has_body) {
     awaits_body_ = command;
   } else {
-    command->run(*this, {});
+    run_command(*command, {});
   }
 }
 
@@ -293,20 +314,17 @@ void RpcSession::handshake(const HandshakeRequest& request) {
 }
 
 void RpcSession::auth(const AuthRequest& request) {
-  if (!pace_.hold) return compare_token(request.key);
-  pace_.hold(later([key = request.key](RpcSession& session) { session.compare_token(key); }));
+  if (!pace_.hold || access_.tokens.bypasses_throttle(request.key)) {
+    compare_token(request.key);
+    return;
+  }
+  pace_.hold(later([key = request.key](RpcSession& session) {
+    if (session.compare_token(key) && session.pace_.right) session.pace_.right();
+  }));
 }
 
-void RpcSession::compare_token(std::string_view key) {
-  if (!same_token(key, access_.token)) {
-    backend_.log()
-        .refused("rpc-wrong-token")
-        .warn("agent.ipc: Client sent a wrong token: client={}", peer_);
-    return respond("Invalid authentication token");
-  }
-  if (pace_.right) pace_.right();
-  authenticated_ = true;
-  respond("");
+void RpcSession::kv_request(const KvRequest& request) {
+  if (authorize("kv", request.operation, true)) backend_.kv(request, answer());
 }
 
 void RpcSession::join(const JoinRequest& request) {
@@ -331,7 +349,8 @@ void RpcSession::list_keys() {
 }
 
 void RpcSession::stats() {
-  backend_.stats(later([](RpcSession& session, const Stats& stats) {
+  backend_.stats(later([](RpcSession& session, Stats stats) {
+    if (session.privilege() != Privilege::admin) stats["event_handlers"].clear();
     session.respond("");
     append_stats(session.output_, stats);
   }));

@@ -28,10 +28,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "agent/access/tokens.h"
 #include "agent/cluster/backend.h"
 #include "agent/events/event.h"
 #include "agent/events/filter.h"
@@ -47,7 +49,8 @@ namespace starling::agent {
 
 // Requirements for every client.
 struct RpcAccess {
-  std::string token;                         // empty: no authentication
+  AccessTokens tokens;                       // without any token, every client is an administrator
+  bool read_only = false;                    // limits every client to Privilege::read
   std::size_t request_bytes_max = 1U << 20;  // per header or body
 };
 
@@ -107,7 +110,11 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
     return pending_ || blocked_ || listing_ || closing_ || consumer_.overflows(output().size());
   }
   // Whether the client has completed the handshake and, if required, authenticated.
-  bool introduced() const { return handshaken_ && (access_.token.empty() || authenticated_); }
+  bool introduced() const { return handshaken_ && privilege() != Privilege::none; }
+  // Whether a token that the client has presented is no longer valid.
+  bool revoked() const { return access_.tokens.revokes(presented_); }
+  // Returns the names of all RPC commands.
+  static std::vector<std::string_view> command_names();
   // Whether the session is waiting only for the rest of a partially received request.
   bool has_partial_request() const {
     return !busy() && !waits_for_sending_ && (awaits_body_ != nullptr || !input().empty());
@@ -156,7 +163,13 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::string& record_output() { return listing_ ? held_back_ : output_; }
   std::string_view input() const { return std::string_view(input_).substr(consumed_); }
   std::size_t buffered() const { return output().size() + held_back_.size(); }
+  static std::span<const Command> all_commands();
   static const Command* command_named(std::string_view name);
+  Privilege privilege() const;
+  // Returns true if the client may run an operation of the privilege table. Otherwise responds with
+  // an error, followed by an empty body if the client expects one.
+  bool authorize(std::string_view kind, std::string_view name, bool response_has_body);
+  void run_command(const Command& command, std::string_view body);
   void process();
   // Handles the next header or body. Returns false if it is incomplete, invalid or has to wait.
   bool take_value();
@@ -192,7 +205,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
 
   void handshake(const HandshakeRequest& request);
   void auth(const AuthRequest& request);
-  void compare_token(std::string_view key);
+  bool compare_token(std::string_view key);  // responds; returns true for a correct token
   void event(std::string_view body);
   void members();
   void members_filtered(const MembersFilteredRequest& request);
@@ -217,6 +230,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void add_query_record(std::uint64_t sequence, const QueryRecord& record);
   void forget_queries();
   void stats();
+  void kv_request(const KvRequest& request);
   void coordinate(const CoordinateRequest& request);
   void change_keys(const KeyRequestBody& request);
   void list_keys();
@@ -253,7 +267,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
 
   RequestHeader header_;  // reused, so an omitted field keeps its last value, as in Serf
   bool handshaken_ = false;
-  bool authenticated_ = false;
+  AccessTokens presented_;
 
   std::string output_;
   std::size_t output_sent_ = 0;

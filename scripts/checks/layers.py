@@ -49,6 +49,7 @@ LAYERS = [
     "agent/cluster",
     "agent/snapshot",
     "agent/metrics",
+    "agent/access",
     "agent/rpc",
     "agent/bench",
     "agent/http agent/web",

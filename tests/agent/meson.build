@@ -121,6 +121,10 @@ agent_test_sources = files(
   'rpc/shown_queries_test.cc',
   'rpc/streams_test.cc',
   'rpc/auth_throttle_test.cc',
+  'rpc/session/access_test.cc',
+  'access/eviction_test.cc',
+  'access/privileges_test.cc',
+  'access/tokens_test.cc',
 )
 agent_test = executable('agent_test', agent_test_sources, dependencies: [cli, gtest, json],
   cpp_args: test_arguments)

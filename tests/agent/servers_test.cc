@@ -138,6 +138,17 @@ TEST(Servers, OpenFailsIfAddressIsInUse) {
 }
 
 // docs/reference/http-api.md must have one row per route, with the description from GET /v1/.
+TEST(Servers, EveryRouteIsClassifiedAndReadersOnlyGet) {
+  ServersFixture f;
+  ASSERT_EQ(f.open(), "");
+  for (const HttpRoute& route : f.servers->routes().all()) {
+    SCOPED_TRACE(route.path);
+    EXPECT_EQ(listed_privilege(route.method, route.path), route.privilege);
+    EXPECT_EQ(route.privilege == Privilege::admin, route.method != "GET");
+    EXPECT_EQ(route.privilege == Privilege::none, !route.path.starts_with("/v1/"));
+  }
+}
+
 TEST(Servers, EveryRouteIsDocumented) {
   ServersFixture f;
   f.config.http_addr = "127.0.0.1:0";

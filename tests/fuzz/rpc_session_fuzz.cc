@@ -42,7 +42,8 @@ void run_until_idle(RpcSession& session) {
 
 SessionResult run_session(Bytes input, bool with_token, std::uint8_t chunk_seed, bool whole) {
   agent::FakeBackend backend;
-  const agent::RpcAccess access{.token = with_token ? "t" : ""};
+  const agent::RpcAccess access{
+      .tokens = {.admin = with_token ? "t" : "", .reader = with_token ? "r" : ""}};
   const auto session = std::make_shared<RpcSession>(backend, access, "peer", [] {});
   fuzz::ChunkSizes sizes(chunk_seed);
   SessionResult outcome;

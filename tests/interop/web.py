@@ -135,7 +135,7 @@ def http_rejects_foreign_host_header(stage):
     agent.start()
     client.get("/v1/members", "--header", "Host: evil.example.com", status=403)
     client.get("/v1/members", "--header", "Host: localhost:7380")
-    expect("Access-Control" not in client.get("/healthz", "--include", "--header", "Origin: http://evil.example.com"),
+    expect("Access-Control" not in client.get("/healthz", "--include", "--header", "Origin: http://evil.example.com", status=403),
            "the response has a CORS header")
 
 

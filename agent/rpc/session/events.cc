@@ -77,8 +77,8 @@ void RpcSession::event(std::string_view body) {
 
 bool RpcSession::within_size_limit() {
   if (scanned_ <= access_.request_bytes_max) return true;
-  const bool is_event =
-      awaits_body_ != nullptr && (header_.command == "event" || header_.command == "publish");
+  const bool is_event = privilege() == Privilege::admin && awaits_body_ != nullptr &&
+                        (header_.command == "event" || header_.command == "publish");
   const std::size_t limit =
       std::max(access_.request_bytes_max, is_event ? event_request_bytes_max : 0);
   if (scanned_ > limit) {

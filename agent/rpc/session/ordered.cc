@@ -63,6 +63,7 @@ void RpcSession::commit(const CommitRequest& request) {
 }
 
 void RpcSession::topics(const TopicsRequest& request) {
+  if (request.skip && !authorize("topics", "skip", true)) return;
   const auto response = list_topics(backend_.ordering(), request);
   respond(response ? "" : response.error());
   append(output_, response.value_or(TopicsResponse{}));

@@ -1,6 +1,7 @@
 #include "agent/cli/command.h"
 
 #include <cstdlib>
+#include <filesystem>
 #include <sstream>
 
 #include <gtest/gtest.h>
@@ -11,7 +12,8 @@ namespace {
 TEST(RpcFlags, DefaultsComeFromEnvironment) {
   unsetenv("SERF_RPC_ADDR");
   unsetenv("SERF_RPC_AUTH");
-  EXPECT_EQ(RpcFlags().address, "127.0.0.1:7373");
+  EXPECT_EQ(RpcFlags().address,
+            std::filesystem::exists("/run/starling") ? "/run/starling/rpc" : "127.0.0.1:7373");
   EXPECT_EQ(RpcFlags().token, "");
   setenv("SERF_RPC_ADDR", "127.0.0.1:1", 1);
   setenv("SERF_RPC_AUTH", "secret", 1);

@@ -55,13 +55,18 @@ TEST_F(AcceptorTest, BacksOffWithoutDescriptorsThenAccepts) {
       << lines.front();
 }
 
-TEST_F(AcceptorTest, DoesNotAcceptWhileFull) {
-  acceptor.set_full(true);
-  const io::File client = web_dial(acceptor.bound());
-  for (int i = 0; i < 10; ++i) loop.run_once(5ms);
-  EXPECT_TRUE(connections.empty());
-  acceptor.set_full(false);
-  EXPECT_TRUE(wait_for_connections(1));
+TEST_F(AcceptorTest, EndBatchDefersFurtherConnectionsToNextIteration) {
+  int accepted = 0;
+  Acceptor single(loop, log, *RpcListenSocket::open("127.0.0.1:0"), {},
+                  [&](RpcListenSocket::Connection) {
+                    ++accepted;
+                    single.end_batch();
+                  });
+  const io::File first = web_dial(single.bound()), second = web_dial(single.bound());
+  for (const int expected : {1, 2}) {
+    loop.run_once(20s);
+    EXPECT_EQ(accepted, expected);
+  }
 }
 
 }  // namespace

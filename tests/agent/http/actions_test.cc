@@ -23,7 +23,7 @@ struct ActionsFixture {
 
 TEST(Actions, AllRequireToken) {
   const ActionsFixture f;
-  for (const HttpRoute& route : f.routes.all()) EXPECT_EQ(route.right, HttpPermission::actor);
+  for (const HttpRoute& route : f.routes.all()) EXPECT_EQ(route.privilege, Privilege::admin);
 }
 
 TEST(Actions, ForwardCommandsToBackend) {

@@ -62,7 +62,7 @@ TEST(KvRoutes, BinaryValueSurvivesPutAndGet) {
 TEST(KvRoutes, WritesRequireTheToken) {
   const KvRoutesFixture f;
   for (const char* method : {"PUT", "DELETE"}) {
-    EXPECT_EQ(f.routes.find(method, "/v1/kv/k").route->right, HttpPermission::actor);
+    EXPECT_EQ(f.routes.find(method, "/v1/kv/k").route->privilege, Privilege::admin);
   }
 }
 

@@ -48,7 +48,7 @@ std::vector<nlohmann::json> ordered_in(const std::string& stream) {
 TEST(OrderRoutes, WritesRequireToken) {
   const OrderRoutesFixture f;
   for (const HttpRoute& route : f.routes.all()) {
-    EXPECT_EQ(route.right, route.method == "GET" ? HttpPermission::reader : HttpPermission::actor);
+    EXPECT_EQ(route.privilege, route.method == "GET" ? Privilege::read : Privilege::admin);
   }
 }
 

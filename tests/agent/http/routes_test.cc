@@ -13,7 +13,7 @@ HttpRoutes small_table() {
   routes.add({.method = "POST",
               .path = "/v1/event",
               .description = "sends \"one\"",
-              .right = HttpPermission::actor,
+              .privilege = Privilege::admin,
               .handler = {}});
   return routes;
 }

@@ -87,11 +87,11 @@ struct HttpServerFixture {
 
   explicit HttpServerFixture(const HttpServer::Options& options = {}) {
     const auto add = [this](std::string_view method, std::string_view path, HttpHandler handler,
-                            HttpPermission right = HttpPermission::reader) {
+                            Privilege right = Privilege::read) {
       routes.add({.method = method,
                   .path = path,
                   .description = "",
-                  .right = right,
+                  .privilege = right,
                   .handler = std::move(handler)});
     };
     add("GET", "/now", [](const HttpRequest& request, const HttpDone& done) {
@@ -115,24 +115,26 @@ struct HttpServerFixture {
     add("GET", "/mute", [](const HttpRequest&, const HttpDone& done) {
       done({.body = "hello", .rest = std::make_unique<IdleBody>()});
     });
+    add("GET", "/private", routes.all().back().handler, Privilege::admin);
     add("GET", "/busy", [this](const HttpRequest&, const HttpDone& done) {
       done({.rest = std::make_unique<Busy>(reads)});
     });
     add(
         "POST", "/echo",
         [](const HttpRequest& request, const HttpDone& done) { done({.body = request.body}); },
-        HttpPermission::actor);
+        Privilege::admin);
     routes.add({.method = "POST",
                 .path = "/raw",
                 .description = "",
-                .right = HttpPermission::actor,
+                .privilege = Privilege::admin,
                 .raw_body = true,
                 .body_bytes_max = HttpServer::large_bodies_bytes_max,
                 .handler = [](const HttpRequest& request, const HttpDone& done) {
                   done({.body = std::to_string(request.body.size())});
                 }});
-    auto started = HttpServer::listen("127.0.0.1:0", loop, log, routes,
-                                      HttpAccess({.token = "right", .hosts = {}}), options);
+    auto started =
+        HttpServer::listen("127.0.0.1:0", loop, log, routes,
+                           HttpAccess({.tokens = {.admin = "right"}, .hosts = {}}), options);
     EXPECT_TRUE(started);
     server = std::move(*started);
     endpoint = server->bound();
@@ -305,25 +307,38 @@ TEST(HttpServer, ClosesConnectionOnTooManyArguments) {
   EXPECT_LT(EventLoop::now() - start, 30s);
 }
 
-TEST(HttpServer, LimitsConnectionsPerSource) {
-  HttpServerFixture f({.clients_max = 8, .clients_of_source_max = 3});
+TEST(HttpServer, SourceAtItsLimitLosesLongestIdleConnectionButNotItsStream) {
+  HttpServerFixture f({.clients_max = 8, .clients_of_source_max = 3, .request_time_max = 1h});
   std::vector<io::File> sockets;
-  for (int i = 0; i < 3; ++i) {
+  for (const char* const path : {"/mute", "/now?a=hello", "/now?a=hello"}) {
     sockets.push_back(web_dial(f.endpoint));
-    web_send(sockets.back(), "GET /now HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    EXPECT_NE(web_read(sockets.back(), "now ").find("200"), std::string::npos);
+    web_send(sockets.back(), std::string("GET ") + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    EXPECT_TRUE(web_read(sockets.back(), "hello").contains("200"));
   }
-  EXPECT_EQ(web_fetch(f.endpoint, "/now"), "");
-  sockets.pop_back();
-  std::string response;
-  for (int i = 0; i < 1000 && response.empty(); ++i) {
-    std::this_thread::sleep_for(5ms);
-    response = web_fetch(f.endpoint, "/now");
-  }
-  EXPECT_NE(response.find("200"), std::string::npos);
+  EXPECT_TRUE(web_fetch(f.endpoint, "/now").contains("200"));
+  char byte = 0;
+  EXPECT_EQ(recv(sockets[1].descriptor(), &byte, 1, 0), 0);
+  EXPECT_EQ(f.on_loop([&] { return f.server->closed().evicted; }), 1U);
 }
 
-// An open stream must not prevent new connections once descriptors are available again.
+TEST(HttpServer, AuthenticatedStreamIsNotEvictedButEndsWithItsToken) {
+  HttpServerFixture f({.clients_max = 1});
+  const io::File socket = web_dial(f.endpoint);
+  web_send(socket,
+           "GET /private HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer right\r\n\r\n");
+  web_read(socket, "hello\r\n");
+  char byte = 0;
+  EXPECT_EQ(recv(web_dial(f.endpoint).descriptor(), &byte, 1, 0), 0);
+  const ClosedConnections closed = f.on_loop([&] {
+    f.server->set_tokens({.admin = "other", .reader = "right"});
+    return f.server->closed();
+  });
+  EXPECT_EQ(closed.refused, 1U);
+  EXPECT_EQ(closed.revoked, 1U);
+  EXPECT_EQ(recv(socket.descriptor(), &byte, 1, 0), 0);
+  EXPECT_TRUE(web_fetch(f.endpoint, "/now").contains("200"));
+}
+
 TEST(HttpServer, AcceptsAgainAfterDescriptorExhaustion) {
   if (test::sanitized) GTEST_SKIP() << "the sanitizer needs a pipe for its type checks";
   HttpServerFixture f;

@@ -22,13 +22,6 @@ IpAddress numbered_address(std::size_t number) {
                        static_cast<std::uint8_t>(number >> 8), static_cast<std::uint8_t>(number));
 }
 
-TEST(AuthThrottle, SameTokenRequiresExactMatch) {
-  EXPECT_TRUE(same_token("secret", "secret"));
-  for (const char* const wrong : {"", "secre", "secrets", "Secret", "secreT"}) {
-    EXPECT_FALSE(same_token(wrong, "secret")) << wrong;
-  }
-}
-
 TEST(AuthThrottle, DelayDoublesUpToMaximum) {
   AuthThrottle guesses;
   Instant now{};

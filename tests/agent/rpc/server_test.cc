@@ -8,6 +8,7 @@
 
 #include "agent/cli/rpc_client.h"
 #include "agent/dns/addresses.h"
+#include "io/address.h"
 #include "tests/agent/cli/replay.h"
 #include "tests/agent/small_backend.h"
 #include "tests/agent/timeouts.h"
@@ -228,14 +229,18 @@ TEST(RpcServer, EnablesTcpKeepalive) {
   EXPECT_EQ(option(IPPROTO_TCP, TCP_KEEPINTVL), 15);
 }
 
-TEST(RpcServer, RefusesTooManyClients) {
+TEST(RpcServer, RefusesTooManyAuthenticatedClients) {
   RpcServerFixture f;
-  std::vector<int> sockets;
-  for (std::size_t i = 0; i < RpcOptions{}.clients_max + 3; ++i) sockets.push_back(dial(f));
+  std::vector<cli::RpcClient> clients;
+  for (std::size_t i = 0; i < RpcOptions{}.clients_max; ++i) {
+    clients.push_back(cli::RpcClient::connect(io::to_text(f.server->bound()), "").value());
+  }
+  const int socket = dial(f);
   char byte = 0;
-  EXPECT_EQ(recv(sockets.back(), &byte, 1, 0), 0);
+  EXPECT_EQ(recv(socket, &byte, 1, 0), 0);
   EXPECT_EQ(f.on_loop([&] { return f.server->clients(); }), RpcOptions{}.clients_max);
-  for (const int socket : sockets) close(socket);
+  close(socket);
+  clients.clear();
   EXPECT_TRUE(f.comes_to_clients(0));
 }
 
@@ -287,7 +292,7 @@ TEST(RpcServer, DisconnectsClientWithoutHandshake) {
   close(greeted);
 }
 
-const RpcAccess with_token{.token = "secret"};
+const RpcAccess with_token{.tokens = {.admin = "secret"}};
 
 // The handshake and auth requests of a client, and the responses as Serf words them.
 std::string showing(std::string_view token) {

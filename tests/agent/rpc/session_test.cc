@@ -183,7 +183,7 @@ TEST(RpcSession, ClientMayDisconnectBeforeResponse) {
 // A rejected request's body is read as a header, which yields two responses, as in Serf.
 TEST(RpcSession, RequiresValidTokenBeforeCommands) {
   RpcSessionFixture f;
-  f.access.token = "secret";
+  f.access.tokens.admin = "secret";
   f.greet();
   const std::string refused = header("Authentication required", 9);
   EXPECT_EQ(f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}),
@@ -387,7 +387,7 @@ TEST(RpcSession, WrongTokenLogLinesAreRateLimited) {
   RpcSessionFixture f;
   LogLimiter limiter;
   f.log.limit_by(&limiter);
-  f.access.token = "right";
+  f.access.tokens.admin = "right";
   f.greet();
   const std::size_t before = f.log.ring().size();
   const Instant start = EventLoop::now();
