@@ -2,7 +2,7 @@
 #
 #   scripts/image && podman load -i build-image/starling.tar     # push it to your registry and set `image` below
 #   kubectl create secret generic starling --from-literal=token="$(starling keygen)" --from-literal=secrets.json="
-#     {\"encrypt_key\": \"$(starling keygen)\", \"http_auth_file\": \"/etc/starling/token\"}"
+#     {\"encrypt_key\": \"$(starling keygen)\", \"http_read_auth_file\": \"/etc/starling/token\"}"
 #   kubectl apply -f statefulset.yaml
 #   kubectl exec starling-0 -- starling members
 #   kubectl port-forward starling-0 7380                         # web page at http://127.0.0.1:7380/; needs the token
@@ -10,7 +10,6 @@
 # Known limitations:
 #   - 0.0.0.0 means IPv4 only. For IPv6 pods, use -http-addr=[::]:7380, or the probes fail.
 #   - After a node is lost, a replacement pod with a new address stays failed for about a minute, although it reports ready.
-#   - Clients without a token can exhaust the HTTP connections and so fail the liveness probe. Restrict port 7380.
 #   - A new pod has no snapshot, so replayed gossip packets can make its agent exit. Restrict port 7946, or use a persistent volume.
 apiVersion: v1
 kind: Service
@@ -84,9 +83,12 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: state, mountPath: /var/lib/starling}
+            - {name: run, mountPath: /run/starling}
             - {name: secrets, mountPath: /etc/starling, readOnly: true}
       volumes:
         - name: state
           emptyDir: {}  # keeps the snapshot across container restarts
+        - name: run
+          emptyDir: {}  # holds the RPC socket, which other containers and port-forward cannot reach
         - name: secrets
           secret: {secretName: starling}

@@ -44,10 +44,10 @@ def image_runs_in_an_empty_root(stage):
     address = stage.addresses.take()
     run = settings["config"]
     chroot = ["chroot", f"--userspec={run['User']}", root]
-    inside = stage.spawn([*chroot, *run["Entrypoint"], "-node=inside", f"-bind={address}", f"-rpc-addr={address}:7373",
+    inside = stage.spawn([*chroot, *run["Entrypoint"], "-node=inside", f"-bind={address}",
                           f"-join={other.address}", "-snapshot=/var/lib/starling/snapshot"], "inside")
     stage.expect_status([other], "inside", "alive", 20)
-    listed = stage.run([*chroot, "/usr/bin/starling", "members", f"-rpc-addr={address}:7373"])
+    listed = stage.run([*chroot, "/usr/bin/starling", "members"])
     expect("other" in listed.stdout, f"unexpected output of the image's client: {listed.stdout + listed.stderr}")
     inside.send_signal(getattr(signal, run["StopSignal"]))
     stage.wait("the agent exits", lambda: (inside.poll() is not None, "still running"), 10)

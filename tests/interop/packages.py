@@ -203,13 +203,16 @@ def packages_install_upgrade_and_purge(stage):
     machine.do("systemctl stop starling")
     expect_equal(machine.show("Result"), "success", "the unit's result")
     expect("Gracefully shutting down agent" in machine.journal("-n 20"), "the agent did not leave gracefully")
-    # README.Debian's instructions for restricting RPC and for running handlers as root.
-    private = block_after("the group starling:")
-    machine.do(f"{private}\nsystemctl start starling && starling members")
+    # README.Debian's instructions for access to RPC and for running handlers as root.
+    machine.do("systemctl start starling")
+    expect_equal(machine.do("stat -c '%a %U %G' /run/starling/rpc"), "660 starling starling", "the RPC socket")
     for address in ("/run/starling/rpc", "127.0.0.1:7373"):
         output = machine.run(f"runuser -u daemon -- starling keys -list -rpc-addr={address}")
         expect("Error connecting" in output.stdout + output.stderr, f"an unprivileged user reaches RPC at {address}: {output.stdout}{output.stderr}")
-    machine.do("systemctl stop starling; rm /etc/starling/rpc.json")
+    machine.do(block_after("log in again:").replace("USER", "daemon") + " && runuser -u daemon -- starling members")
+    machine.do(block_after("use TCP with\na token:") + " && starling members")
+    expect("Authentication required" in machine.run("starling members -rpc-addr=127.0.0.1:7373").stdout, "TCP needs no token")
+    machine.do("systemctl stop starling; rm /etc/starling/rpc.json /etc/starling/rpc-token")
     (root / "run-root.conf").write_text(block_after("If your handlers require root:"))
     machine.do("""echo '{"bind": "127.0.0.1", "event_handlers": ["user:who=id -u > /etc/starling/who"]}' >/etc/starling/test.json
                mv /run-root.conf /run/systemd/system/starling.service.d/; systemctl daemon-reload; systemctl start starling

@@ -225,7 +225,7 @@ def kubernetes_example_forms_cluster(stage):
     secrets = stage.directory / "secrets"
     secrets.mkdir()
     (secrets / "token").write_text("a token\n")
-    (secrets / "secrets.json").write_text(json.dumps({"encrypt_key": new_key(), "http_auth_file": str(secrets / "token")}))
+    (secrets / "secrets.json").write_text(json.dumps({"encrypt_key": new_key(), "http_read_auth_file": str(secrets / "token")}))
     agents = []
     for pod, address in addresses.items():
         agent = stage.agent("starling", pod, address=address, prefix=names.prefix)
