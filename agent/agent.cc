@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <csignal>
+#include <ctime>
 
 #include <unistd.h>
 
@@ -131,6 +132,7 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
   if (::getentropy(entropy.data(), entropy.size()) != 0) {
     return std::unexpected("getentropy failed: " + io::errno_text(errno));
   }
+  const auto wall_us = static_cast<std::uint64_t>(std::time(nullptr)) * 1'000'000;
   return engine_options({.config = config_,
                          .files = files_,
                          .earlier = snapshot_ ? &snapshot_->recovered() : nullptr,
@@ -138,7 +140,8 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
                          .bind_port = addresses_.bind.port,
                          .seed = random_seed(),
                          .entropy = entropy,
-                         .cores = usable_cores()});
+                         .cores = usable_cores(),
+                         .clock_incarnation = incarnation_at(wall_us)});
 }
 
 bool Agent::start_engine() {
@@ -231,16 +234,17 @@ void Agent::start_components(const EngineOptions& options) {
     if (snapshot_) snapshot_->leave();
   };
   backend_ = std::make_unique<AgentBackend>(
-      AgentBackend::Parts{.config = config_,
-                          .log = log_,
-                          .metrics = metrics_,
-                          .members = members_,
-                          .history = history_,
-                          .engine = *engine_,
-                          .ordered_broadcast = *ordered_broadcast_,
-                          .add_stats = add_stats,
-                          .on_leave = on_leave,
-                          .on_end = [this] { stop_with(leave_refused_ ? 1 : 0); }},
+      AgentBackend::Parts{
+          .config = config_,
+          .log = log_,
+          .metrics = metrics_,
+          .members = members_,
+          .history = history_,
+          .engine = *engine_,
+          .ordered_broadcast = *ordered_broadcast_,
+          .add_stats = add_stats,
+          .on_leave = on_leave,
+          .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); }},
       options, files_, scripts_of(config_.event_handlers));
   router_ = std::make_unique<EventRouter>(
       EventRouter::Parts{.config = config_,

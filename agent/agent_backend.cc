@@ -76,7 +76,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
   hooks.hosted = [this] { return hosting_.names(); };
   hooks.hosts = [this](std::string_view name) { return hosting_.is_hosted_member(name); };
   hooks.on_name_lost = [this](const std::string& name) {
-    if (name == parts_.config.node_name) return parts_.on_end();
+    if (name == parts_.config.node_name) return parts_.on_end(true);
     hosting_.abandon(name);
   };
   if (!parts_.config.keyring_file.empty()) {
@@ -113,7 +113,7 @@ void AgentBackend::leave(Done done) {
       parts_.log.refused("leave-failed").err("agent.ipc: leave failed: {}", error);
     }
     done(error);
-    parts_.on_end();
+    parts_.on_end(false);
   });
 }
 

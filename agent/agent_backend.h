@@ -46,7 +46,7 @@ class AgentBackend : public Backend {
     std::function<void()> on_leave;        // called when a leave starts
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
     // conflict.
-    std::function<void()> on_end;
+    std::function<void(bool name_lost)> on_end;
   };
   // `options` are the engine's options. `scripts` are the event handlers at startup, for stats().
   AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,

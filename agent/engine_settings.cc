@@ -105,6 +105,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.advertise = in.advertise;
   options.bind_port_or_zero = in.bind_port;
   options.seed = in.seed;
+  options.clock_incarnation = in.clock_incarnation;
   options.entropy = in.entropy;
   options.versions.delegate_current = static_cast<std::uint8_t>(in.config.protocol);
   options.compress = !in.config.disable_compression;

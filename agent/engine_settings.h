@@ -33,6 +33,7 @@ struct EngineInputs {
   std::uint64_t seed = 0;
   Entropy entropy{};
   unsigned cores = 1;  // for `-shards auto`
+  Incarnation clock_incarnation{};
 };
 
 // The error is a message for the user.

@@ -85,6 +85,7 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   options.traces = wanted_traces();
   options.messages.paused = &messages_paused_;
   callbacks_ = config.callbacks;
+  options.clock_incarnation = incarnation_at(wall_us());
   if (callbacks_.admit.function != nullptr) options.memberlist.admit = ask_admission;
   options.memberlist.admit_context = &callbacks_;
   if (memory.empty()) {

@@ -156,7 +156,11 @@ void KvReplica::advance(Instant now) {
   map_.advance(now, [this](const MapEntry& entry) { changed(entry); });
 }
 
-bool KvReplica::merge(const MapEntry& entry) {
+bool KvReplica::merge(const MapEntry& entry, Timestamp clock) {
+  if (entry.timestamp > timestamp_limit(clock)) {
+    ++counters_.timestamps_rejected;
+    return false;
+  }
   const LwwMap::Merged merged = map_.merge(entry);
   if (merged == LwwMap::Merged::refused) ++counters_.entries_refused;
   if (merged != LwwMap::Merged::stored) return false;
@@ -212,7 +216,7 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
       if (entry.lifetime <= Duration{}) return;
     }
     has_unconfirmed_ |= unconfirmed;
-    merge(entry);
+    merge(entry, clock);
   });
   file_.reset();
 }
@@ -290,7 +294,7 @@ void KvReplica::take_broadcast(Bytes payload, Time time) {
     return;
   }
   advance(time.now);
-  entries->for_each([this](const MapEntry& entry) { merge(entry); });
+  entries->for_each([&](const MapEntry& entry) { merge(entry, time.clock); });
 }
 
 // ---- anti-entropy -------------------------------------------------------------------------------
@@ -459,7 +463,7 @@ void KvReplica::apply(const ReplyTo& from, const KeyRequestMessage& requested, T
 
 void KvReplica::apply(const ReplyTo&, const MapEntries& entries, Time time) {
   entries.for_each([&](const MapEntry& entry) {
-    if (!merge(entry)) return;
+    if (!merge(entry, time.clock)) return;
     learnt_ = true;
     // Newer entries do not count, or continuous writes could postpone readiness forever.
     if (settle_at_ != Instant::max() && entry.timestamp < started_) {

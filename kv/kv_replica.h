@@ -102,10 +102,11 @@ class KvReplica {
     std::uint64_t direct_messages_sent = 0;
     std::uint64_t bytes_out = 0;  // in direct messages
     std::uint64_t messages_malformed = 0;
-    std::uint64_t broadcasts_failed = 0;  // their writes are left to anti-entropy
-    std::uint64_t writes_refused = 0;     // local writes that failed as full, busy or not ready
-    std::uint64_t entries_in = 0;         // entries from peers or the file that changed the map
-    std::uint64_t entries_refused = 0;    // such entries rejected because the store was full
+    std::uint64_t broadcasts_failed = 0;    // their writes are left to anti-entropy
+    std::uint64_t writes_refused = 0;       // local writes that failed as full, busy or not ready
+    std::uint64_t entries_in = 0;           // entries from peers or the file that changed the map
+    std::uint64_t entries_refused = 0;      // such entries rejected because the store was full
+    std::uint64_t timestamps_rejected = 0;  // such entries above timestamp_limit()
   };
   const Counters& counters() const { return counters_; }
 
@@ -113,7 +114,7 @@ class KvReplica {
   class ResponseWriter;
 
   void advance(Instant now);
-  bool merge(const MapEntry& entry);
+  bool merge(const MapEntry& entry, Timestamp clock);
   void changed(const MapEntry& entry);
   void merge_file(Timestamp clock, bool only_unconfirmed);
   void become_ready(Timestamp clock);

@@ -40,6 +40,12 @@ inline constexpr std::size_t map_value_bytes_max = 1'000;
 inline constexpr std::size_t map_entry_bytes_max = 1'184;
 // The highest valid timestamp: beyond any real clock, but too low to overflow when incremented.
 inline constexpr Timestamp key_versions_max{std::uint64_t{1} << 62};
+// The highest timestamp that a replica accepts at wall clock time `clock`. It is 73,000 years
+// ahead, so no wrong clock reaches it. It rises with time, so every accepted entry can be replaced.
+constexpr Timestamp timestamp_limit(Timestamp clock) {
+  constexpr std::uint64_t half = to_number(key_versions_max) / 2;
+  return Timestamp{half + to_number(clock) % (half / 2)};
+}
 // The longest TTL or tombstone lifetime: ten years, far from overflowing an Instant.
 inline constexpr Duration lifetime_max = std::chrono::hours(87'600);
 

@@ -102,6 +102,7 @@ void KvManager::add_stats(Tags& numbers) const {
   numbers["kv_keys_deleted"] = std::to_string(service_.replica().map().tombstones());
   numbers["kv_bytes"] = std::to_string(service_.replica().map().bytes());
   numbers["kv_entries_in"] = std::to_string(counters.entries_in);
+  numbers["kv_timestamps_rejected"] = std::to_string(counters.timestamps_rejected);
   numbers["kv_entries_refused"] = std::to_string(counters.entries_refused);
   numbers["kv_messages_sent"] = std::to_string(counters.direct_messages_sent);
 }

@@ -167,6 +167,8 @@ std::string kv_metrics(const KvManager& store) {
       "Client writes refused because the KV replica was full, busy or not ready.");
   add("starling_kv_entries_refused_total", counters.entries_refused,
       "Entries from peers or the file refused because the KV store was full.");
+  add("starling_kv_timestamps_rejected_total", counters.timestamps_rejected,
+      "Entries from peers or the file rejected because their timestamp was above the limit.");
   add("starling_kv_broadcasts_failed_total", counters.broadcasts_failed,
       "Batches of KV writes that the engine rejected and that are left to anti-entropy.");
   add("starling_kv_messages_malformed_total", counters.messages_malformed,

@@ -252,11 +252,20 @@ struct SetLocalState {
   static constexpr auto views = std::tuple(&SetLocalState::payload);
 };
 
+// Pings the member `name` at `at` over a stream, whatever the member table contains. Completes with
+// ok on an ack, and with no_capacity if streams are disabled or all in use. Any other result means
+// that no such member responded within SwimOptions::stream_timeout.
+struct PingMember {
+  Endpoint at;
+  std::string_view name;
+  static constexpr auto views = std::tuple(&PingMember::name);
+};
+
 // Any one command.
-using Any =
-    std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost, Abandon, Fail,
-                 Stats, Coordinate, Explain, ChangeKeys, Query, Respond, Acknowledge, EndQuery,
-                 TraceEvent, DirectMessage, FinishEvents, SendMessage, Broadcast, SetLocalState>;
+using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
+                         Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
+                         Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents,
+                         SendMessage, Broadcast, SetLocalState, PingMember>;
 
 }  // namespace commands
 

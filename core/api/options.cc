@@ -105,6 +105,9 @@ std::optional<std::string> validate(const EngineOptions& options) {
   }
   if (auto error = at_most("coordinates_max", capacity.coordinates_max, 1u << 24)) return error;
   // Leaves headroom for restarts and refutations.
+  if (options.clock_incarnation > incarnation_at(UINT64_MAX)) {
+    return "clock_incarnation must be 0 or a result of incarnation_at()";
+  }
   if (auto error = at_most("earlier_incarnation", to_number(options.earlier_incarnation),
                            earlier_incarnation_max)) {
     return error;

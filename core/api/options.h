@@ -271,6 +271,15 @@ inline constexpr TraceSet all_traces = ~TraceSet{0};
 // Upper bound on EngineOptions::earlier_incarnation: half of the incarnation range.
 inline constexpr std::uint32_t earlier_incarnation_max = 1u << 31;
 
+// Returns EngineOptions::clock_incarnation for a wall clock in microseconds since 1970: the seconds
+// since the start of 2026, from 1 to 3 * 2^29 (the year 2077).
+constexpr Incarnation incarnation_at(std::uint64_t wall_us) {
+  constexpr std::uint64_t origin = 1'767'225'600, highest = 3u << 29;
+  const std::uint64_t seconds = wall_us / 1'000'000;
+  const std::uint64_t since = seconds > origin ? seconds - origin : 1;
+  return Incarnation{static_cast<std::uint32_t>(since < highest ? since : highest)};
+}
+
 // Limits on the push/pull state that this node sends. The defaults are the most that every peer
 // accepts (protocol/memberlist section 15). A larger table is sent in part; see
 // core/sync/local_state.h.
@@ -296,6 +305,9 @@ struct EngineOptions {
   // The last incarnation of an earlier run, or any higher value. Hosted members start above it, so
   // that updates about the earlier run cannot override them. 0 if there is none.
   Incarnation earlier_incarnation{};
+  // incarnation_at() of the wall clock at the engine's creation, or 0 without a wall clock. Hosted
+  // members start above it, and it sets the limit on received incarnations.
+  Incarnation clock_incarnation{};
 
   Keyring keyring;    // AES keys; empty disables encryption
   std::string label;  // memberlist's cluster label, at most label_bytes_max bytes

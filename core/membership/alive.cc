@@ -5,6 +5,7 @@
 #include "core/base/endpoint.h"
 #include "core/base/short_bytes.h"
 #include "core/membership/eviction.h"
+#include "core/membership/incarnation.h"
 #include "core/membership/status.h"
 #include "core/node/broadcast.h"
 #include "core/node/live_row.h"
@@ -256,6 +257,8 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
   if (alive.node.empty() || alive.node.size() > shard.options.capacity.name_bytes_max) {
     return report_ignored(shard, now, alive, "name is empty or too long");
   }
+  if (origin.bootstrap == nullptr && !admit_incarnation(shard, now, alive.node, alive.incarnation))
+    return;
   // A short version vector would break push/pull for the whole cluster, so it is rejected here.
   if (alive.versions.size() < versions_bytes || !versions_sane(alive.versions)) {
     return report_ignored(shard, now, alive, "protocol versions are missing or inconsistent");
@@ -327,6 +330,10 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
     case AliveVerdict::accept:
       break;
   }
+  // A push/pull is merged before it is answered. The record of a member's earlier run must survive
+  // the merge, so that the member receives it and refutes it with a higher incarnation.
+  const bool from_push_pull = origin.sender == nullptr && origin.bootstrap == nullptr;
+  if (from_push_pull && facts.address_differs && alive.incarnation <= facts.stored) return;
   if (!facts.exists) {
     const Slot row = add_to_node_list(membership, now, hash, alive.node, slot.value_or(no_slot));
     if (row == no_slot) return reject_member(membership, now, alive, at);

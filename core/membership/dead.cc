@@ -2,6 +2,7 @@
 //
 // See protocol/memberlist section 10.4. If the sender is also the subject, the member has left.
 #include "core/membership/alive.h"
+#include "core/membership/incarnation.h"
 #include "core/membership/state.h"
 #include "core/membership/status.h"
 #include "core/node/broadcast.h"
@@ -44,6 +45,9 @@ void judge_and_apply(MembershipState& membership, Instant now, const Dead& dead,
   if (dead.from.size() > shard.options.capacity.name_bytes_max) return;
   const std::optional<Slot> slot = shard.members.find(hash_name(dead.node), dead.node);
   if (!slot || !shard.members.listed(*slot)) return;
+  if (dead.incarnation > shard.members.incarnation(*slot) &&
+      !admit_incarnation(shard, now, dead.node, dead.incarnation))
+    return;
   Hosted* const self = shard.hosted.of(*slot);
   const Known known{.exists = true,
                     .state = shard.members.state(*slot),

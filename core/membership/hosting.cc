@@ -2,6 +2,7 @@
 
 #include "core/base/endpoint.h"
 #include "core/membership/alive.h"
+#include "core/membership/incarnation.h"
 #include "core/membership/leave.h"
 #include "core/membership/status.h"
 #include "core/node/live_row.h"
@@ -49,7 +50,7 @@ HostError announce_first_alive(MembershipState& membership, Instant now, Hosted&
   ShardState& shard = membership.shard;
   const bool known = row && shard.members.listed(*row);
   const Incarnation earlier = known ? shard.members.incarnation(*row) : Incarnation{0};
-  hosted.incarnation = next_incarnation(std::max(earlier, shard.options.earlier_incarnation));
+  hosted.incarnation = next_incarnation(std::max(earlier, incarnation_floor(shard, now)));
   if (known && !is_exposed(shard.members.state(*row))) {
     shard.members.endpoint(*row) = member.advertise;
   }

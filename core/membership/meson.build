@@ -3,6 +3,7 @@ core_sources += files(
   'dead.cc',
   'eviction.cc',
   'hosting.cc',
+  'incarnation.cc',
   'leave.cc',
   'member_fetch.cc',
   'membership.cc',

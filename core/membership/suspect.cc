@@ -1,6 +1,7 @@
 // Handles suspect messages and suspicion timeouts (SWIM: Das, Gupta, Motivala 2002; Lifeguard:
 // Dadgar, Phillips, Currey 2018). See protocol/memberlist sections 10.3 and 13.
 #include "core/membership/alive.h"
+#include "core/membership/incarnation.h"
 #include "core/membership/state.h"
 #include "core/node/broadcast.h"
 #include "core/node/overload.h"
@@ -53,6 +54,9 @@ void apply_suspect(ShardState& shard, Instant now, const Suspect& suspect) {
   if (suspect.from.size() > shard.options.capacity.name_bytes_max) return;
   const std::optional<Slot> slot = shard.members.find(hash_name(suspect.node), suspect.node);
   if (!slot || !shard.members.listed(*slot)) return;
+  if (suspect.incarnation > shard.members.incarnation(*slot) &&
+      !admit_incarnation(shard, now, suspect.node, suspect.incarnation))
+    return;
   const Known known{.exists = true,
                     .state = shard.members.state(*slot),
                     .incarnation = shard.members.incarnation(*slot),

@@ -126,6 +126,7 @@ struct ShardState {
   const EnvelopePolicy policy;
   const ShardId id;
   const std::uint32_t shards;
+  const Instant created;
   Rng rng;
   Keystream nonces;
   const Entropy cookie_key;  // identical in all shards; see cookie.h

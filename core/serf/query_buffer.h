@@ -27,7 +27,7 @@ class QueryBuffer {
     fresh,           // rebroadcast unless the query forbids it; then filter, ack and deliver
     duplicate,       // seen before
     too_old,         // older than the ring
-    before_minimum,  // older than the snapshot
+    before_minimum,  // older than the snapshot or the join
     full,            // too many ids at one time
     implausible,     // its time is implausibly far ahead; see lamport.h
   };

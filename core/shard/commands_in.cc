@@ -23,6 +23,9 @@ struct CommandVisitor {
     components.logs.on_join(now);
     join_peer(*components.sync, now, request_id, command);
   }
+  void operator()(const commands::PingMember& command) {
+    ping_member(*components.sync, now, request_id, command);
+  }
   void operator()(const commands::Announce&) {
     announce_members(*components.membership, now, request_id);
   }

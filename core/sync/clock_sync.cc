@@ -22,6 +22,7 @@ void apply_clocks(SyncState& sync, Instant now, const ClockSync& theirs, const D
   }
   shard.member_clock.witness_clock(theirs.members);
   shard.queries.witness_clock(theirs.queries);
+  if (dial.first_join) shard.queries.raise_minimum(theirs.queries);
   shard.publish();  // the other shards validate their members' intents against this clock
   apply_event_clock(sync.event_gossip, now, theirs.events,
                     {.enter_time = dial.enter_time, .ignore_old = dial.ignore_old});

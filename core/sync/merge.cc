@@ -194,6 +194,7 @@ void MergeSink::on_event_clock(LamportTime time) {
 void MergeSink::on_query_clock(LamportTime time) {
   if (session_.dial.enter_time) shard_.queries.join_clock(time);
   shard_.queries.witness_clock(time);
+  if (session_.dial.first_join) shard_.queries.raise_minimum(time);
 }
 
 void MergeSink::on_left_member(std::string_view name) {

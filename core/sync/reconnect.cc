@@ -46,7 +46,22 @@ void join_peer(SyncState& sync, Instant now, std::uint64_t request_id,
              .announce = command.announce,
              .ignore_old = command.ignore_old,
              .enter_time = true,
+             .first_join = !sync.shard.has_live_peers(),
              .request_id = request_id});
+}
+
+void ping_member(SyncState& sync, Instant now, std::uint64_t request_id,
+                 const commands::PingMember& command) {
+  ShardState& shard = sync.shard;
+  std::array<std::byte, sizeof(Session::ping_text)> buffer;
+  Writer out(buffer);
+  const SequenceNumber sequence = shard.next_sequence();
+  encode(Ping{.sequence = sequence, .node = command.name, .source = {}}, out);
+  const Instant deadline = now + shard.options.swim.stream_timeout;
+  if (!out.ok() ||
+      !dial_ping(sync, now, command.at, {sequence, deadline, out.written(), request_id})) {
+    shard.report.done(now, request_id, CommandResult::no_capacity);
+  }
 }
 
 }  // namespace starling

@@ -27,6 +27,7 @@ struct DialOptions {
   bool events_only = false;      // send only recent events and clocks, no members
   bool ignore_old = false;       // raise the minimum user event time to the peer's clock
   bool enter_time = false;       // adopt the peer's clocks, because the application chose this peer
+  bool first_join = false;       // this node had no peers, so earlier queries were not meant for it
   std::uint64_t request_id = 0;  // the command to respond to
 };
 

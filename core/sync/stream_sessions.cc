@@ -32,6 +32,15 @@ void end(SyncState& sync, Session& session, std::optional<StreamOp::Kind> op) {
   sync.sessions.release(session);
 }
 
+void end_ping(SyncState& sync, Instant now, Session& session,
+              std::optional<StreamOp::Kind> op = StreamOp::Kind::close) {
+  const bool acked = session.message == Session::Message::ack;
+  if (acked) sync.shard.listener->on_stream_ping_acked(now, session.ping_sequence);
+  const CommandResult result = acked ? CommandResult::ok : CommandResult::refused;
+  sync.shard.report.done(now, session.dial.request_id, result);
+  end(sync, session, op);
+}
+
 void write(ShardState& shard, Session& session, Bytes bytes) {
   session.writing = true;
   ++shard.counters.stream_messages_out;
@@ -194,8 +203,7 @@ void connected(SyncState& sync, Instant now, Session& session) {
   if (session.kind == Session::Kind::ping) {
     const Bytes ping = Bytes(session.ping_text).first(session.ping_bytes);
     const Bytes bytes = encode_envelope(sync, ping, true, session.small);
-    if (bytes.empty()) return end(sync, session, StreamOp::Kind::close);
-    return write(sync.shard, session, bytes);
+    return bytes.empty() ? end_ping(sync, now, session) : write(sync.shard, session, bytes);
   }
   arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
   if (session.kind == Session::Kind::message) return write(sync.shard, session, session.request);
@@ -250,11 +258,7 @@ void message_delivered(SyncState& sync, Instant now, Session& session) {
 // Handles the peer's complete response to this node's request.
 void conclude(SyncState& sync, Instant now, Session& session) {
   ShardState& shard = sync.shard;
-  if (session.kind == Session::Kind::ping) {
-    if (session.message == Session::Message::ack)
-      shard.listener->on_stream_ping_acked(now, session.ping_sequence);
-    return end(sync, session, StreamOp::Kind::close);
-  }
+  if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
   if (session.message == Session::Message::error) {
     const std::string_view text(session.error_text.data(), session.error_bytes);
     return fail(sync, now, session, {.result = CommandResult::peer_error, .text = text},
@@ -360,7 +364,7 @@ void ended(SyncState& sync, Instant now, Session& session) {
   }
   const WireError error =
       progress ? WireError{"stream", "", WireFault::truncated, 0} : progress.error();
-  if (session.kind == Session::Kind::ping) return end(sync, session, StreamOp::Kind::close);
+  if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
   fail(sync, now, session,
        {.result = CommandResult::bad_response,
         .text = "peer closed the stream before responding",
@@ -414,7 +418,7 @@ void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event) 
       return ended(sync, now, *session);
     case StreamEvent::Kind::failed: {
       const auto number = static_cast<std::uint64_t>(event.error_number);
-      if (session->kind == Session::Kind::ping) return end(sync, *session, std::nullopt);
+      if (session->kind == Session::Kind::ping) return end_ping(sync, now, *session, std::nullopt);
       return fail(sync, now, *session, {.result = CommandResult::refused, .number = number},
                   std::nullopt);
     }
@@ -424,7 +428,7 @@ void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event) 
 void session_due(SyncState& sync, Instant now, std::uint32_t index) {
   Session& session = sync.sessions.at(index);
   if (session.kind == Session::Kind::unused) return;
-  if (session.kind == Session::Kind::ping) return end(sync, session, StreamOp::Kind::close);
+  if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
   if (now < session.due) {
     if (session.source == 0) {
       sync.shard.wheel.arm(sync.session_timer(index), session.due);
@@ -476,6 +480,7 @@ bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const Strea
   if (session == nullptr) return false;
   ++sync.shard.counters.stream_pings_sent;
   session->ping_sequence = ping.sequence;
+  session->dial.request_id = ping.request_id;
   session->ping_bytes = ping.message.size();
   std::ranges::copy(ping.message, session->ping_text.begin());
   arm_deadline(sync, *session, ping.deadline);

@@ -36,6 +36,9 @@ void start_reconnects(SyncState& sync, Instant now);
 // Executes commands::Join. Shard 0 only.
 void join_peer(SyncState& sync, Instant now, std::uint64_t request_id,
                const commands::Join& command);
+// Executes commands::PingMember. Shard 0 only.
+void ping_member(SyncState& sync, Instant now, std::uint64_t request_id,
+                 const commands::PingMember& command);
 
 // ---- peer_choice.cc -----------------------------------------------------------------------------
 
@@ -53,7 +56,8 @@ void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event);
 struct StreamPing {
   SequenceNumber sequence;
   Instant deadline;
-  Bytes message;  // the encoded ping
+  Bytes message;                 // the encoded ping
+  std::uint64_t request_id = 0;  // the command that receives the outcome, if any
 };
 // Returns false if the ping was not started, for example because no session is free.
 bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const StreamPing& ping);

@@ -43,9 +43,9 @@ STARLING_API int starling_config_set_tag_matcher(starling_config* config,
    only, because a second use would repeat nonces and expose encrypted traffic. */
 STARLING_API int starling_config_set_entropy(starling_config* config, const uint8_t* entropy);
 
-/* Replaces the system's wall clock, which dates KV writes and ordered events. `clock` returns
-   microseconds since 1970, and runs within calls of the node or on its control thread. `context`
-   must outlive the node. */
+/* Replaces the system's wall clock, which dates incarnations, KV writes and ordered events. `clock`
+   returns microseconds since 1970, and runs within calls of the node or on its control thread.
+   `context` must outlive the node. */
 STARLING_API int starling_config_set_wall_clock(starling_config* config,
                                                 uint64_t (*clock)(void* context), void* context);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/endpoint.h"
+#include "member/base/address_text.h"
 #include "member/mirror/tag_sets.h"
 #include "wire/serf_messages.h"
 
@@ -95,8 +96,10 @@ void NameConflictResolver::on_conflict(Instant at, const events::Conflict& event
     if (const auto added = votes->add(payload); !added)
       context_.log.refused("vote-response").err("serf: {}", added.error());
   };
-  const bool established = name == options_.own_name && at >= established_at_;
-  callbacks.on_done = [this, name, votes, established] { count(name, *votes, established); };
+  callbacks.on_done = [this, name, votes, claimant = event.endpoint,
+                       established = at >= established_at_] {
+    count(name, claimant, *votes, established);
+  };
   query_manager_.send_query(std::move(params), std::move(callbacks),
                             [this, name](const std::string& error) {
                               if (error.empty()) return;
@@ -106,10 +109,10 @@ void NameConflictResolver::on_conflict(Instant at, const events::Conflict& event
                             });
 }
 
-void NameConflictResolver::count(const std::string& name, const VoteCount& votes,
-                                 bool established) {
+void NameConflictResolver::count(const std::string& name, const Endpoint& claimant,
+                                 const VoteCount& votes, bool established) {
   running_.erase(name);
-  if (votes.responses() == 0 && established) {
+  if (votes.responses() == 0 && established && name == options_.own_name) {
     context_.log.routine("vote-result")
         .warn(
             "serf: No responses in name conflict resolution, keeping the name: name={}; stop or "
@@ -123,6 +126,22 @@ void NameConflictResolver::count(const std::string& name, const VoteCount& votes
               votes.responses());
     return;
   }
+  if (!established) return give_up(name, votes);
+  running_.insert(name);
+  context_.commands.send(
+      commands::PingMember{.at = claimant, .name = name},
+      [this, name, claimant, votes](const events::Done& ping) {
+        running_.erase(name);
+        if (ping.result == CommandResult::ok || ping.result == CommandResult::no_capacity) {
+          return give_up(name, votes);
+        }
+        context_.log.routine("vote-result")
+            .warn("serf: Claimant does not respond, keeping the name: name={} claimant={}", name,
+                  format_endpoint(claimant));
+      });
+}
+
+void NameConflictResolver::give_up(const std::string& name, const VoteCount& votes) {
   if (name == options_.own_name) {
     context_.log.routine("vote-result")
         .warn("serf: minority in name conflict resolution, quitting [{} / {}]", votes.matching(),

@@ -6,6 +6,9 @@
 // member keeps its name, and any other loses as in Serf. The member responds to such queries with
 // the record in its MembersMirror. A member does not vote on its own name.
 //
+// Forged or replayed updates can mislead the voters. An established node that loses a vote
+// therefore pings the claimant, and keeps the name if no member of that name responds.
+//
 // Hosted members vote and are voted on in the same way. A hosted member that loses is removed, and
 // the node keeps running. At most one vote per name and votes_max in total run at a time. Further
 // conflicts are ignored until the other node repeats its claim. Owned by Member; control thread
@@ -66,7 +69,9 @@ class NameConflictResolver {
 
  private:
   bool is_local(std::string_view name) const;
-  void count(const std::string& name, const VoteCount& votes, bool established);
+  void count(const std::string& name, const Endpoint& claimant, const VoteCount& votes,
+             bool established);
+  void give_up(const std::string& name, const VoteCount& votes);
   void cast_vote(const SeenQuery& query, const QueryManager::Responder& respond);
 
   Context& context_;

@@ -202,6 +202,14 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
                                 remote, trace.text)};
     case TraceKind::member_refused:
     case TraceKind::alive_ignored:
+      if (trace.number != 0) {
+        return {
+            warn,
+            format_text(
+                "memberlist: Rejected an incarnation above the limit: member={} "
+                "incarnation={}; look for a peer that forges updates, and check this host's clock",
+                trace.name, trace.number)};
+      }
       return {warn, format_text("memberlist: Ignoring an alive message for '{}': {}", trace.name,
                                 trace.text)};
     case TraceKind::packet_dropped:

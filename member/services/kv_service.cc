@@ -75,6 +75,13 @@ void KvService::after_input() {
     context_.log.refused("kv-full").warn(
         "agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
   }
+  const std::uint64_t rejected = replica_.counters().timestamps_rejected;
+  if (std::exchange(timestamps_logged_, rejected) < rejected) {
+    context_.log.refused("kv-timestamp")
+        .warn(
+            "agent: kv: Rejected a timestamp above the limit; look for a peer that forges entries, "
+            "and check this host's clock");
+  }
   const Instant next = replica_.next_deadline();
   if (next == Instant::max() || (tick_timer_ != 0 && tick_at_ <= next)) return;
   context_.timers.cancel(tick_timer_);

@@ -50,6 +50,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   kv::KvReplica replica_;
   // A broadcast may complete after the service is destroyed.
   const std::shared_ptr<KvService*> self_ = std::make_shared<KvService*>(this);
+  std::uint64_t timestamps_logged_ = 0;
   std::uint64_t refused_logged_ = 0;
   Timers::Id tick_timer_ = 0;
   Instant tick_at_{};

@@ -42,7 +42,7 @@ struct BackendFixture : EngineFixture {
                  .ordered_broadcast = ordered_broadcast,
                  .add_stats = [](Tags& numbers) { numbers["more"] = "7"; },
                  .on_leave = [this] { ++leaves; },
-                 .on_end = [this] { ++ends; }},
+                 .on_end = [this](bool) { ++ends; }},
                 options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
     on_event = [this](const Event& event) { history.apply(event); };
     engine->hooks().on_query = [this](const SeenQuery& query) { queries.push_back(query.name); };

@@ -185,11 +185,11 @@ def short_pause_is_refuted(stage, kind):
 
 @check(60, EACH_KIND)
 def duplicate_name_loses_conflict_and_exits(stage, kind):
-    """A second member with the same name loses the name conflict and exits with status 0. The first member stays."""
+    """A second member with the same name loses the name conflict and exits. The first member stays."""
     agents = cluster(stage, [kind, OTHER[kind], OTHER[kind]])
     duplicate = stage.agent(OTHER[kind], "double", args=[f"-node={agents[0].name}"])
     duplicate.start(join=[agents[1]], wait=False)
-    duplicate.expect_exit(0, 25)
+    duplicate.expect_exit(1 if duplicate.kind == "starling" else 0, 25)
     stage.hold("the first member keeps its name", lambda: (agents[1].members()[agents[0].name]["addr"] == f"{agents[0].address}:7946",
                                            agents[1].members()), 2)
     stage.expect_all_alive(agents, 20)
