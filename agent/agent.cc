@@ -184,7 +184,8 @@ bool Agent::start_engine() {
       {.loop = loop_,
        .log = log_,
        .members = members_,
-       .member = {.resolve_name_conflicts = !config_.disable_name_resolution},
+       .member = {.resolve_name_conflicts = !config_.disable_name_resolution,
+                  .key_queries = *config_.key_queries},
        .threads = {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
@@ -440,6 +441,7 @@ void Agent::reload() {
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
   apply_config(loaded->config);
   if (const auto read = rpc_->reload(config_); !read) output("Failed to reload: " + read.error());
+  backend_->reload_keys();
   if (const auto read = servers_->reload(); !read) output("Failed to reload: " + read.error());
 }
 

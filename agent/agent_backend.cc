@@ -79,6 +79,11 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
     if (name == parts_.config.node_name) return parts_.on_end(true);
     hosting_.abandon(name);
   };
+  if (!options.keyring.empty() && !(options.verify_incoming && options.verify_outgoing)) {
+    parts_.log.warn(
+        "agent: Encryption is not enforced; set encrypt_verify_outgoing and "
+        "encrypt_verify_incoming once all members have the key");
+  }
   if (!parts_.config.keyring_file.empty()) {
     hooks.on_keyring = std::bind_front(write_keyring_file, parts_.config.keyring_file);
   }
@@ -91,6 +96,18 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
       parts_.log.err("agent: Failed to update sequencer tag: {}", error);
     });
   });
+}
+
+void AgentBackend::reload_keys() {
+  member::KeyManager& keys = member_.keys();
+  keys.allow_queries(*parts_.config.key_queries);
+  if (parts_.config.keyring_file.empty()) return;
+  const auto done = [&log = parts_.log, &keys](const std::string& error) {
+    if (!error.empty()) return log.err("agent: Keyring reload failed, keys unchanged: {}", error);
+    log.info("agent: Keyring reloaded: keys={}", member::key_fingerprints(keys.keyring()));
+  };
+  const auto keyring = read_keyring_file(parts_.config.keyring_file);
+  keyring ? keys.replace_local(*keyring, done) : done(keyring.error());
 }
 
 void AgentBackend::join(const JoinRequest& request, JoinDone done) {
@@ -326,6 +343,9 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["query_queue_age_ms"] = text(engine.query_age_ms);
   own["broadcasts_dropped"] = text(engine.broadcasts_dropped);
   own["streams"] = text(engine.streams);
+  own["key_fingerprints"] = member::key_fingerprints(member_.keys().keyring());
+  own["key_queries"] = member_.keys().allows_queries() ? "true" : "false";
+  own["key_queries_refused"] = text(member_.keys().queries_refused());
   own["keys"] = text(member_.keys().keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);
   own["paths_degraded"] = text(engine.paths_degraded);

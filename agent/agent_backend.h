@@ -61,6 +61,8 @@ class AgentBackend : public Backend {
   // Applies a change of the configured tags from `before` to `now`, keeping tags set by clients. A
   // rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
+  // Applies `key_queries` and the keyring file, and logs the result. A bad file changes no key.
+  void reload_keys();
   const Tags& tags() const { return tags_; }
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
   BenchTally& bench_tally() { return bench_participant_.tally(); }

@@ -110,6 +110,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.versions.delegate_current = static_cast<std::uint8_t>(in.config.protocol);
   options.compress = !in.config.disable_compression;
   options.ungrouped = in.config.io == "dpdk";
+  options.verify_incoming = *in.config.encrypt_verify_incoming;
+  options.verify_outgoing = *in.config.encrypt_verify_outgoing;
   options.keyring = in.files.keyring;
   if (!in.config.encrypt_key.empty()) {
     const auto key = decode_key(in.config.encrypt_key);

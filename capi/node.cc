@@ -100,8 +100,9 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   engine_ = std::move(*created);
   members_.emplace(arena, options, random());
   const bool votes = settings_.resolve_name_conflicts && !options.plain_memberlist();
-  member_.emplace(*engine_, options, members_->mirror(), *this,
-                  member::MemberOptions{.resolve_name_conflicts = votes});
+  member_.emplace(
+      *engine_, options, members_->mirror(), *this,
+      member::MemberOptions{.resolve_name_conflicts = votes, .key_queries = settings_.key_queries});
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};

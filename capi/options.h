@@ -25,6 +25,7 @@ struct Settings {
   bool replay_on_join = false;
   bool auto_rejoin = true;
   bool resolve_name_conflicts = true;
+  bool key_queries = true;
 
   member::LogLevel log_level = member::LogLevel::warn;
   std::size_t event_queue_bytes = 32u << 20;

@@ -28,6 +28,8 @@ struct SeenQuery {
   std::string payload;
   std::uint32_t flags = 0;  // Query::flag_*
   std::string from = {};    // the originating member
+  Endpoint requester = {};  // the destination of responses
+  bool relayed = false;     // other members also forward the responses
 };
 
 // A request to resolve a join target.

@@ -25,7 +25,9 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
                  [this](const Keyring& keyring) {
                    for (Service* service : services_) service->on_keyring(keyring);
                  },
-             .response_bytes_max = engine_options.serf.query_response_bytes_max}),
+             .response_bytes_max = engine_options.serf.query_response_bytes_max,
+             .key_queries = options.key_queries,
+             .plaintext = !engine_options.verify_incoming || !engine_options.verify_outgoing}),
       joiner_(context_, engine_options.bind_port()) {
   joiner_.on_success([this] {
     for (Service* service : services_) service->on_joined();

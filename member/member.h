@@ -40,6 +40,7 @@ class Service {
 
 struct MemberOptions {
   bool resolve_name_conflicts = true;  // start votes; the member always responds to those of peers
+  bool key_queries = true;             // see KeyManager::allow_queries()
 };
 
 class Member {

@@ -105,6 +105,25 @@ Fault fault_of(const Option&, bool) {
   return std::nullopt;
 }
 
+// Boolean that a later file can turn off. It has no flag.
+
+void unset(std::optional<bool>& value) {
+  value.reset();
+}
+void read(const FileValue& from, std::optional<bool>& value) {
+  read(from, value.emplace());
+}
+void define(const NewFlag&, std::optional<bool>&) {}
+void override_with(const OptionTraits&, std::optional<bool>& value, std::optional<bool> over) {
+  if (over) value = over;
+}
+std::string text_of(std::optional<bool> value) {
+  return value ? text_of(*value) : "";
+}
+Fault fault_of(const Option&, std::optional<bool>) {
+  return std::nullopt;
+}
+
 // Integer.
 
 constexpr int number_unset = std::numeric_limits<int>::min();

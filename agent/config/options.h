@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -61,6 +62,10 @@ struct Config {
   int dpdk_vlan = 0;
   std::string encrypt_key;
   std::string keyring_file;
+  // Empty only in a configuration layer that does not set them.
+  std::optional<bool> key_queries = true;
+  std::optional<bool> encrypt_verify_incoming = true;
+  std::optional<bool> encrypt_verify_outgoing = true;
   std::string label;  // see LabelPolicy
   bool skip_inbound_label_check = false;
   bool disable_compression = false;
@@ -144,9 +149,9 @@ struct OptionTraits {
 
 // One option. Its type is the type of its Config member; see option_types.h.
 struct Option {
-  using Member =
-      std::variant<bool Config::*, int Config::*, Duration Config::*, std::string Config::*,
-                   std::vector<std::string> Config::*, Tags Config::*>;
+  using Member = std::variant<bool Config::*, int Config::*, Duration Config::*,
+                              std::string Config::*, std::vector<std::string> Config::*,
+                              Tags Config::*, std::optional<bool> Config::*>;
   // The key in configuration files; empty for an option that only a flag can set. "mdns.interface"
   // means the key "interface" in the object "mdns".
   std::string_view key;
@@ -393,7 +398,23 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::keyring_file,
      {"keyring-file", "path",
       "File with a JSON array of base64 encryption keys. The\n"
-      "first is the primary key."}},
+      "first is the primary key. SIGHUP rereads the file."}},
+    {"key_queries",
+     &Config::key_queries,
+     {"", "",
+      "Let members list and change this agent's keys. If false,\n"
+      "keys change only through the keyring file."},
+     {.takes_effect = TakesEffect::at_reload}},
+    {"encrypt_verify_incoming",
+     &Config::encrypt_verify_incoming,
+     {"", "",
+      "With a key, reject unencrypted gossip. Set it to false only\n"
+      "while enabling encryption on a running cluster."}},
+    {"encrypt_verify_outgoing",
+     &Config::encrypt_verify_outgoing,
+     {"", "",
+      "With a key, encrypt outgoing gossip. Set it to false only\n"
+      "while enabling encryption on a running cluster."}},
     {"label",
      &Config::label,
      {"label", "text",

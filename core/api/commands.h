@@ -145,9 +145,11 @@ struct ChangeKeys {
     install,  // accept the key for decryption
     use,      // make an installed key the primary key, which encrypts
     remove,   // stop accepting the key; the primary key cannot be removed
+    replace,  // replace the whole keyring in one step
   };
   Change change{};
-  Bytes key;  // 16, 24 or 32 bytes
+  // 16, 24 or 32 bytes. For `replace`, all keys, primary first, each preceded by a length byte.
+  Bytes key;
   static constexpr auto views = std::tuple(&ChangeKeys::key);
 };
 

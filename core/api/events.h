@@ -178,6 +178,7 @@ struct Query {
   std::uint32_t flags = 0;  // starling::Query::flag_*
   Instant deadline{};       // responses are rejected after this time
   Endpoint requester;       // destination of acks and responses
+  bool relayed = false;     // other members also forward the responses
   std::string_view from;    // name of the originating member
   std::string_view name;
   Bytes payload;

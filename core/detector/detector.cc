@@ -185,6 +185,10 @@ void Detector::on_stream_ping_acked(Instant now, SequenceNumber sequence) {
                 detector_messages::StreamPingAcked{.probe = sequence});
 }
 
+void Detector::on_key_removed() {
+  close_inbound_liveness(state_);
+}
+
 bool Detector::on_liveness_hello(const LivenessStream& stream) {
   return accept_liveness(state_, stream);
 }

@@ -62,6 +62,7 @@ class Detector final : private ShardListener {
   void on_unhost(Hosted& member) override;
   void on_stream_ping_acked(Instant now, SequenceNumber sequence) override;
   bool on_liveness_hello(const LivenessStream& stream) override;
+  void on_key_removed() override;
 
   void on_fixed_timer(Instant now, DetectorTimer id);
 

@@ -38,6 +38,12 @@ bool accept_liveness(DetectorState& detector, const LivenessStream& stream) {
   return true;
 }
 
+void close_inbound_liveness(DetectorState& detector) {
+  for (InboundLiveness& each : detector.liveness.inbound) {
+    if (each.used) close_liveness(detector.shard, each);
+  }
+}
+
 bool apply_inbound_liveness_event(DetectorState& detector, const StreamEvent& event) {
   ShardState& shard = detector.shard;
   const auto liveness = std::ranges::find_if(

@@ -13,6 +13,8 @@ namespace starling {
 
 // Takes over the stream of a session that received a LivenessHello. Returns false at a limit.
 bool accept_liveness(DetectorState& detector, const LivenessStream& stream);
+// Closes all inbound connections. Observers reconnect at once, and so authenticate again.
+void close_inbound_liveness(DetectorState& detector);
 // Returns false if the stream is not an inbound liveness connection.
 bool apply_inbound_liveness_event(DetectorState& detector, const StreamEvent& event);
 

@@ -29,14 +29,14 @@ Bytes write_keyring(const Keyring& keyring, std::span<std::byte, keyring_bytes_m
   return Bytes(buffer).first(at);
 }
 
+// Returns an empty keyring if `bytes` is malformed.
 Keyring read_keyring(Bytes bytes) {
   Keyring keyring;
   while (!bytes.empty()) {
     const std::size_t size = std::to_integer<std::size_t>(bytes.front());
-    CHECK(size < bytes.size());
+    if (size >= bytes.size()) return {};
     const auto key = AesKey::from(bytes.subspan(1, size));
-    CHECK(key.has_value());
-    CHECK(keyring.add(*key).has_value());
+    if (!key || !keyring.add(*key)) return {};
     bytes = bytes.subspan(1 + size);
   }
   return keyring;
@@ -53,6 +53,23 @@ std::string_view keyring_error_text(KeyringError error) {
       return "Removing the primary key is not allowed";
   }
   return {};
+}
+
+std::expected<Keyring, std::string_view> keyring_after(Keyring keyring,
+                                                       const commands::ChangeKeys& command) {
+  using Change = commands::ChangeKeys::Change;
+  if (command.change == Change::replace) {
+    keyring = read_keyring(command.key);
+    if (keyring.empty()) return std::unexpected("the new keyring is empty or malformed");
+    return keyring;
+  }
+  const std::optional<AesKey> key = AesKey::from(command.key);
+  if (!key) return std::unexpected("key size must be 16, 24 or 32 bytes");
+  const auto changed = command.change == Change::install ? keyring.add(*key)
+                       : command.change == Change::use   ? keyring.use(*key)
+                                                         : keyring.remove(*key);
+  if (!changed) return std::unexpected(keyring_error_text(changed.error()));
+  return keyring;
 }
 
 void install_keyring(KeyState& keys, const Keyring& keyring) {
@@ -100,18 +117,15 @@ void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,
     shard.report.done(now, request_id, CommandResult::key_refused, 0, why);
   };
   if (keys.keyring.empty()) return refuse("No keyring to modify (encryption not enabled)");
-  const std::optional<AesKey> key = AesKey::from(command.key);
-  if (!key) return refuse("key size must be 16, 24 or 32 bytes");
   if (request_pending(shard, Purpose::keys)) {
     return shard.report.done(now, request_id, CommandResult::no_capacity, 0,
                              "another key change is in progress");
   }
-  Keyring keyring = keys.keyring;
-  using Change = commands::ChangeKeys::Change;
-  const auto changed = command.change == Change::install ? keyring.add(*key)
-                       : command.change == Change::use   ? keyring.use(*key)
-                                                         : keyring.remove(*key);
-  if (!changed) return refuse(keyring_error_text(changed.error()));
+  const auto changed = keyring_after(keys.keyring, command);
+  if (!changed) return refuse(changed.error());
+  const Keyring& keyring = *changed;
+  const auto is_kept = [&](const AesKey& key) { return keyring.contains(key); };
+  if (!std::ranges::all_of(keys.keyring.keys(), is_kept)) shard.listener->on_key_removed();
   const bool another_primary = !(keyring.primary() == keys.keyring.primary());
   ++keys.change.number;
   install_keyring(keys, keyring);

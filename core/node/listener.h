@@ -44,6 +44,8 @@ class ShardListener {
   virtual void on_stream_ping_acked(Instant now, SequenceNumber sequence) = 0;
   // A session has received a LivenessHello. Returns true if the listener takes over the stream.
   virtual bool on_liveness_hello(const LivenessStream& stream) = 0;
+  // Shard 0: a key is being removed, so connections that it authenticated must end.
+  virtual void on_key_removed() {}
 
  protected:
   ~ShardListener() = default;

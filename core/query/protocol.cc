@@ -217,6 +217,7 @@ void report_query(ShardState& shard, Instant now, const Query& query, const Answ
                       .flags = query.flags,
                       .deadline = stored.deadline,
                       .requester = stored.origin,
+                      .relayed = query.relay_factor != 0,
                       .from = query.source_node,
                       .name = query.name,
                       .payload = query.payload};

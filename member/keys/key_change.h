@@ -40,4 +40,9 @@ struct KeyOutcome {
 // Decodes a base64 key of 16, 24 or 32 bytes.
 std::expected<AesKey, std::string> decode_key(std::string_view base64);
 
+// Returns "sha256:" and the first 16 hexadecimal digits of the SHA-256 hash of the raw key.
+std::string key_fingerprint(const AesKey& key);
+// Returns the fingerprints of all keys, primary first, separated by commas.
+std::string key_fingerprints(const Keyring& keyring);
+
 }  // namespace starling::member

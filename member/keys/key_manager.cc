@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "member/base/address_text.h"
 #include "member/base/go_text.h"
 #include "member/commands/command_error.h"
 #include "wire/serf_messages.h"
@@ -84,9 +85,28 @@ KeyManager::KeyManager(Context& context, QueryManager& query_manager, const Memb
     query_manager_.on_internal(query_name(to_text(change)),
                                std::bind_front(&KeyManager::on_change_query, this, change));
   }
-  query_manager_.on_internal(
-      query_name("list-keys"),
-      [this](const SeenQuery&, QueryManager::Responder respond) { respond_with_keys(respond); });
+  query_manager_.on_internal(query_name("list-keys"),
+                             std::bind_front(&KeyManager::respond_with_keys, this));
+}
+
+std::string_view KeyManager::refusal() const {
+  if (!options_.key_queries) return "key queries are disabled (key_queries is false)";
+  return options_.plaintext ? "key queries are disabled until encryption is enforced" : "";
+}
+
+bool KeyManager::admit_query(std::string_view what, const SeenQuery& query,
+                             const QueryManager::Responder& respond) {
+  const std::string address = format_endpoint(query.requester);
+  if (allows_queries()) {
+    context_.log.routine("key-query")
+        .info("serf: Received {} query: from={} address={}", what, query.from, address);
+    return true;
+  }
+  ++queries_refused_;
+  context_.log.refused("key-request")
+      .warn("serf: Refused {} query: from={} address={}; {}", what, query.from, address, refusal());
+  respond.for_all_members(encoded({.message = refusal()}));
+  return false;
 }
 
 void KeyManager::on_change_query(KeyChange change, const SeenQuery& query,
@@ -96,24 +116,55 @@ void KeyManager::on_change_query(KeyChange change, const SeenQuery& query,
     context_.log.refused("key-request").err("serf: Failed to decode key request");
     return respond.for_all_members(encoded({}));  // Serf's response has no message either
   }
-  context_.log.routine("key-query").info("serf: Received {} query", to_text(change));
+  if (!admit_query(to_text(change), query, respond)) return;
   const auto done = [respond](const std::string& error) {
     respond.for_all_members(encoded({.message = error, .result = error.empty()}));
   };
-  add_change({change, std::move(*raw), done});
+  add_change({change, std::move(*raw), done, true});
 }
 
 void KeyManager::change_local(KeyChange change, const AesKey& key, Applied done) {
   add_change({change, std::string(as_text(key.bytes())), std::move(done)});
 }
 
+void KeyManager::replace_local(const Keyring& keyring, Applied done) {
+  // Exempt from changes_max, so that a flood of key queries cannot block the operator.
+  changes_.add(
+      {.key = {}, .done = std::move(done), .replacement = std::make_shared<Keyring>(keyring)});
+}
+
+void KeyManager::begin_replacement() {
+  std::array<std::byte, Keyring::keys_max*(1 + AesKey::bytes_max)> buffer;
+  auto end = buffer.begin();
+  for (const AesKey& key : changes_.current().replacement->keys()) {
+    *end++ = static_cast<std::byte>(key.bytes().size());
+    end = std::ranges::copy(key.bytes(), end).out;
+  }
+  const commands::ChangeKeys command{.change = commands::ChangeKeys::Change::replace,
+                                     .key = Bytes(buffer.begin(), end)};
+  context_.commands.send(command, [this](const events::Done& answer) {
+    const std::string error = command_error(answer, "timed out changing the keyring");
+    if (error.empty()) set_keyring(*changes_.current().replacement);
+    end_change(error);
+  });
+  wipe(buffer);
+}
+
+void KeyManager::set_keyring(const Keyring& keyring) {
+  options_.keyring = keyring;
+  std::erase_if(gossiped_, [&](const AesKey& key) { return !keyring.contains(key); });
+  if (options_.on_change) options_.on_change(options_.keyring);
+}
+
 void KeyManager::add_change(OwnChange change) {
-  if (changes_.size() == changes_max) return change.done("too many key changes in progress");
+  if (changes_.size() >= changes_max) return change.done("too many key changes in progress");
   changes_.add(std::move(change));
 }
 
 void KeyManager::begin_change() {
   const OwnChange& own = changes_.current();
+  if (own.replacement) return begin_replacement();
+  if (own.from_query && !allows_queries()) return end_change(std::string(refusal()));
   const std::optional<AesKey> key = AesKey::from(as_bytes(own.key));
   std::string reason;
   if (options_.keyring.empty()) {
@@ -135,8 +186,9 @@ void KeyManager::begin_change() {
               .err("serf: Failed to {}: {}", to_text(changes_.current().change), error);
           return end_change(error);
         }
-        options_.keyring = changed(options_.keyring, changes_.current().change, key);
-        if (options_.on_change) options_.on_change(options_.keyring);
+        const OwnChange& applied = changes_.current();
+        if (applied.from_query && !options_.keyring.contains(key)) gossiped_.push_back(key);
+        set_keyring(changed(options_.keyring, applied.change, key));
         if (const auto written = context_.host.on_keyring(options_.keyring); !written) {
           context_.log.refused("keyring-file").err("serf: {}", written.error());
           return end_change(written.error());
@@ -149,15 +201,20 @@ void KeyManager::end_change(const std::string& error) {
   changes_.end([&](const OwnChange& own) { own.done(error); });
 }
 
-void KeyManager::respond_with_keys(const QueryManager::Responder& respond) const {
-  context_.log.routine("key-query").info("serf: Received list-keys query");
+void KeyManager::respond_with_keys(const SeenQuery& query, const QueryManager::Responder& respond) {
+  if (!admit_query("list-keys", query, respond)) return;
   if (options_.keyring.empty()) {
     return respond.for_all_members(
         encoded({.message = "Keyring is empty (encryption not enabled)"}));
   }
+  // A relay encrypts the response again with its own primary key. During a change, the engine may
+  // already use another one.
+  const bool encrypted_with_primary = !query.relayed && !changes_.busy();
   std::vector<std::string> texts;
   for (const AesKey& key : options_.keyring.keys()) {
-    texts.push_back(base64_encode(as_text(key.bytes())));
+    const bool disclosed = (encrypted_with_primary && key == options_.keyring.primary()) ||
+                           std::ranges::count(gossiped_, key) != 0;
+    texts.push_back(disclosed ? base64_encode(as_text(key.bytes())) : key_fingerprint(key));
   }
   const std::vector<std::string_view> keys(texts.begin(), texts.end());
   KeyResponse response{.primary_key = keys.front(), .result = true};
@@ -177,6 +234,7 @@ void KeyManager::respond_with_keys(const QueryManager::Responder& respond) const
 }
 
 void KeyManager::change(KeyChange change, const std::string& base64_key, Done done) {
+  if (!allows_queries()) return done({}, std::string(refusal()));
   const auto raw = base64_decode(base64_key);
   if (!raw) return done({}, raw.error());
   std::vector<std::byte> buffer(64 + raw->size());
@@ -254,6 +312,12 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
 }
 
 void KeyManager::end_request(const std::string& error) {
+  if (outcome_.keys) {
+    for (const AesKey& key : options_.keyring.keys()) {
+      const auto withheld = outcome_.keys->extract(key_fingerprint(key));
+      if (withheld) (*outcome_.keys)[base64_encode(as_text(key.bytes()))] += withheld.mapped();
+    }
+  }
   const KeyOutcome outcome = std::exchange(outcome_, {});
   requests_.end(
       [&](const ClusterRequest& cluster_request) { cluster_request.done(outcome, error); });

@@ -6,12 +6,17 @@
 // called after each change. The keyring held here contains only changes that the engine has
 // confirmed.
 //
+// A list-keys response contains a key only if a query has installed it, or if the response is
+// encrypted with that key all the way. Other keys appear as fingerprints, which the requester
+// replaces with the keys that it holds itself.
+//
 // Owned by Member; control thread only. At most changes_max changes are queued; further
 // ones are rejected. A client request waits in its queue without a timeout.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -31,6 +36,8 @@ class KeyManager {
     Keyring keyring;                                // the engine's initial keyring
     std::function<void(const Keyring&)> on_change;  // called before Host::on_keyring()
     std::size_t response_bytes_max = 1024;          // size limit of a query response
+    bool key_queries = true;                        // see allow_queries()
+    bool plaintext = false;  // the engine sends or accepts plaintext; key queries are then refused
   };
   // Receives Serf's error, or "".
   using Applied = std::function<void(const std::string& error)>;
@@ -48,6 +55,13 @@ class KeyManager {
   void list(Done done);
   // Changes only the local keyring. `done` may be called during the call.
   void change_local(KeyChange change, const AesKey& key, Applied done);
+  // Replaces the local keyring in one step, without calling Host::on_keyring(). Fails if the old or
+  // the new keyring is empty. `done` may be called during the call.
+  void replace_local(const Keyring& keyring, Applied done);
+  // If false, the member refuses all key queries, and change() fails without sending the key.
+  void allow_queries(bool allowed) { options_.key_queries = allowed; }
+  bool allows_queries() const { return refusal().empty(); }
+  std::uint64_t queries_refused() const { return queries_refused_; }
 
   const Keyring& keyring() const { return options_.keyring; }
 
@@ -57,6 +71,8 @@ class KeyManager {
     KeyChange change{};
     std::string key;  // raw, of any length
     Applied done;
+    bool from_query = false;
+    std::shared_ptr<const Keyring> replacement = {};  // if set, `change` and `key` are unused
   };
   // A pending key query to the cluster.
   struct ClusterRequest {
@@ -71,7 +87,14 @@ class KeyManager {
   void add_change(OwnChange change);
   void begin_change();
   void end_change(const std::string& error);
-  void respond_with_keys(const QueryManager::Responder& respond) const;
+  void begin_replacement();
+  void set_keyring(const Keyring& keyring);
+  // Returns the reason for refusing key queries, or "".
+  std::string_view refusal() const;
+  // Logs a key query. Responds with the refusal and returns false if there is one.
+  bool admit_query(std::string_view what, const SeenQuery& query,
+                   const QueryManager::Responder& respond);
+  void respond_with_keys(const SeenQuery& query, const QueryManager::Responder& respond);
 
   void ask(const ClusterRequest& cluster_request);
   void on_response(std::string_view from, std::string_view payload);
@@ -81,6 +104,8 @@ class KeyManager {
   QueryManager& query_manager_;
   const MembersMirror& members_;
   Options options_;
+  std::vector<AesKey> gossiped_;  // the keys of the keyring that a query has installed
+  std::uint64_t queries_refused_ = 0;
   SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
   SerialQueue<ClusterRequest> requests_{
       [this](const ClusterRequest& cluster_request) { ask(cluster_request); }};

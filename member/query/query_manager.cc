@@ -269,7 +269,9 @@ void QueryManager::on_event(const events::Query& event) {
                   .name = std::string(event.name),
                   .payload = std::string(as_text(event.payload)),
                   .flags = event.flags,
-                  .from = std::string(event.from)};
+                  .from = std::string(event.from),
+                  .requester = event.requester,
+                  .relayed = event.relayed};
   if (event.filter_count == 0) return dispatch(std::move(query));
   if (pending_.size() == pending_queries_max) {
     return context_.log.refused("query-filter")
