@@ -2,7 +2,6 @@
 
 #include <cerrno>
 #include <csignal>
-#include <ctime>
 
 #include <unistd.h>
 
@@ -132,7 +131,6 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
   if (::getentropy(entropy.data(), entropy.size()) != 0) {
     return std::unexpected("getentropy failed: " + io::errno_text(errno));
   }
-  const auto wall_us = static_cast<std::uint64_t>(std::time(nullptr)) * 1'000'000;
   return engine_options({.config = config_,
                          .files = files_,
                          .earlier = snapshot_ ? &snapshot_->recovered() : nullptr,
@@ -141,7 +139,7 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
                          .seed = random_seed(),
                          .entropy = entropy,
                          .cores = usable_cores(),
-                         .clock_incarnation = incarnation_at(wall_us)});
+                         .clock_incarnation = clock_incarnation()});
 }
 
 bool Agent::start_engine() {
@@ -280,6 +278,7 @@ std::expected<void, std::string> Agent::open_snapshot() {
   if (config_.snapshot_path.empty() || config_.snapshot_path == "/dev/null") return {};
   Snapshot::Options options;
   options.path = config_.snapshot_path;
+  options.incarnation_min = to_number(clock_incarnation());
   options.recovery.rejoin_after_leave = config_.rejoin_after_leave;
   options.recovery.names_max =
       std::max(std::size_t{1} << 16, 2 * static_cast<std::size_t>(config_.members_max));

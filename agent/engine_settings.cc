@@ -84,6 +84,11 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   return files;
 }
 
+Incarnation clock_incarnation() {
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  return incarnation_at(static_cast<std::uint64_t>(since_1970 / std::chrono::microseconds(1)));
+}
+
 Duration broadcast_timeout(const Config& config, std::size_t hosted) {
   return std::max(config.broadcast_timeout,
                   static_cast<std::int64_t>(hosted) * broadcast_per_hosted);

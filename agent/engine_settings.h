@@ -24,6 +24,9 @@ struct NamedFiles {
 // The error is a message for the user.
 std::expected<NamedFiles, std::string> read_named_files(const Config& config);
 
+// Returns incarnation_at() of the current wall clock time.
+Incarnation clock_incarnation();
+
 struct EngineInputs {
   const Config& config;
   const NamedFiles& files;

@@ -58,9 +58,9 @@ std::expected<std::unique_ptr<Snapshot>, std::string> Snapshot::open(EventLoop& 
   auto file = SnapshotFile::open(options.path);
   if (!file) return std::unexpected("failed to open snapshot: " + file.error());
   // The bound must be durable before the first alive message is sent.
-  const std::uint32_t bound =
-      std::min(recovered->incarnation, earlier_incarnation_max - incarnation_reserve) +
-      incarnation_reserve;
+  const std::uint32_t bound = std::min(std::max(recovered->incarnation, options.incarnation_min),
+                                       earlier_incarnation_max - incarnation_reserve) +
+                              incarnation_reserve;
   auto bound_written = file->append(fmt::format("{}{}\n", incarnation_prefix, bound));
   if (bound_written) bound_written = file->sync();
   std::unique_ptr<Snapshot> snapshot(

@@ -34,6 +34,7 @@ class Snapshot {
     std::uint64_t compaction_bytes_min = 128 * 1024;
     Duration tick_interval = std::chrono::milliseconds(500);
     Duration repair_interval = std::chrono::seconds(30);
+    std::uint32_t incarnation_min = 0;  // this run starts above it, even with an empty file
   };
   // The engine's clocks and counts.
   struct Numbers {

@@ -103,8 +103,9 @@ TokenBucket::Rate gossip_rate(const SwimOptions& swim) {
 }
 
 std::size_t stream_ops_max(const CapacityOptions& capacity) {
-  // See Outbox::accepts_stream_events. A liveness connection can be closed and redialed.
-  return std::size_t{capacity.streams_max} * 8 + liveness_connections_max * 8 + 64;
+  // See Outbox::accepts_stream_events. A liveness connection can be closed and redialed, and the
+  // removal of a key closes all inbound ones.
+  return std::size_t{capacity.streams_max} * 8 + liveness_connections_max * 10 + 64;
 }
 
 // Returns the options that the shard keeps: abilities are filled in and secrets are removed. The

@@ -431,7 +431,7 @@ TEST(HostilePeers, MaximumLamportTimesDoNotAdvanceClocks) {
   EXPECT_TRUE(acks_ping(node, plain));
 }
 
-TEST(HostilePeers, IncarnationWrapsToOneAfterMaximum) {
+TEST(HostilePeers, AccusationAboveTheIncarnationLimitIsRejected) {
   LoneNode node = quiet_node();
   const auto accuse = [&](MessageType type, std::uint32_t incarnation) {
     node.receive(as_bytes(message(
@@ -440,11 +440,11 @@ TEST(HostilePeers, IncarnationWrapsToOneAfterMaximum) {
   };
   accuse(MessageType::suspect, 0xffffffff);
   accuse(MessageType::dead, 0xffffffff);
-  EXPECT_GE(node.stats().incarnation, 2u) << "any accusation must raise the incarnation";
   accuse(MessageType::suspect, 0xfffffffe);
-  EXPECT_EQ(node.stats().incarnation, 0xffffffffu);
-  accuse(MessageType::suspect, 0xffffffff);
-  EXPECT_EQ(node.stats().incarnation, 1u) << "peers reject incarnation 0";
+  EXPECT_EQ(node.stats().incarnation, 1u);
+  EXPECT_EQ(node.stats().counters.incarnations_rejected, 3u);
+  accuse(MessageType::suspect, 0x80000000);
+  EXPECT_EQ(node.stats().incarnation, 0x80000001u);
   EXPECT_TRUE(acks_ping(node, plain));
   node.advance(2s);
   EXPECT_TRUE(acks_ping(node, plain));

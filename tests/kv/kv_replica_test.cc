@@ -348,5 +348,18 @@ TEST_F(MapSyncAlone, CountsMalformedMessages) {
   EXPECT_EQ(sync_.counters().messages_malformed, 2U);
 }
 
+TEST_F(MapSyncAlone, EveryAcceptedTimestampCanBeReplaced) {
+  for (const Timestamp forged : {key_versions_max, timestamp_limit(time_.clock)}) {
+    answered_bytes(false, [&](Writer& out) {
+      begin_kv_message(DirectMessageKind::kv_entries, false, out);
+      put_map_entry({.key = "k", .value = "forged", .writer = "z", .timestamp = forged}, out);
+    });
+    const auto written = sync_.write({.key = "k", .value = "real", .writer = "a"}, time_);
+    ASSERT_TRUE(written);
+    EXPECT_LE(written->timestamp, timestamp_limit(Timestamp{to_number(time_.clock) + 1}));
+  }
+  EXPECT_EQ(sync_.counters().timestamps_rejected, 1U);
+}
+
 }  // namespace
 }  // namespace starling::kv

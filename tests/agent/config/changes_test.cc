@@ -90,6 +90,8 @@ TEST(ConfigChanges, DetectsChangeOfEveryOption) {
           auto& value = after.*member;
           if constexpr (std::is_same_v<decltype(value), bool&>) {
             value = !value;
+          } else if constexpr (std::is_same_v<decltype(value), std::optional<bool>&>) {
+            value = !*value;
           } else if constexpr (std::is_same_v<decltype(value), int&>) {
             ++value;
           } else if constexpr (std::is_same_v<decltype(value), Duration&>) {

@@ -88,9 +88,9 @@ TEST(SwimAlive, AppliesMessagesOfMaximumSize) {
     const std::string name(1024 + beyond, 'n'), accuser(1024 + beyond, 'a'), meta(512, 'm');
     const std::vector<std::byte> address(16, std::byte{1});
     const Peer peer{.name = name, .address = IpAddress(address)};
-    node.receive_message(peer.alive(0xffff'ffff - 1, as_bytes(meta)));
-    node.receive_message(suspect(name, 0xffff'ffff - 1, accuser));
-    node.receive_message(dead(name, 0xffff'ffff, accuser));
+    node.receive_message(peer.alive(0x8000'0000 - 1, as_bytes(meta)));
+    node.receive_message(suspect(name, 0x8000'0000 - 1, accuser));
+    node.receive_message(dead(name, 0x8000'0000, accuser));
     EXPECT_EQ(node.stats().counters.alive_messages_applied, 2u - beyond)
         << "includes the local member's alive";
     EXPECT_EQ(node.stats().counters.dead_messages_applied, 1u - beyond);

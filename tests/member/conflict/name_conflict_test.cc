@@ -179,5 +179,24 @@ TEST(NameConflictResolver, NewcomerLosesAmongTwoNodes) {
   EXPECT_TRUE(owner.run_until([&] { return !newcomer.lost.empty(); }));
 }
 
+TEST(NameConflictResolver, EstablishedMemberYieldsOnlyToAClaimantThatResponds) {
+  MemberFixture owner("x"), peer("peer"), claimant("x");
+  peer.member().queries().on_internal("_serf_conflict", [&](const auto&, const auto& respond) {
+    respond.for_all_members(vote_for(claimant.endpoint()));
+  });
+  ASSERT_EQ(peer.join(owner), "");
+  owner.run_for(10s);
+  const auto claim_from = [&](const Endpoint& at) {
+    owner.member().route({owner.now(), events::Conflict{.endpoint = at, .name = "x"}});
+    owner.run_for(30s);
+  };
+  claim_from(owner.world.links().endpoint(sim::NodeId{9}));
+  claim_from(peer.endpoint());
+  EXPECT_EQ(owner.logged("Claimant does not respond"), 2U);
+  EXPECT_TRUE(owner.lost.empty());
+  claim_from(claimant.endpoint());
+  EXPECT_EQ(owner.lost, std::vector<std::string>{"x"});
+}
+
 }  // namespace
 }  // namespace starling::member

@@ -127,11 +127,10 @@ TEST(KeyManager, OperationsFailWithoutEncryption) {
 }
 
 TEST(KeyManager, LongKeyListIsTruncated) {
-  Keyring ring;
-  for (char fill = 'A'; fill < 'A' + 30; ++fill) {
-    ASSERT_TRUE(ring.add(*decode_key(base64_key(fill, 32))).has_value());
+  Cluster cluster(ring_of({base64_key('A', 32)}));
+  for (char fill = 'B'; fill < 'A' + 30; ++fill) {
+    ASSERT_EQ(cluster.change(KeyChange::install, base64_key(fill, 32)).error, "");
   }
-  Cluster cluster(ring);
   const auto listed = cluster.list();
   EXPECT_EQ(listed.error, "");
   EXPECT_EQ(listed.outcome.keys->size(), 17U);
@@ -167,6 +166,62 @@ TEST(KeyManager, ConcurrentRequestsRunInOrder) {
   cluster.manager->change(KeyChange::remove, base64_key('a'), record("remove"));
   ASSERT_TRUE(cluster.run_until([&] { return done.size() == 3; }));
   EXPECT_EQ(done, (std::vector<std::string>{"install", "use", "remove"}));
+  EXPECT_EQ(cluster.manager->keyring().keys().size(), 1U);
+}
+
+TEST(KeyManager, ConfiguredKeyIsListedOnlyToItsHolders) {
+  const std::string old = base64_key('a'), secret = base64_key('b');
+  Cluster asker(ring_of({old}));
+  MemberFixture peer("peer", with_keyring(ring_of({old, secret})));
+  ASSERT_EQ(asker.join(peer), "");
+  using Counts = std::map<std::string, std::uint64_t>;
+  EXPECT_EQ(asker.list().outcome.keys,
+            (Counts{{old, 2}, {key_fingerprint(*decode_key(secret)), 1}}));
+  EXPECT_EQ(peer.logged("Received list-keys query: from=me address="), 1U);
+  asker.manager->replace_local(ring_of({old, secret}), [](const std::string&) {});
+  EXPECT_EQ(asker.list().outcome.keys, (Counts{{old, 2}, {secret, 2}}));
+  EXPECT_TRUE(asker.stored.empty()) << "a replacement must not be written back";
+}
+
+TEST(KeyManager, RelayDoesNotDiscloseThePrimaryKey) {
+  const std::string old = base64_key('a'), secret = base64_key('b');
+  Cluster asker(ring_of({old}));
+  MemberFixture relay("relay", with_keyring(ring_of({old, secret})));
+  MemberFixture ahead("ahead", with_keyring(ring_of({secret, old})));
+  ASSERT_EQ(ahead.join(relay), "");
+  ASSERT_EQ(asker.join(relay), "");
+  asker.run_for(1s);
+  QueryParams params{.name = "_serf_list-keys"};
+  params.relay_factor = 2;
+  std::string response;
+  asker.member().queries().send_query(
+      params, {.on_response = [&](std::string_view from, std::string_view payload) {
+        if (from == "ahead") response = payload;
+      }});
+  ASSERT_TRUE(asker.run_until([&] { return !response.empty(); }));
+  EXPECT_FALSE(response.contains(secret));
+}
+
+TEST(KeyManager, DisabledQueriesAreRefusedAndNotSent) {
+  const Keyring ring = ring_of({base64_key('a')});
+  Cluster asker(ring);
+  MemberFixture peer("peer", with_keyring(ring), {.key_queries = false});
+  ASSERT_EQ(asker.join(peer), "");
+  EXPECT_EQ(asker.list().error, "1/2 nodes reported failure");
+  EXPECT_EQ(asker.change(KeyChange::install, base64_key('b')).error, "1/2 nodes reported failure");
+  EXPECT_EQ(peer.member().keys().keyring().keys().size(), 1U);
+  asker.manager->allow_queries(false);
+  EXPECT_NE(asker.change(KeyChange::install, base64_key('c')).error, "");
+  asker.run_for(5s);
+  EXPECT_EQ(peer.member().keys().queries_refused(), 2U);
+}
+
+TEST(KeyManager, EmptyReplacementIsRefused) {
+  Cluster cluster(ring_of({base64_key('a')}));
+  std::string result;
+  cluster.manager->replace_local({}, [&](const std::string& error) { result = error; });
+  cluster.run_for(1s);
+  EXPECT_EQ(result, "the new keyring is empty or malformed");
   EXPECT_EQ(cluster.manager->keyring().keys().size(), 1U);
 }
 
