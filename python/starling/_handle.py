@@ -6,7 +6,6 @@ waits, events stay in the library, whose backpressure slows their senders.
 import contextlib
 import ctypes
 import io
-import itertools
 import os
 import threading
 import time
@@ -22,14 +21,6 @@ from .events import Event
 Option = str | int | bool | Sequence[str] | Mapping[str, str] | None
 # The events that a caller reads before it lets other threads or tasks run.
 _BATCH = 256
-
-
-def owned_file(create: Callable[..., int], *arguments: int) -> io.FileIO:
-    """Returns a file that owns the descriptor from the built-in function `create`.
-
-    The iterators run no bytecode between the two calls, so a KeyboardInterrupt cannot leak the descriptor.
-    """
-    return next(map(io.FileIO, itertools.starmap(create, [arguments]), ["r+"]))
 
 
 def _values(option: Option) -> list[str]:
@@ -144,7 +135,8 @@ class Handle:
         """Returns a duplicate of the event descriptor, which stays valid if another thread closes the node."""
         with self.use():
             node = self.node()
-            return owned_file(os.dup, native.call("event_fd", node))
+            # map() runs no bytecode between the two calls, so a KeyboardInterrupt cannot leak the descriptor.
+            return next(map(io.FileIO, map(os.dup, [native.call("event_fd", node)])))
 
     def remove_waker(self, wake: Callable[[], None]) -> None:
         """Removes `wake` from `wakers`, and waits for a call of it that is in progress."""

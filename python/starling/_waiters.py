@@ -2,15 +2,16 @@
 import abc
 import asyncio
 import contextlib
+import io
+import itertools
 import math
 import os
 import select
-import sys
 import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from ._handle import Handle, owned_file
+from ._handle import Handle
 from .errors import BusyError
 
 T = TypeVar("T")
@@ -50,13 +51,14 @@ class ThreadWaiter(Waiter):
     async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
         if self.handle.read_until(ready):
             return True
-        # Objects own the descriptors, because a KeyboardInterrupt can skip any cleanup.
-        wakeup = owned_file(os.eventfd, 0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
+        # Objects own the descriptors, because a KeyboardInterrupt can skip any cleanup. See also Handle.descriptor().
+        ends = itertools.chain.from_iterable(map(os.pipe2, [os.O_CLOEXEC | os.O_NONBLOCK]))
+        wakeup, waker = map(io.FileIO, ends, ["r", "w"])
 
         def wake() -> None:
             with contextlib.suppress(OSError, ValueError):  # the wait has ended
-                wakeup.write((1).to_bytes(8, sys.byteorder))
-        with wakeup, self.handle.descriptor() as events:
+                waker.write(b"!")
+        with wakeup, waker, self.handle.descriptor() as events:
             poller = select.poll()
             poller.register(events, select.POLLIN)
             poller.register(wakeup, select.POLLIN)
@@ -66,7 +68,7 @@ class ThreadWaiter(Waiter):
                     if (seconds := deadline - time.monotonic()) <= 0:
                         return False
                     if wakeup.fileno() in dict(poller.poll(1000 * min(seconds, _SLEEP_SECONDS_MAX))):
-                        wakeup.read(8)
+                        wakeup.read(4096)
             finally:
                 self.handle.remove_waker(wake)
         return True
