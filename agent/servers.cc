@@ -32,15 +32,27 @@ std::string journal_error(const order::Ordering& ordering) {
   return "journal is failing: " + printable(ordering.status(EventLoop::now()).sequencer_detail);
 }
 
-std::string connection_metrics(const std::string& server, const ClosedConnections& closed) {
+struct ClosedByServer {
+  ClosedConnections rpc, http;
+};
+
+std::string connection_metrics(const ClosedByServer& closed) {
   std::string page;
-  const auto add = [&](const char* what, std::uint64_t count, const std::string& why) {
-    append_scalar(page, "starling_" + server + "_connections_" + what + "_total", "counter",
-                  to_upper(server) + " connections " + why, static_cast<double>(count));
+  const auto add = [&](std::string_view name, std::uint64_t count, std::string_view help) {
+    append_scalar(page, name, "counter", help, static_cast<double>(count));
   };
-  add("evicted", closed.evicted, "closed to admit a new one at the connection limit.");
-  add("refused", closed.refused, "refused because authenticated clients filled the limit.");
-  add("revoked", closed.revoked, "closed because their token was replaced.");
+  add("starling_rpc_connections_evicted_total", closed.rpc.evicted,
+      "RPC connections closed to admit a new one at the connection limit.");
+  add("starling_rpc_connections_refused_total", closed.rpc.refused,
+      "RPC connections refused because authenticated clients filled the limit.");
+  add("starling_rpc_connections_revoked_total", closed.rpc.revoked,
+      "RPC connections closed because their token was replaced.");
+  add("starling_http_connections_evicted_total", closed.http.evicted,
+      "HTTP connections closed to admit a new one at the connection limit.");
+  add("starling_http_connections_refused_total", closed.http.refused,
+      "HTTP connections refused because authenticated clients filled the limit.");
+  add("starling_http_connections_revoked_total", closed.http.revoked,
+      "HTTP connections closed because their token was replaced.");
   return page;
 }
 
@@ -143,8 +155,8 @@ void Servers::add_metrics() {
                        path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
                        missed_event_metrics({.by_streams = parts_.backend.backpressure().missed(),
                                              .by_handlers = handlers.dropped}) +
-                       connection_metrics("rpc", parts_.rpc_closed()) +
-                       connection_metrics("http", http_ ? http_->closed() : ClosedConnections()) +
+                       connection_metrics({.rpc = parts_.rpc_closed(),
+                                           .http = http_ ? http_->closed() : ClosedConnections()}) +
                        order_metrics(parts_.backend.ordering().status(EventLoop::now()),
                                      handlers.lags) +
                        propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
