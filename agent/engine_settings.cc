@@ -11,6 +11,7 @@
 #include "agent/config/shard_choice.h"
 #include "agent/config/tags_file.h"
 #include "core/serf/event_limits.h"
+#include "io/environment.h"
 #include "member/mirror/tag_text.h"
 #include "order/host.h"
 
@@ -112,6 +113,9 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.seed = in.seed;
   options.clock_incarnation = in.clock_incarnation;
   options.entropy = in.entropy;
+  options.environment = io::system_environment();
+  options.serf_envelope = *in.config.serf_envelope;
+  options.replay_window = in.config.replay_window;
   options.versions.delegate_current = static_cast<std::uint8_t>(in.config.protocol);
   options.compress = !in.config.disable_compression;
   options.ungrouped = in.config.io == "dpdk";

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "io/environment.h"
 #include "wire/base/check.h"
 
 namespace starling::bench {
@@ -22,6 +23,8 @@ EngineOptions engine_options(const BenchNode::Options& settings) {
   options.advertise = {IpAddress::v4(127, 0, 0, 1), 7946};
   options.seed = 1;
   options.entropy.fill(std::byte{1});
+  options.environment = io::system_environment();
+  options.replay_window = std::chrono::hours(1);  // benchmarks resend prebuilt packets
   options.compress = settings.compress;
   if (settings.sealed) CHECK(options.keyring.add(BenchNode::key()).has_value());
   options.swim.probe_interval = Duration::zero();
@@ -54,6 +57,16 @@ void clear_touched_pages(MutableBytes memory) {
 AesKey BenchNode::key() {
   constexpr std::array<std::byte, 16> octets{std::byte{1}, std::byte{2}, std::byte{3}};
   return *AesKey::from(octets);
+}
+
+std::vector<std::byte> BenchNode::sealed(Bytes plain) {
+  Keyring keyring;
+  CHECK(keyring.add(key()).has_value());
+  const auto seconds = io::system_environment().wall_us(nullptr, {}) / 1'000'000;
+  const SubkeyId subkey{EnvelopeTime{static_cast<std::uint32_t>(seconds)}};
+  std::vector<std::byte> out(Cipher::sealed_size(1, plain.size()));
+  CHECK(Cipher(keyring).seal_timed(subkey, Nonce{}, {}, plain, out) == out.size());
+  return out;
 }
 
 BenchNode::BenchNode(const Options& settings) : options_(engine_options(settings)) {

@@ -21,6 +21,8 @@ class BenchNode {
   };
   // Returns the key used with Options::sealed.
   static AesKey key();
+  // Returns `plain` in a timed envelope with the current time.
+  static std::vector<std::byte> sealed(Bytes plain);
 
   explicit BenchNode(const Options& options);
 

@@ -55,13 +55,7 @@ ByteVector ping(std::uint32_t sequence, bool encrypted) {
       .node = "bench",
       .source = {
           .address = client_at.address.bytes(), .port = client_at.port, .node = "node-000001"}});
-  if (!encrypted) return plain;
-  Keyring keyring;
-  CHECK(keyring.add(BenchNode::key()).has_value());
-  Cipher cipher(keyring);
-  ByteVector out(Cipher::sealed_size(1, plain.size()));
-  CHECK(cipher.seal(1, Nonce{}, {}, plain, out) == out.size());
-  return out;
+  return encrypted ? BenchNode::sealed(plain) : plain;
 }
 
 // Sends pings by copying prebuilt frames into new mbufs, and counts the acks.

@@ -18,15 +18,6 @@ constexpr std::uint32_t incarnation_wide = 0x10000;  // the smallest value encod
 
 const Endpoint sender{IpAddress::v4(10, 0, 0, 1), 7946};
 
-ByteVector sealed(Bytes plain) {
-  Keyring keyring;
-  CHECK(keyring.add(BenchNode::key()).has_value());
-  Cipher cipher(keyring);
-  ByteVector out(Cipher::sealed_size(1, plain.size()));
-  CHECK(cipher.seal(1, Nonce{}, {}, plain, out) == out.size());
-  return out;
-}
-
 void pings(benchmark::State& state, bool encrypted, bool compress = false) {
   BenchNode node({.sealed = encrypted, .compress = compress});
   std::vector<ByteVector> packets;
@@ -36,7 +27,7 @@ void pings(benchmark::State& state, bool encrypted, bool compress = false) {
         Ping{.sequence = SequenceNumber{123456 + i},
              .node = "bench",
              .source = {.address = source.alive(1).address, .port = 7946, .node = source.name()}});
-    packets.push_back(encrypted ? sealed(ping) : ping);
+    packets.push_back(encrypted ? BenchNode::sealed(ping) : ping);
   }
   // Decryption overwrites the packet, so the receive buffers are refilled before each poll.
   std::vector<ByteVector> buffers = packets;

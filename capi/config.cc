@@ -2,6 +2,7 @@
 
 #include <cstring>
 
+#include "io/environment.h"
 #include "member/base/format.h"
 #include "member/mirror/tag_text.h"
 
@@ -14,6 +15,7 @@ Settings defaults_for(NodeKind kind) {
   Settings settings;
   EngineOptions& engine = settings.engine;
   CapacityOptions& capacity = engine.capacity;
+  engine.environment = io::system_environment();
   capacity.hosted_max = 1;
   engine.messages.bytes_max = 4u << 20;
   if (kind == NodeKind::managed) return settings;

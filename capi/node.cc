@@ -75,7 +75,12 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   EngineOptions& options = settings_.engine;
   const Result<std::size_t> bytes = footprint(options);
   if (!bytes) return std::unexpected(bytes.error());
+  options.environment.context = this;
+  options.environment.wall_us = [](void* node, Instant) {
+    return static_cast<Node*>(node)->wall_us();
+  };
   if (config.entropy) {
+    options.environment.entropy = nullptr;
     options.entropy = *std::exchange(config.entropy, std::nullopt);
   } else if (getentropy(options.entropy.data(), options.entropy.size()) != 0) {
     return std::unexpected(Failure{STARLING_ESYSTEM, "getentropy: " + io::errno_text(errno)});

@@ -126,6 +126,8 @@ constexpr Option table[] = {
     {"disable_name_resolution",
      [](auto& s, auto v) { return set_inverted(s.resolve_name_conflicts, v); }},
     {"disable_streams", [](auto& s, auto v) { return set_inverted(s.engine.swim.streams, v); }},
+    {"serf_envelope", [](auto& s, auto v) { return set(s.engine.serf_envelope, v); }},
+    {"replay_window", [](auto& s, auto v) { return set(s.engine.replay_window, v); }},
     {"disable_compression", [](auto& s, auto v) { return set_inverted(s.engine.compress, v); }},
     {"disable_coordinates",
      [](auto& s, auto v) { return set_inverted(s.engine.serf.coordinates, v); }},

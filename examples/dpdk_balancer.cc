@@ -283,6 +283,7 @@ EngineOptions member(const Endpoint& own) {
   options.capacity.members_max = 1024;
   // Required with a keyring. Without one, it prevents untrusted senders from forging cookies.
   STARLING_CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
+  options.environment = starling::io::system_environment();
   return options;
 }
 

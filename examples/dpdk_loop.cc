@@ -195,6 +195,7 @@ EngineOptions member() {
   options.ungrouped = true;
   // Required with a keyring. Without one, it prevents untrusted senders from forging cookies.
   if (::getentropy(options.entropy.data(), options.entropy.size()) != 0) std::abort();
+  options.environment = starling::io::system_environment();
   options.capacity.members_max = 1024;
   return options;
 }

@@ -48,6 +48,7 @@ void run(const char* name, const starling::Endpoint& own, const starling::Endpoi
   options.advertise = own;
   options.meta = "\xff\x80";  // no tags
   if (getentropy(options.entropy.data(), options.entropy.size()) != 0) fail("getentropy failed");
+  options.environment = io::system_environment();
 
   const io::TransportOptions network{.bind = own, .tx_buffer_bytes = options.tx_buffer_bytes()};
   auto sockets = io::bind_sockets(network);

@@ -50,6 +50,7 @@ class RingLan {
     options.hosted = {{"back-2", members, tags_of({{"backend", "9002"}, {"detect", "1s"}})},
                       {"back-3", members, tags_of({{"backend", "9003"}, {"detect", "1s"}})}};
     STARLING_CHECK(::getentropy(options.entropy.data(), options.entropy.size()) == 0);
+    options.environment = starling::io::system_environment();
     options.swim.streams = false;
     options.capacity.members_max = 64;
     auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});

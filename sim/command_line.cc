@@ -43,6 +43,8 @@ std::string_view usage() {
          "starling_sim --stalls        Run Lifeguard's overload experiment on 80 clusters of\n"
          "                             128 nodes. Exits with 1 if a healthy member marks\n"
          "                             another healthy member as failed.\n"
+         "starling_sim --replay        Record and replay encrypted traffic, for --seeds N.\n"
+         "                             With --serf-envelope, the attack succeeds.\n"
          "starling_sim --matrix        Measure the failure detector on degraded networks.\n"
          "                             Exits with 1 if it misses a goal.\n"
          "\n"
@@ -131,6 +133,11 @@ std::expected<CommandLine, std::string> read_command_line(
       line.task = argument == "--detect" ? Task::detect : Task::disseminate;
       continue;
     }
+    if (argument == "--replay") continue;
+    if (argument == "--serf-envelope") {
+      line.freshness = false;
+      continue;
+    }
     if (argument == "--dark") {
       line.probe.dark = true;
       continue;
@@ -197,6 +204,7 @@ std::expected<CommandLine, std::string> read_command_line(
       return std::unexpected("unknown option: " + std::string(argument));
     }
   }
+  if (has("--replay")) line.task = Task::replay;
   return line;
 }
 

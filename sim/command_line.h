@@ -22,6 +22,7 @@ struct CommandLine {
     detect,
     disseminate,
     stalls,
+    replay,
     matrix,
     help
   };
@@ -31,6 +32,7 @@ struct CommandLine {
   std::uint64_t first_seed = 1;  // a campaign runs consecutive seeds from this one
   bool quiet = false;            // suppresses the line for each passing seed
   bool demand_all = false;       // fails a campaign if any coverage count is 0
+  bool freshness = true;         // for replay; false selects Serf's envelope
   RunOptions run;
   ProbeOptions probe;
   StallOptions stalls;

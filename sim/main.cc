@@ -9,6 +9,7 @@
 #include "sim/matrix/goals.h"
 #include "sim/matrix/output.h"
 #include "sim/matrix/runner.h"
+#include "sim/replay.h"
 
 namespace starling::sim {
 namespace {
@@ -84,6 +85,22 @@ int run_campaign(const CommandLine& line) {
   const bool low_reach = total.query_reach() < query_reach_min;
   if (low_reach) std::printf("queries reached only %.3f of the nodes\n", total.query_reach());
   return line.demand_all && (low_reach || !missing.empty()) ? 1 : 0;
+}
+
+int run_replay_campaign(const CommandLine& line) {
+  unsigned long long done = 0, datagrams = 0, streams = 0;
+  for (; line.seeds == 0 || done < line.seeds; ++done) {
+    current_seed = line.first_seed + done;
+    const ReplayResult result = run_replay(current_seed, line.freshness);
+    datagrams += result.datagrams;
+    streams += result.streams;
+    for (const std::string& violation : result.violations)
+      std::printf("seed %llu: FAILED: %s\n", line.first_seed + done, violation.c_str());
+    if (!result.violations.empty()) return 1;
+  }
+  std::printf("%llu seeds ok, %llu datagrams and %llu streams replayed\n", done, datagrams,
+              streams);
+  return 0;
 }
 
 // Disables one kind of fault after another, as long as the seed still fails.
@@ -198,6 +215,8 @@ int run(std::span<const std::string_view> arguments) {
     case CommandLine::Task::detect:
     case CommandLine::Task::disseminate:
       return measure(*line);
+    case CommandLine::Task::replay:
+      return run_replay_campaign(*line);
     case CommandLine::Task::stalls:
       return measure_stalls(*line);
     case CommandLine::Task::matrix:

@@ -48,6 +48,7 @@ campaign_sources = files(
   'kv_workload.cc',
   'application_sender.cc',
   'query_workload.cc',
+  'replay.cc',
   'stalls.cc',
   'memory_journal.cc',
   'order_checker.cc',

@@ -76,6 +76,7 @@ EngineOptions World::engine_options(NodeId node) const {
   options.swim = options_.swim;
   options.serf = options_.serf;
   if (is_serf_peer(options_, node)) options.swim.digests = false;
+  if (!is_serf_peer(options_, node)) options.environment.wall_us = simulated_wall_us;
   options.swim.streams = !is_streamless(options_, node);
   options.capacity = small_capacity(options_);
   options.envelope_limits = {.inflated_bytes_max = 1u << 18, .nesting_max = 8, .parts_max = 1024};
@@ -368,6 +369,7 @@ void World::on_packet(NodeId from, const Endpoint& to, Bytes bytes) {
 }
 
 void World::on_stream_ops(NodeId from, std::span<const StreamOp> ops) {
+  if (stream_hook_) stream_hook_(from, ops);
   streams_.submit(now_, from, ops);
 }
 

@@ -29,6 +29,7 @@ class World : private MachineOutput {
   using EventHook = std::function<void(Instant now, NodeId node, const Event& event)>;
   using PacketHook = std::function<void(NodeId from, const Endpoint& to, Bytes bytes)>;
   using CommandHook = std::function<void(NodeId node, const Command& command)>;
+  using StreamHook = std::function<void(NodeId from, std::span<const StreamOp> ops)>;
   using DeliveryHook = std::function<void(NodeId to, Bytes bytes)>;
 
   explicit World(const WorldOptions& options, TraceSink sink = {});
@@ -117,6 +118,8 @@ class World : private MachineOutput {
   void set_packet_hook(PacketHook hook) { packet_hook_ = std::move(hook); }
   // The hook sees every datagram that arrives at a running process.
   void set_delivery_hook(DeliveryHook hook) { delivery_hook_ = std::move(hook); }
+  // The hook sees every stream operation of an engine.
+  void set_stream_hook(StreamHook hook) { stream_hook_ = std::move(hook); }
   // Increases whenever a node's view of a member may have changed, so callers can skip checks.
   std::uint64_t views_changed() const { return views_changed_; }
 
@@ -189,6 +192,7 @@ class World : private MachineOutput {
   CommandHook command_hook_;
   PacketHook packet_hook_;
   DeliveryHook delivery_hook_;
+  StreamHook stream_hook_;
   std::uint64_t order_ = 0;
   std::uint64_t request_ids_ = 0;
   std::uint64_t views_changed_ = 0;

@@ -72,4 +72,10 @@ std::string hosted_meta(const WorldOptions& options) {
   return encode_with_detect_tag(options, {{"role", "guest"}});
 }
 
+std::uint64_t simulated_wall_us(void* error, Instant now) {
+  const Duration ahead = error == nullptr ? Duration::zero() : *static_cast<Duration*>(error);
+  return static_cast<std::uint64_t>((simulated_epoch + now.time_since_epoch() + ahead) /
+                                    std::chrono::microseconds(1));
+}
+
 }  // namespace starling::sim

@@ -60,6 +60,11 @@ bool is_streamless(const WorldOptions& options, NodeId node);
 // Returns the value of the node's `zone` tag, or an empty string if it has none.
 std::string zone_of(const WorldOptions& options, NodeId node);
 
+// An Environment::wall_us that starts at simulated_epoch. `error` is null, or points to the
+// Duration by which the clock is ahead.
+std::uint64_t simulated_wall_us(void* error, Instant now);
+inline constexpr Duration simulated_epoch = std::chrono::seconds(1'800'000'000);
+
 // Returns engine limits that fit the cluster and keep each engine small.
 CapacityOptions small_capacity(const WorldOptions& options);
 // Tags that a simulated application sets. Keys and values have at most 31 bytes.

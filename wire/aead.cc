@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "wire/aead_openssl.h"
+#include "wire/base/bytes.h"
 #include "wire/base/check.h"
 #ifdef STARLING_HAVE_IPSEC_MB
 #include "wire/aead_ipsec_mb.h"
@@ -14,6 +15,10 @@ namespace {
 
 constexpr std::size_t block_bytes = 16;
 constexpr std::size_t prefix_bytes = 1 + nonce_bytes;  // version and nonce
+// A timed envelope ends with the time and a shorter tag, in the space of version 1's tag.
+constexpr std::size_t timed_tag_bytes = gcm_tag_bytes - sizeof(EnvelopeTime);
+// The subkeys of two seconds, and a spare slot.
+constexpr std::size_t subkey_slots = 2 * subkey_groups + 1;
 constexpr const char* layer_name = "encryption";
 
 #ifdef STARLING_HAVE_IPSEC_MB
@@ -49,24 +54,98 @@ std::unexpected<WireError> failure(WireFault fault, const char* field = "") {
 
 }  // namespace
 
+// The engine holds the keys of the keyring, followed by a FIFO cache of subkeys. A subkey is
+// derived into the spare slot and kept only if it authenticates a message, so forgeries evict no
+// subkey.
 struct Cipher::Impl {
+  struct Subkey {
+    SubkeyId id;
+    std::size_t key = SIZE_MAX;  // index in the keyring; SIZE_MAX if the slot is unused
+  };
+  struct Decryption {
+    const Nonce& nonce;
+    Bytes associated, body, tag;
+    MutableBytes plain;
+  };
+
   AnyEngine engine;
   std::size_t key_count = 0;
+  std::size_t reserved = 0;  // keys that fit in the engine together with the subkeys
+  Keyring keyring{};
+  std::array<Subkey, subkey_slots> subkeys{};
+  std::size_t spare = 0;
+  std::size_t sending = 0, receiving = 0;  // the slots that were used last
 
-  template <class Engine>
-  static bool decrypt_with_any(Engine& engine, std::size_t key_count, const Nonce& nonce,
-                               Bytes associated, Bytes sealed, MutableBytes output,
-                               std::span<const std::byte, gcm_tag_bytes> tag) {
-    const bool in_place = sealed.data() == output.data();
-    for (std::size_t key = 0; key < key_count; ++key) {
-      if (engine.decrypt(key, nonce, associated, sealed, output.data(), tag)) return true;
+  void reserve(std::size_t keys) {
+    if (keys <= reserved) return;
+    std::visit([&](auto& gcm) { gcm.reserve(keys + subkey_slots); }, engine);
+    reserved = keys;
+  }
+
+  bool holds(std::size_t slot, std::size_t key, SubkeyId id) const {
+    return subkeys[slot].key == key && subkeys[slot].id == id;
+  }
+  // Returns subkey_slots if the subkey is not cached.
+  std::size_t find(std::size_t key, SubkeyId id) const {
+    std::size_t slot = 0;
+    while (slot < subkey_slots && !holds(slot, key, id)) ++slot;
+    return slot;
+  }
+  void derive_spare(std::size_t key, SubkeyId id) {
+    reserve(key_count);
+    const AesKey subkey = derive_subkey(keyring.keys()[key], id);
+    std::visit([&](auto& gcm) { gcm.set_key(key_count + spare, subkey); }, engine);
+  }
+  std::size_t keep_spare(std::size_t key, SubkeyId id) {
+    const std::size_t slot = spare;
+    subkeys[slot] = {id, key};
+    spare = (slot + 1) % subkey_slots;
+    subkeys[spare] = {};
+    return slot;
+  }
+  // Returns the engine's index of a subkey of the primary key.
+  std::size_t sending_key(SubkeyId id) {
+    if (!holds(sending, 0, id)) sending = find(0, id);
+    if (sending == subkey_slots) {
+      derive_spare(0, id);
+      sending = keep_spare(0, id);
+    }
+    return key_count + sending;
+  }
+
+  bool decrypt(std::size_t index, const Decryption& job) {
+    const auto attempt = [&](auto& gcm) {
+      if (gcm.decrypt(index, job.nonce, job.associated, job.body, job.plain.data(), job.tag))
+        return true;
       // A failed in-place decryption has overwritten the ciphertext. GCM XORs the data with a key
       // stream, so encrypting the result with the same key restores it for the next key.
       std::array<std::byte, gcm_tag_bytes> unused;
-      if (in_place) engine.encrypt(key, nonce, {}, output, output.data(), unused);
+      if (job.body.data() == job.plain.data())
+        gcm.encrypt(index, job.nonce, {}, job.plain, job.plain.data(), unused);
+      return false;
+    };
+    return std::visit(attempt, engine);
+  }
+  bool decrypt_with_keys(const Decryption& job) {
+    for (std::size_t key = 0; key < key_count; ++key) {
+      if (decrypt(key, job)) return true;
     }
-    // Do not leave unauthenticated plaintext in the output.
-    if (!in_place) std::memset(output.data(), 0, output.size());
+    return false;
+  }
+  // Makes one attempt per installed key, with the cached subkeys first.
+  bool decrypt_with_subkeys(SubkeyId id, const Decryption& job) {
+    for (std::size_t i = 0; i < subkey_slots; ++i, receiving = (receiving + 1) % subkey_slots) {
+      const Subkey& cached = subkeys[receiving];
+      if (cached.id == id && cached.key < key_count && decrypt(key_count + receiving, job))
+        return true;
+    }
+    for (std::size_t key = 0; key < key_count; ++key) {
+      if (find(key, id) != subkey_slots) continue;
+      derive_spare(key, id);
+      if (!decrypt(key_count + spare, job)) continue;
+      receiving = keep_spare(key, id);
+      return true;
+    }
     return false;
   }
 };
@@ -80,12 +159,15 @@ Cipher::Cipher(Cipher&&) noexcept = default;
 Cipher& Cipher::operator=(Cipher&&) noexcept = default;
 
 void Cipher::reserve(std::size_t keys) {
-  std::visit([&](auto& engine) { engine.reserve(keys); }, impl_->engine);
+  impl_->reserve(keys);
 }
 
 void Cipher::rekey(const Keyring& keyring) {
   std::visit([&](auto& engine) { engine.rekey(keyring.keys()); }, impl_->engine);
   impl_->key_count = keyring.keys().size();
+  impl_->keyring = keyring;
+  impl_->subkeys.fill({});
+  impl_->spare = 0;
 }
 
 bool Cipher::enabled() const {
@@ -123,6 +205,24 @@ std::size_t Cipher::seal(unsigned version, const Nonce& nonce, Bytes associated,
   return size;
 }
 
+std::size_t Cipher::seal_timed(SubkeyId subkey, const Nonce& nonce, Bytes associated, Bytes plain,
+                               MutableBytes output) {
+  CHECK(enabled() && subkey.group < subkey_groups);
+  const std::size_t size = plain.size() + encrypt_overhead_v1;
+  if (size > output.size()) return 0;
+  const std::size_t key = impl_->sending_key(subkey);
+  std::byte* const body = output.data() + prefix_bytes;
+  std::array<std::byte, gcm_tag_bytes> tag;
+  std::visit([&](auto& engine) { engine.encrypt(key, nonce, associated, plain, body, tag); },
+             impl_->engine);
+  output[0] = static_cast<std::byte>(timed_version + subkey.group);
+  std::memcpy(output.data() + 1, nonce.data(), nonce_bytes);
+  Writer suffix(output.subspan(size - gcm_tag_bytes, gcm_tag_bytes));
+  suffix.u32(to_number(subkey.time));
+  suffix.put(Bytes(tag).first(timed_tag_bytes));
+  return size;
+}
+
 std::string_view encryption_error_text(const WireError& error) {
   if (std::string_view(error.layer) != "encryption") return "";
   switch (error.fault) {
@@ -136,16 +236,22 @@ std::string_view encryption_error_text(const WireError& error) {
       return "Payload is too small to decrypt";
     case WireFault::mismatch:
       return "No installed keys could decrypt the message";
+    case WireFault::out_of_range:
+      return stale_envelope_text;
+    case WireFault::wrong_type:
+      return "Message is in Serf's envelope and serf_envelope is false";
     default:
       return "";
   }
 }
 
-Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output) {
+Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output,
+                            EnvelopeInfo* info) {
   if (!enabled()) return failure(WireFault::no_key);
   if (sealed.empty()) return failure(WireFault::truncated);
   const unsigned version = std::to_integer<unsigned>(sealed[0]);
-  if (version > 1) return failure(WireFault::unsupported, "version");
+  const bool timed = is_timed_version(sealed[0]);
+  if (version > 1 && !timed) return failure(WireFault::unsupported, "version");
   const std::size_t min_bytes = version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
   if (sealed.size() < min_bytes) return failure(WireFault::truncated);
 
@@ -155,14 +261,15 @@ Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output)
   std::ranges::copy(sealed.subspan(1, nonce_bytes), nonce.begin());
   const Bytes body = sealed.subspan(prefix_bytes, body_bytes);
   const MutableBytes plain = output.first(body_bytes);
-  const auto tag = sealed.last<gcm_tag_bytes>();
-  const bool authentic = std::visit(
-      [&](auto& engine) {
-        return Impl::decrypt_with_any(engine, impl_->key_count, nonce, associated, body, plain,
-                                      tag);
-      },
-      impl_->engine);
-  if (!authentic) return failure(WireFault::mismatch);
+  const Impl::Decryption job{nonce, associated, body,
+                             sealed.last(timed ? timed_tag_bytes : gcm_tag_bytes), plain};
+  const SubkeyId subkey{EnvelopeTime{Reader(sealed.last(gcm_tag_bytes), layer_name).u32()},
+                        static_cast<std::uint8_t>(version % subkey_groups)};
+  if (!(timed ? impl_->decrypt_with_subkeys(subkey, job) : impl_->decrypt_with_keys(job))) {
+    // Do not leave unauthenticated plaintext in the output.
+    if (body.data() != plain.data()) std::ranges::fill(plain, std::byte{});
+    return failure(WireFault::mismatch);
+  }
 
   std::size_t padding = 0;
   if (version == 0) {
@@ -170,7 +277,16 @@ Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output)
     if (padding == 0) return failure(WireFault::mismatch, "padding");
   }
   if (body_bytes == padding) return failure(WireFault::malformed, "plaintext");
-  return Bytes(plain).first(body_bytes - padding);
+  const Bytes message = Bytes(plain).first(body_bytes - padding);
+  if (info == nullptr) return message;
+  if (timed) {
+    *info = {EnvelopeKind::timed, subkey.time};
+  } else if (const auto time = read_contact_trailer(nonce, message)) {
+    *info = {EnvelopeKind::contact, *time};
+  } else {
+    *info = {EnvelopeKind::serf};
+  }
+  return message;
 }
 
 }  // namespace starling

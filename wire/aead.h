@@ -1,4 +1,5 @@
-// AES-GCM encryption of packets and stream frames, versions 0 (PKCS#7 padded) and 1.
+// AES-GCM encryption of packets and stream frames, versions 0 (PKCS#7 padded) and 1, and
+// the timed envelope (protocol/envelope).
 //
 // See protocol/memberlist sections 4.4 and 5.1. A Cipher holds the expanded keys of a Keyring, so a
 // packet needs neither key expansion nor allocation. It uses ipsec-mb if the build and the CPU
@@ -9,15 +10,14 @@
 
 #include "wire/base/types.h"
 #include "wire/keyring.h"
+#include "wire/timed_envelope.h"
 
 namespace starling {
 
-inline constexpr std::size_t nonce_bytes = 12;
 inline constexpr std::size_t gcm_tag_bytes = 16;
-using Nonce = std::array<std::byte, nonce_bytes>;
 
 // Bytes added by encryption: version byte, nonce and tag. Version 0 also adds 1..16 bytes of
-// padding.
+// padding. A timed envelope adds as many bytes as version 1.
 inline constexpr std::size_t encrypt_overhead_v1 = 29;
 inline constexpr std::size_t encrypt_overhead_v0_max = 45;
 
@@ -37,14 +37,14 @@ class Cipher {
  public:
   enum class Engine : std::uint8_t { best, openssl, ipsec_mb };
 
-  // Memory is allocated only here, in reserve(), and in a rekey() that exceeds the reserved
-  // capacity.
+  // Memory is allocated only here, in reserve(), in a rekey() that exceeds the reserved capacity,
+  // and for the first timed envelope if reserve() was not called.
   explicit Cipher(const Keyring& keyring, Engine engine = Engine::best);
   ~Cipher();
   Cipher(Cipher&&) noexcept;
   Cipher& operator=(Cipher&&) noexcept;
 
-  // Reserves capacity for `keys` keys, so that rekey() does not allocate.
+  // Reserves capacity for `keys` keys and for subkeys, so that later calls do not allocate.
   void reserve(std::size_t keys);
   void rekey(const Keyring& keyring);
   bool enabled() const;  // true if the keyring is not empty
@@ -56,11 +56,16 @@ class Cipher {
   // 0 if `output` is too small. `plain` may overlap `output` only at the ciphertext's offset (13).
   std::size_t seal(unsigned version, const Nonce& nonce, Bytes associated, Bytes plain,
                    MutableBytes output);
+  // Like seal() with version 1, but writes a timed envelope.
+  std::size_t seal_timed(SubkeyId subkey, const Nonce& nonce, Bytes associated, Bytes plain,
+                         MutableBytes output);
 
   // Decrypts `sealed` (version, nonce, ciphertext, tag), trying every key. Returns a view into
   // `output`, which needs sealed.size() - 29 bytes and may be the ciphertext itself. Bad padding
-  // counts as a failed decryption. An empty plaintext is an error.
-  Decoded<Bytes> open(Bytes sealed, Bytes associated, MutableBytes output);
+  // counts as a failed decryption. An empty plaintext is an error. On success, fills `info` unless
+  // it is null; the caller checks the time. A contact trailer remains in the plaintext.
+  Decoded<Bytes> open(Bytes sealed, Bytes associated, MutableBytes output,
+                      EnvelopeInfo* info = nullptr);
 
  private:
   struct Impl;

@@ -29,14 +29,22 @@ struct Schedule {
   aes_gcm_enc_dec_t decrypt;
 };
 
-// Constant-time comparison.
-bool same_tag(std::span<const std::byte, gcm_tag_bytes> one,
-              std::span<const std::byte, gcm_tag_bytes> other) {
-  std::array<std::uint64_t, 2> a, b;
-  static_assert(sizeof a == gcm_tag_bytes);
-  std::memcpy(&a, one.data(), sizeof a);
-  std::memcpy(&b, other.data(), sizeof b);
-  return ((a[0] ^ b[0]) | (a[1] ^ b[1])) == 0;
+// The library's routines for one key size on this CPU.
+struct Routines {
+  aes_gcm_pre_t expand;
+  aes_gcm_enc_dec_t encrypt;
+  aes_gcm_enc_dec_t decrypt;
+};
+
+// Compares the first other.size() bytes, 8 to 16, in constant time.
+bool same_tag(Bytes one, Bytes other) {
+  const auto difference = [&](std::size_t at) {
+    std::uint64_t a = 0, b = 0;
+    std::memcpy(&a, one.data() + at, sizeof a);
+    std::memcpy(&b, other.data() + at, sizeof b);
+    return a ^ b;
+  };
+  return (difference(0) | difference(other.size() - sizeof(std::uint64_t))) == 0;
 }
 
 }  // namespace
@@ -44,9 +52,7 @@ bool same_tag(std::span<const std::byte, gcm_tag_bytes> one,
 struct IpsecMbGcm::State {
   std::vector<Schedule> schedules;
   gcm_context_data context{};
-  // The manager takes about 256 KB and is needed only for key expansion. It is kept only if
-  // reserve() was called, so that rekey() then does not allocate.
-  Manager retained_manager;
+  std::array<Routines, 3> routines{};  // for keys of 16, 24 and 32 bytes
 
   ~State() { wipe_keys(); }
   void wipe_keys() {
@@ -58,6 +64,12 @@ struct IpsecMbGcm::State {
   // memory.
   void ensure_capacity(std::size_t keys) {
     if (keys <= schedules.capacity()) return;
+    // The manager takes about 256 KB, so only its routines are kept.
+    const Manager manager = make_manager();
+    CHECK(manager != nullptr);
+    routines = {{{manager->gcm128_pre, manager->gcm128_enc, manager->gcm128_dec},
+                 {manager->gcm192_pre, manager->gcm192_enc, manager->gcm192_dec},
+                 {manager->gcm256_pre, manager->gcm256_enc, manager->gcm256_dec}}};
     wipe_keys();
     schedules = std::vector<Schedule>();
     schedules.reserve(keys);
@@ -78,7 +90,6 @@ IpsecMbGcm::IpsecMbGcm(IpsecMbGcm&&) noexcept = default;
 IpsecMbGcm& IpsecMbGcm::operator=(IpsecMbGcm&&) noexcept = default;
 
 void IpsecMbGcm::reserve(std::size_t keys) {
-  if (!state_->retained_manager) state_->retained_manager = make_manager();
   std::vector<Schedule> before(state_->schedules);
   state_->ensure_capacity(keys);
   state_->schedules.assign(before.begin(), before.end());
@@ -89,33 +100,17 @@ void IpsecMbGcm::rekey(std::span<const AesKey> keys) {
   state_->wipe_keys();
   if (keys.empty()) return;
   state_->ensure_capacity(keys.size());
-  state_->schedules.resize(keys.size());
-  Manager temporary_manager;
-  if (!state_->retained_manager) temporary_manager = make_manager();
-  IMB_MGR* const manager =
-      state_->retained_manager ? state_->retained_manager.get() : temporary_manager.get();
-  CHECK(manager != nullptr);
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    Schedule& schedule = state_->schedules[i];
-    const void* raw = keys[i].bytes().data();
-    switch (keys[i].bytes().size()) {
-      case 16:
-        IMB_AES128_GCM_PRE(manager, raw, &schedule.data);
-        schedule.encrypt = manager->gcm128_enc;
-        schedule.decrypt = manager->gcm128_dec;
-        break;
-      case 24:
-        IMB_AES192_GCM_PRE(manager, raw, &schedule.data);
-        schedule.encrypt = manager->gcm192_enc;
-        schedule.decrypt = manager->gcm192_dec;
-        break;
-      default:
-        IMB_AES256_GCM_PRE(manager, raw, &schedule.data);
-        schedule.encrypt = manager->gcm256_enc;
-        schedule.decrypt = manager->gcm256_dec;
-        break;
-    }
-  }
+  for (std::size_t i = 0; i < keys.size(); ++i) set_key(i, keys[i]);
+}
+
+void IpsecMbGcm::set_key(std::size_t index, const AesKey& key) {
+  CHECK(index <= keys() && index < state_->schedules.capacity());
+  if (index == keys()) state_->schedules.emplace_back();
+  Schedule& schedule = state_->schedules[index];
+  const Routines& routines = state_->routines[key.bytes().size() / 8 - 2];
+  routines.expand(key.bytes().data(), &schedule.data);
+  schedule.encrypt = routines.encrypt;
+  schedule.decrypt = routines.decrypt;
 }
 
 std::size_t IpsecMbGcm::keys() const {
@@ -131,7 +126,7 @@ void IpsecMbGcm::encrypt(std::size_t key, const Nonce& nonce, Bytes associated, 
 }
 
 bool IpsecMbGcm::decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
-                         std::byte* output, std::span<const std::byte, gcm_tag_bytes> tag) {
+                         std::byte* output, Bytes tag) {
   const Schedule& schedule = state_->schedules[key];
   std::array<std::byte, gcm_tag_bytes> computed;
   schedule.decrypt(&schedule.data, &state_->context, octets(output), octets(sealed.data()),

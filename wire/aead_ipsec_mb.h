@@ -27,15 +27,17 @@ class IpsecMbGcm {
   void reserve(std::size_t keys);
   // Replaces the keys. Allocates if they exceed the reserved capacity.
   void rekey(std::span<const AesKey> keys);
+  // Replaces the key at `index`, or appends one if `index` equals keys(). Needs reserved capacity.
+  void set_key(std::size_t index, const AesKey& key);
   std::size_t keys() const;
 
   // `output` must hold plain.size() bytes and may alias `plain`.
   void encrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes plain,
                std::byte* output, std::span<std::byte, gcm_tag_bytes> tag);
   // Returns false if the tag does not match, leaving garbage in `output`. `output` must hold
-  // sealed.size() bytes and may alias `sealed`.
+  // sealed.size() bytes and may alias `sealed`. `tag` has 12 or 16 bytes.
   bool decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
-               std::byte* output, std::span<const std::byte, gcm_tag_bytes> tag);
+               std::byte* output, Bytes tag);
 
  private:
   struct State;

@@ -62,18 +62,23 @@ void OpensslGcm::reserve(std::size_t keys) {
 
 void OpensslGcm::rekey(std::span<const AesKey> keys) {
   reserve(keys.size());
-  const auto set_key = [](EVP_CIPHER_CTX* context, const unsigned char* key) {
-    CHECK(EVP_EncryptInit_ex(context, nullptr, nullptr, key, nullptr) == 1);
-  };
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto size = std::ranges::find(key_sizes, keys[i].bytes().size());
-    slots_[i].used = static_cast<std::size_t>(size - key_sizes.begin());
-    set_key(context_of(i), octets(keys[i].bytes().data()));
-  }
-  // Overwrite the schedules of removed keys.
+  // Overwrite the schedules of the previous keys.
   constexpr std::array<unsigned char, AesKey::bytes_max> zeros{};
-  for (std::size_t i = keys.size(); i < key_count_; ++i) set_key(context_of(i), zeros.data());
-  key_count_ = keys.size();
+  for (std::size_t i = 0; i < key_count_; ++i) {
+    for (const Context& context : slots_[i].contexts)
+      CHECK(EVP_EncryptInit_ex(context.get(), nullptr, nullptr, zeros.data(), nullptr) == 1);
+  }
+  key_count_ = 0;
+  for (const AesKey& key : keys) set_key(key_count_, key);
+}
+
+void OpensslGcm::set_key(std::size_t index, const AesKey& key) {
+  CHECK(index <= key_count_ && index < slots_.size());
+  key_count_ = std::max(key_count_, index + 1);
+  const auto size = std::ranges::find(key_sizes, key.bytes().size());
+  slots_[index].used = static_cast<std::size_t>(size - key_sizes.begin());
+  CHECK(EVP_EncryptInit_ex(context_of(index), nullptr, nullptr, octets(key.bytes().data()),
+                           nullptr) == 1);
 }
 
 void OpensslGcm::encrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes plain,
@@ -88,14 +93,15 @@ void OpensslGcm::encrypt(std::size_t key, const Nonce& nonce, Bytes associated, 
 }
 
 bool OpensslGcm::decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
-                         std::byte* output, std::span<const std::byte, gcm_tag_bytes> tag) {
+                         std::byte* output, Bytes tag) {
   EVP_CIPHER_CTX* context = context_of(key);
   CHECK(EVP_DecryptInit_ex(context, nullptr, nullptr, nullptr, octets(nonce.data())) == 1);
   add_associated(context, associated);
   process(context, sealed, output);
   std::array<std::byte, gcm_tag_bytes> expected;
+  CHECK(tag.size() <= expected.size());
   std::copy(tag.begin(), tag.end(), expected.begin());
-  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, gcm_tag_bytes, expected.data()) == 1);
+  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, length_of(tag), expected.data()) == 1);
   std::array<unsigned char, gcm_tag_bytes> unused_output;
   int written = 0;
   return EVP_DecryptFinal_ex(context, unused_output.data(), &written) ==

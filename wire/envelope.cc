@@ -44,6 +44,13 @@ bool is_datagram_type(MessageType type) {
   }
 }
 
+std::size_t seal_message(Cipher& cipher, const EnvelopePolicy& policy, const Sealing& sealing,
+                         Bytes associated, Bytes plain, MutableBytes out) {
+  if (sealing.kind == EnvelopeKind::timed)
+    return cipher.seal_timed(sealing.subkey, sealing.nonce, associated, plain, out);
+  return cipher.seal(policy.encryption_version, sealing.nonce, associated, plain, out);
+}
+
 }  // namespace
 
 // The state of decoding one datagram.
@@ -70,7 +77,8 @@ EnvelopeDecoder::EnvelopeDecoder(const EnvelopeLimits& limits, MutableBytes work
 }
 
 auto EnvelopeDecoder::decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
-                                      std::span<Bytes> parts) -> Result {
+                                      std::span<Bytes> parts, const EnvelopeFilter& filter)
+    -> Result {
   Pass pass{parts.first(std::min(parts.size(), limits_.parts_max)), limits_.inflated_bytes_max, {}};
   const auto unlabelled = strip_label(packet, policy.label);
   if (!unlabelled) {
@@ -79,9 +87,13 @@ auto EnvelopeDecoder::decode_envelope(Bytes packet, const EnvelopePolicy& policy
   }
   Bytes message = *unlabelled;
   if (cipher.enabled()) {
-    const auto opened =
-        cipher.open(message, as_bytes(policy.label.label), workspace_.subspan(used_));
+    const auto opened = cipher.open(message, as_bytes(policy.label.label),
+                                    workspace_.subspan(used_), &pass.result.envelope);
     if (opened) {
+      if (const auto rejected = filter.check(pass.result.envelope)) {
+        pass.fail(*rejected);
+        return pass.result;
+      }
       message = *opened;
       used_ += opened->size();
     } else if (policy.verify_incoming || opened.error().fault == WireFault::no_space) {
@@ -158,7 +170,7 @@ void EnvelopeDecoder::unpack_compressed(Pass& pass, Bytes body, std::size_t dept
 }
 
 std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy,
-                                      Cipher& cipher, const Nonce& nonce, MutableBytes out) {
+                                      Cipher& cipher, const Sealing& sealing, MutableBytes out) {
   CHECK(!message.empty());
   Bytes compressed;
   if (policy.compress && message.size() > compressed_size(0)) {
@@ -172,11 +184,12 @@ std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const Envelo
 
   const std::string_view label = policy.label.label;
   const bool encrypt = cipher.enabled() && policy.verify_outgoing;
-  if (encrypt && compressed.empty() && !with_crc) {  // encrypt without copying first
+  const bool contact = encrypt && sealing.kind == EnvelopeKind::contact;
+  if (encrypt && compressed.empty() && !with_crc && !contact) {  // encrypt without copying first
     Writer front(out);
     encode_label(label, front);
-    const std::size_t sealed = cipher.seal(policy.encryption_version, nonce, as_bytes(label),
-                                           message, out.subspan(front.size()));
+    const std::size_t sealed =
+        seal_message(cipher, policy, sealing, as_bytes(label), message, out.subspan(front.size()));
     return sealed == 0 ? 0 : front.size() + sealed;
   }
   const std::size_t outside = label_overhead(label) + (encrypt ? sealed_prefix_bytes : 0);
@@ -188,6 +201,7 @@ std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const Envelo
   } else {
     encode(Compressed{.data = compressed}, inner);
   }
+  if (contact) inner.put(contact_trailer(sealing.nonce, sealing.subkey.time));
   if (!inner.ok()) return 0;
   if (with_crc) fill_crc_header(out.subspan(outside).first<crc_header_bytes>(), inner.written());
   Writer front(out);
@@ -195,14 +209,15 @@ std::size_t EnvelopeEncoder::datagram(Bytes message, bool with_crc, const Envelo
   const std::size_t plain_bytes = crc_bytes + inner.size();
   if (!encrypt) return outside + plain_bytes;
   const std::size_t sealed =
-      cipher.seal(policy.encryption_version, nonce, as_bytes(label),
-                  out.subspan(outside, plain_bytes), out.subspan(front.size()));
+      seal_message(cipher, policy, sealing, as_bytes(label), out.subspan(outside, plain_bytes),
+                   out.subspan(front.size()));
   return sealed == 0 ? 0 : front.size() + sealed;
 }
 
 std::size_t EnvelopeEncoder::stream(Bytes message, bool with_label, std::size_t compress_bytes_max,
                                     const EnvelopePolicy& policy, Cipher& cipher,
-                                    const Nonce& nonce, MutableBytes scratch, MutableBytes out) {
+                                    const Sealing& sealing, MutableBytes scratch,
+                                    MutableBytes out) {
   CHECK(!message.empty());
   Bytes compressed;
   if (policy.compress && message.size() <= compress_bytes_max) {
@@ -223,23 +238,26 @@ std::size_t EnvelopeEncoder::stream(Bytes message, bool with_label, std::size_t 
   } else {
     encode(Compressed{.data = compressed}, inner);
   }
+  if (encrypt && sealing.kind == EnvelopeKind::contact)
+    inner.put(contact_trailer(sealing.nonce, sealing.subkey.time));
   if (!inner.ok()) return 0;
   Writer front(out);
   if (with_label) encode_label(label, front);
   if (!encrypt) return outside + inner.size();
 
-  const std::size_t sealed_bytes = Cipher::sealed_size(policy.encryption_version, inner.size());
+  const unsigned version = sealing.kind == EnvelopeKind::timed ? 1 : policy.encryption_version;
+  const std::size_t sealed_bytes = Cipher::sealed_size(version, inner.size());
   if (sealed_bytes > UINT32_MAX) return 0;
   const FrameHeader header(static_cast<std::uint32_t>(sealed_bytes), label);
   front.put(header.bytes());
-  const std::size_t sealed = cipher.seal(policy.encryption_version, nonce, header.associated(),
-                                         inner.written(), out.subspan(front.size()));
+  const std::size_t sealed = seal_message(cipher, policy, sealing, header.associated(),
+                                          inner.written(), out.subspan(front.size()));
   return sealed == 0 ? 0 : front.size() + sealed;
 }
 
 std::size_t EnvelopeEncoder::stream_bound(std::size_t message_bytes) {
   return 2 + label_bytes_max + FrameHeader::size + encrypt_overhead_v0_max + compress_header_bytes +
-         raw_header_bytes_max + LzwEncoder::bound(message_bytes);
+         sizeof(ContactTrailer) + raw_header_bytes_max + LzwEncoder::bound(message_bytes);
 }
 
 FrameHeader::FrameHeader(std::uint32_t sealed_bytes, std::string_view label) {

@@ -60,13 +60,14 @@ class EnvelopeDecoder {
     std::size_t parts = 0;  // messages appended to the list
     bool faulty = false;  // if set, `fault` is the first error; the parts are still valid, as in Go
     WireError fault;
+    EnvelopeInfo envelope;  // also set if the filter rejects the datagram
   };
   // Appends the messages of one datagram to `parts`, in order. Each is nonempty and starts with its
   // type byte. Only types that are valid in a datagram are returned: 0..5, 8, 11, and starling's
   // sync, extension and log messages. The messages are views into `packet` or the workspace and
   // stay valid until reset(). An error inside a compound drops only the affected part.
   Result decode_envelope(Bytes packet, const EnvelopePolicy& policy, Cipher& cipher,
-                         std::span<Bytes> parts);
+                         std::span<Bytes> parts, const EnvelopeFilter& filter = {});
 
   // Releases the workspace, which invalidates every part returned so far.
   void reset() { used_ = 0; }
@@ -88,9 +89,10 @@ class EnvelopeEncoder {
  public:
   // Encodes `message` (single or compound, type byte first) as a datagram. Applies, in order:
   // compression if enabled and strictly smaller, the CRC if `with_crc`, encryption, and the label.
+  // A contact envelope requires a message whose decoder ignores trailing bytes, such as a ping.
   // Returns the number of bytes written, or 0 if `out` is too small.
   std::size_t datagram(Bytes message, bool with_crc, const EnvelopePolicy& policy, Cipher& cipher,
-                       const Nonce& nonce, MutableBytes out);
+                       const Sealing& sealing, MutableBytes out);
 
   // Encodes a whole message for a stream. If compression is enabled and the message is at most
   // `compress_bytes_max` bytes, compresses it even when the result is larger, as Go does. If
@@ -98,7 +100,7 @@ class EnvelopeEncoder {
   // `scratch` must hold the compressed form, at most LzwEncoder::bound() bytes. Returns the number
   // of bytes written, or 0 if a buffer is too small.
   std::size_t stream(Bytes message, bool with_label, std::size_t compress_bytes_max,
-                     const EnvelopePolicy& policy, Cipher& cipher, const Nonce& nonce,
+                     const EnvelopePolicy& policy, Cipher& cipher, const Sealing& sealing,
                      MutableBytes scratch, MutableBytes out);
 
   // Returns an upper bound on the output of stream() for a message of `message_bytes`.

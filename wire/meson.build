@@ -30,6 +30,7 @@ wire_sources += files(
   'sync.cc',
   'sync_records.cc',
   'tags.cc',
+  'timed_envelope.cc',
   'liveness.cc',
   'log_event.cc',
   'log_messages.cc',

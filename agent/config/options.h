@@ -69,6 +69,8 @@ struct Config {
   std::string label;  // see LabelPolicy
   bool skip_inbound_label_check = false;
   bool disable_compression = false;
+  std::optional<bool> serf_envelope = true;
+  Duration replay_window = std::chrono::seconds(30);
   bool disable_streams = false;
   bool enable_compression = false;  // unused, as in Serf
   std::vector<std::string> start_join;
@@ -430,6 +432,16 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"",
      &Config::disable_compression,
      {"disable-compression", "", "Do not compress outgoing messages."}},
+    {"serf_envelope",
+     &Config::serf_envelope,
+     {"", "",
+      "Use Serf's encryption format, which has no replay protection,\n"
+      "with the peers that need it. If false, they cannot be members."}},
+    {"replay_window",
+     &Config::replay_window,
+     {"", "30s",
+      "Age above which an encrypted message from a starling peer\n"
+      "is dropped, 2s to 1h."}},
     {"disable_streams",
      &Config::disable_streams,
      {"disable-streams", "",

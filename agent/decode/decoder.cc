@@ -18,8 +18,9 @@ std::string part_path(const std::string& outer, std::size_t index) {
 // Without a key, ciphertext looks like a ping (version 0) or an indirect ping (version 1) whose
 // body is not a map.
 bool may_be_encrypted(Bytes packet) {
-  return packet.size() >= encrypt_overhead_v1 && packet[0] <= std::byte{1} &&
-         !starts_map(packet.subspan(1));
+  return packet.size() >= encrypt_overhead_v1 &&
+         (is_timed_version(packet[0]) ||
+          (packet[0] <= std::byte{1} && !starts_map(packet.subspan(1))));
 }
 
 }  // namespace
@@ -102,17 +103,23 @@ bool Decoder::open(Pass& pass, Bytes& rest, Bytes associated) {
   if (rest.empty()) return pass.fail(fault);
   pass.plain.resize(rest.size());
   for (std::size_t i = 0; i < ciphers_.size(); ++i) {
-    const auto opened = ciphers_[i].open(rest, associated, pass.plain);
+    EnvelopeInfo envelope;
+    const auto opened = ciphers_[i].open(rest, associated, pass.plain, &envelope);
     if (!opened) {
       fault = opened.error();
       continue;
     }
-    pass.add_layer(
-        Json{{"layer", "encryption"},
-             {"version", std::to_integer<unsigned>(rest[0])},
-             {"key", "#" + std::to_string(i + 1) + " of " + std::to_string(ciphers_.size())},
-             {"plaintext_bytes", opened->size()}});
-    rest = *opened;
+    Json layer{{"layer", "encryption"},
+               {"version", std::to_integer<unsigned>(rest[0])},
+               {"key", "#" + std::to_string(i + 1) + " of " + std::to_string(ciphers_.size())},
+               {"plaintext_bytes", opened->size()}};
+    const bool contact = envelope.kind == EnvelopeKind::contact;
+    if (envelope.has_time()) {
+      layer["envelope"] = contact ? "contact" : "timed";
+      layer["time"] = to_number(envelope.time);
+    }
+    pass.add_layer(std::move(layer));
+    rest = opened->first(opened->size() - (contact ? sizeof(ContactTrailer) : 0));
     return true;
   }
   return pass.fail(fault);

@@ -104,6 +104,12 @@ std::string_view to_text(TraceKind kind) {
       return "message-dropped";
     case TraceKind::stream_failed:
       return "stream-failed";
+    case TraceKind::stale_envelope:
+      return "stale-envelope";
+    case TraceKind::clock_stepped:
+      return "clock-stepped";
+    case TraceKind::clock_behind:
+      return "clock-behind";
     case TraceKind::push_pull_sent:
       return "push-pull-sent";
     case TraceKind::push_pull_served:

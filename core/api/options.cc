@@ -89,6 +89,11 @@ std::optional<std::string> validate(const EngineOptions& options) {
   if (auto error = at_most("label length", options.label.size(), label_bytes_max)) {
     return error;
   }
+  if (options.replay_window < std::chrono::seconds(2) ||
+      options.replay_window > std::chrono::hours(1))
+    return "replay_window must be 2s to 1h";
+  if (!options.serf_envelope && options.environment.wall_us == nullptr)
+    return "environment.wall_us is missing: serf_envelope=false requires a wall clock";
   if (!options.keyring.empty() && options.entropy == Entropy{}) {
     return "entropy is missing: a keyring requires 32 fresh random bytes at every start";
   }

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/api/environment.h"
 #include "core/base/keystream.h"
 #include "core/base/time.h"
 #include "core/swim/detect_time.h"
@@ -301,6 +302,13 @@ struct EngineOptions {
   // keyring: nonces derive from these bytes, so reusing them exposes encrypted traffic. Optional
   // without a keyring, where they keep untrusted senders from forging cookies (wire/sync.h).
   Entropy entropy{};
+  // Needed for replay protection, and for unique nonces after a fork.
+  Environment environment;
+  // With a keyring, use Serf's envelope with the peers that need it. If false, such peers cannot be
+  // members, and Environment::wall_us is required. See protocol/envelope.
+  bool serf_envelope = true;
+  // Age above which an encrypted message from a starling peer is dropped; 2 s to 1 hour.
+  Duration replay_window = std::chrono::seconds(30);
   std::uint32_t shards = 1;  // number of shards, 1 to shards_max; each may have its own thread
   // The last incarnation of an earlier run, or any higher value. Hosted members start above it, so
   // that updates about the earlier run cannot override them. 0 if there is none.

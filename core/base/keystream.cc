@@ -86,4 +86,9 @@ void Keystream::fill(MutableBytes out) {
   used_ += out.size();
 }
 
+void Keystream::reseed(const Entropy& entropy) {
+  for (std::size_t i = 0; i < key_.size(); ++i) key_[i] ^= entropy[i];
+  used_ = blocks_.size();
+}
+
 }  // namespace starling

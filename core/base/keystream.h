@@ -31,6 +31,8 @@ class Keystream {
 
   // Fills `out` with fresh bytes. `out` must not exceed 256 bytes.
   void fill(MutableBytes out);
+  // Mixes `entropy` into the key, and discards the bytes that were generated in advance.
+  void reseed(const Entropy& entropy);
 
  private:
   void refill();

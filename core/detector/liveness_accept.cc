@@ -25,10 +25,13 @@ bool accept_liveness(DetectorState& detector, const LivenessStream& stream) {
                                  .source = source_of(stream.peer.address)};
   std::uint32_t of_source = 0;
   for (InboundLiveness& each : detector.liveness.inbound) {
-    if (!each.used || each.source != incoming.source) continue;
+    if (!each.used) continue;
+    const bool same_source = each.source == incoming.source;
     // A previous connection from the same observer is dead, although this end has not noticed yet.
-    const bool again = each.target == incoming.target && each.from == incoming.from;
-    again ? close_liveness(shard, each) : void(++of_source);
+    // An encrypted hello can be replayed from many sources, and must hold only one slot.
+    const bool again = each.target == incoming.target && each.from == incoming.from &&
+                       (same_source || shard.cipher.enabled());
+    again ? close_liveness(shard, each) : void(of_source += same_source);
   }
   const auto free = std::ranges::find(detector.liveness.inbound, false, &InboundLiveness::used);
   if (of_source >= LivenessConnections::source_max || free == detector.liveness.inbound.end())

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "core/node/freshness.h"
 #include "core/node/route.h"
 #include "core/swim/rules.h"
 
@@ -132,10 +133,10 @@ void accepted(DetectorState& detector, Instant now, OutboundLiveness& liveness) 
          out);
   const auto index = static_cast<std::size_t>(&liveness - detector.liveness.outbound.data());
   const MutableBytes greeting = detector.liveness.hellos[index];
-  const Nonce nonce = shard.next_nonce();
+  const Sealing sealing = next_sealing(shard, stream_envelope(shard, liveness.at));
   // Too short to be compressed.
   const std::size_t bytes = shard.envelope_encoder.stream(out.written(), true, 0, shard.policy,
-                                                          shard.cipher, nonce, {}, greeting);
+                                                          shard.cipher, sealing, {}, greeting);
   CHECK(bytes > 0);
   ++shard.counters.stream_messages_out;
   shard.counters.stream_bytes_out += bytes;

@@ -33,6 +33,7 @@ std::size_t Engine::footprint(const EngineOptions& options) {
   std::size_t shared = LogReader::footprint();
   if (options.shards > 1) {
     shared += NodeView::footprint(options.shards, options.capacity.hosted_max) +
+              SerfEndpoints::footprint(options.capacity.members_max) +
               KnownAlives::footprint(options.capacity.members_max) +
               shard_queues_footprint(options.shards, options.capacity.shard_queue_bytes);
   }
@@ -62,6 +63,7 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
   if (options.shards > 1) {
     engine.view_ = std::make_unique<NodeView>(arena, options.shards, options.capacity.hosted_max);
     engine.view_->known.emplace(arena, options.capacity.members_max, known_alives_key(options));
+    engine.view_->serf_endpoints.emplace(arena, options.capacity.members_max);
     shard_queues = make_shard_queues(arena, options.shards, options.capacity.shard_queue_bytes);
   }
   std::vector<RingReader> event_readers, log_readers;

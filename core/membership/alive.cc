@@ -8,6 +8,7 @@
 #include "core/membership/incarnation.h"
 #include "core/membership/status.h"
 #include "core/node/broadcast.h"
+#include "core/node/freshness.h"
 #include "core/node/live_row.h"
 #include "core/node/local_health.h"
 #include "core/node/member_announce.h"
@@ -156,6 +157,7 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
   shard.members.incarnation(slot) = alive.incarnation;
   if (shard.members.endpoint(slot) != at) shard.members.endpoint(slot) = at;
   if ((versions.abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(at);
+  learn_envelope(shard, at, versions.abilities);
   if (meta_changed && !shard.members.set_meta(slot, alive.meta) &&
       !set_meta_by_eviction(membership, now, slot, alive.meta)) {
     reject_metadata(membership, now, alive);
@@ -226,6 +228,8 @@ void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
     shard.members.versions(slot).abilities |= abilities;
   }
   if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
+  if ((abilities & ability_timed_envelope) != 0)
+    learn_envelope(shard, shard.members.endpoint(slot), abilities);
   if ((abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(shard.members.endpoint(slot));
 }
 

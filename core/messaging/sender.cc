@@ -1,5 +1,6 @@
 #include "core/messaging/sender.h"
 
+#include "core/node/freshness.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
 #include "core/swim/rules.h"
@@ -132,7 +133,7 @@ void MessageSender::send_reliable(Instant now, const messaging_messages::Reliabl
   write_body(message.to, payload, out);
   const std::size_t bytes = shard_.envelope_encoder.stream(
       out.written(), /*with_label=*/true, /*compress_bytes_max=*/0, shard_.policy, shard_.cipher,
-      shard_.next_nonce(), {}, block.bytes);
+      next_sealing(shard_, stream_envelope(shard_, message.at)), {}, block.bytes);
   CHECK(out.ok() && bytes > 0);  // send() has checked the size
   if (const auto session =
           dial_message(sync_, now, message.at, message.request_id, block.bytes.first(bytes))) {

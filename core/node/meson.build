@@ -2,6 +2,7 @@ core_sources += files(
   'broadcast.cc',
   'cookie.cc',
   'digest_state.cc',
+  'freshness.cc',
   'hosted.cc',
   'local_health.cc',
   'member_announce.cc',

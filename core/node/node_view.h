@@ -19,6 +19,7 @@
 #include "core/base/time.h"
 #include "core/digest/digest_table.h"
 #include "core/node/bucket_map.h"
+#include "core/node/serf_endpoints.h"
 #include "core/node/ungrouped_peers.h"
 #include "core/swim/known_alives.h"
 #include "wire/log_messages.h"
@@ -85,6 +86,8 @@ class NodeView {
   std::optional<KnownAlives> known;
   SharedLogView logs;
   UngroupedPeers ungrouped;
+  std::optional<SerfEndpoints> serf_endpoints;  // set before the shards run
+  std::atomic<EnvelopeTime> cluster_time{};     // see ClusterClock
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }

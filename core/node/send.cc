@@ -5,6 +5,7 @@
 
 #include "core/node/broadcast.h"
 #include "core/node/cookie.h"
+#include "core/node/freshness.h"
 #include "core/swim/versions.h"
 #include "wire/extension.h"
 
@@ -79,15 +80,15 @@ Source own_source(const ShardState& shard, const Hosted& member) {
 namespace {
 
 void send_encoded(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc,
-                  const EnvelopePolicy& policy) {
+                  const EnvelopePolicy& policy, EnvelopeKind envelope) {
   TxPacket* packet = shard.out.packet(to);
   if (packet == nullptr) {
     ++shard.counters.packets_not_sent;
     return;
   }
-  const Nonce nonce = shard.next_nonce();
+  const Sealing sealing = next_sealing(shard, envelope);
   const std::size_t bytes = shard.envelope_encoder.datagram(message, with_crc, policy, shard.cipher,
-                                                            nonce, packet->buffer);
+                                                            sealing, packet->buffer);
   if (bytes == 0) {
     ++shard.counters.packets_not_sent;
     return;
@@ -101,13 +102,24 @@ void send_encoded(ShardState& shard, const Endpoint& to, Bytes message, bool wit
 }  // namespace
 
 void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc) {
-  send_encoded(shard, to, message, with_crc, shard.policy);
+  send_encoded(shard, to, message, with_crc, shard.policy, datagram_envelope(shard, to));
 }
 
 void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc) {
   EnvelopePolicy plain = shard.policy;
   plain.compress = false;
-  send_encoded(shard, to, message, with_crc, plain);
+  // A ping's contact trailer corrects two starling peers that take each other for Serf peers.
+  const bool ping = static_cast<MessageType>(message.front()) == MessageType::ping &&
+                    message.size() + sizeof(ContactTrailer) <= packet_payload_bytes(shard);
+  send_encoded(shard, to, message, with_crc, plain,
+               ping ? stream_envelope(shard, to) : datagram_envelope(shard, to));
+}
+
+void send_in_envelope(ShardState& shard, const Endpoint& to,
+                      const std::variant<Ping, Nack>& message, EnvelopeKind envelope) {
+  Writer out(shard.packet_scratch);
+  std::visit([&](const auto& each) { encode(each, out); }, message);
+  send_encoded(shard, to, out.written(), false, shard.policy, envelope);
 }
 
 void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,

@@ -4,6 +4,8 @@
 // full socket would. Callers that must not lose a datagram check packets_left() first.
 #pragma once
 
+#include <variant>
+
 #include "core/node/shard_state.h"
 #include "wire/compound.h"
 #include "wire/extension.h"
@@ -40,6 +42,10 @@ void send_message(ShardState& shard, const Endpoint& to, const Message& message,
   encode(message, out);
   if (out.ok()) send_with_gossip(shard, to, out.written(), gossip_bytes_max, starling_peers);
 }
+
+// Sends a ping or a nack without gossip, in the given envelope.
+void send_in_envelope(ShardState& shard, const Endpoint& to,
+                      const std::variant<Ping, Nack>& message, EnvelopeKind envelope);
 
 // Sends two messages in one datagram. Adds no gossip, which would spend retransmissions on a member
 // that may be dead.

@@ -117,6 +117,7 @@ EngineOptions runtime_options(const EngineOptions& given) {
           ? ability_extensions | ability_heartbeats | ability_logs | ability_log_relay
           : std::uint8_t{0};
   if (speaks_extensions(options.versions)) {
+    if (given.environment.wall_us != nullptr) options.versions.abilities |= ability_timed_envelope;
     if (!given.services.kv) options.versions.abilities |= ability_lacks_kv;
     if (!given.services.ordering) options.versions.abilities |= ability_lacks_ordering;
   }
@@ -171,6 +172,7 @@ NodeView* view_of(Arena& arena, const EngineOptions& options, NodeView* shared,
   if (shared != nullptr) return shared;
   NodeView& view = own.emplace(arena, 1, options.capacity.hosted_max);
   view.known.emplace(arena, options.capacity.members_max, known_alives_key(options));
+  view.serf_endpoints.emplace(arena, options.capacity.members_max);
   return &view;
 }
 
@@ -217,6 +219,7 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   if (options.shards == 1) {
     need.add(NodeView::footprint(1, capacity.hosted_max));
     need.add(KnownAlives::footprint(members));
+    need.add(SerfEndpoints::footprint(members));
   }
   return need.total();
 }
@@ -243,6 +246,9 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
                            placement.shards),
              std::move(event_writer)),
       cipher(given.keyring),
+      cluster_clock(view->cluster_time, start),
+      freshness{.filter = {.serf = options.serf_envelope,
+                           .timed = options.environment.wall_us != nullptr}},
       envelope_decoder(options.envelope_limits,
                        arena.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits))),
       parts(arena.make<Bytes>(parts_per_poll)),
@@ -344,12 +350,6 @@ SequenceNumber ShardState::next_sequence() {
   sequence = (sequence + 1) & (heartbeat_sequence_bit - 1);
   if (sequence == 0) sequence = 1;
   return SequenceNumber{static_cast<std::uint32_t>(id) << 24 | sequence};
-}
-
-Nonce ShardState::next_nonce() {
-  Nonce nonce{};
-  if (cipher.enabled()) nonces.fill(nonce);
-  return nonce;
 }
 
 }  // namespace starling

@@ -17,6 +17,7 @@
 #include "core/base/rng.h"
 #include "core/base/wheel.h"
 #include "core/node/bucket_map.h"
+#include "core/node/cluster_clock.h"
 #include "core/node/digest_state.h"
 #include "core/node/gossip_limits.h"
 #include "core/node/hosted.h"
@@ -65,6 +66,17 @@ HashKey known_alives_key(const EngineOptions& given);
 // Return the secret keys of a shard's hash tables, and of the coordinate cache.
 HashKey table_hash_key(const EngineOptions& given, ShardId id);
 HashKey coordinate_hash_key(const EngineOptions& given);
+
+// The state of freshness.h.
+struct Freshness {
+  EnvelopeFilter filter;  // for input that arrives now
+  SubkeyId subkey{};      // of the last message sent
+  bool reseed = false;    // the next nonce needs fresh entropy
+  std::uint32_t notices_left = 0;
+  Instant notices_renewed_at{};
+  Instant next_clock_warning{};
+  std::optional<Duration> wall_lead{};  // wall time minus monotonic time at the last reading
+};
 
 struct ShardState {
   // The wheel gets `component_timers` ids from first_component_timer on.
@@ -120,7 +132,6 @@ struct ShardState {
   // member ticks once per probe interval.
   Duration probe_spacing() const;
   SequenceNumber next_sequence();
-  Nonce next_nonce();
 
   const EngineOptions options;
   const EnvelopePolicy policy;
@@ -145,6 +156,8 @@ struct ShardState {
 
   // Packet encoding and decoding.
   Cipher cipher;
+  ClusterClock cluster_clock;
+  Freshness freshness;
   EnvelopeDecoder envelope_decoder;
   EnvelopeEncoder envelope_encoder;
   std::span<Bytes> parts;       // messages of the packets received in this poll

@@ -6,6 +6,7 @@
 
 #include "core/direct/direct_messages.h"
 #include "core/node/broadcast.h"
+#include "core/node/freshness.h"
 #include "core/node/route.h"
 #include "core/shard/user_messages.h"
 #include "wire/sync.h"
@@ -348,8 +349,13 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
   ++shard.counters.packets_in;
   shard.counters.bytes_in += packet.bytes.size();
   shard.envelope_decoder.reset();
-  const EnvelopeDecoder::Result result =
-      shard.envelope_decoder.decode_envelope(packet.bytes, shard.policy, shard.cipher, shard.parts);
+  const EnvelopeDecoder::Result result = shard.envelope_decoder.decode_envelope(
+      packet.bytes, shard.policy, shard.cipher, shard.parts, shard.freshness.filter);
+  if (result.envelope.kind != EnvelopeKind::plain &&
+      !witness_datagram(shard, now, packet.from, result.envelope,
+                        shard.parts.first(result.parts))) {
+    return false;
+  }
   if (result.faulty) {
     ++shard.counters.packets_dropped;
     shard.counters.packets_decrypt_failed += std::string_view(result.fault.layer) == "encryption";

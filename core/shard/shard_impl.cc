@@ -1,6 +1,7 @@
 #include "core/shard/shard_impl.h"
 
 #include "core/node/broadcast.h"
+#include "core/node/freshness.h"
 #include "core/node/overload.h"
 #include "core/node/route.h"
 #include "core/node/shard_requests.h"
@@ -77,6 +78,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   shard_.report.flush(now, shard_.members, shard_.serf,
                       [&](Slot slot) { release_row(*components_.membership, slot); });
   set_queue_times(shard_, now);
+  begin_freshness(shard_, now);
 
   UserEventQueue::Taken user_events = user_events_.take(now, budget);
   const Commands commands = take_commands(now, budget);
@@ -154,6 +156,7 @@ ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) 
 bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
   shard_.out.drop_taken_ops();
   if (!shard_.out.accepts_stream_events()) return false;
+  begin_freshness(shard_, now);
   if (!components_.detector.on_stream(now, event))
     apply_stream_event(*components_.sync, now, event);
   return true;

@@ -32,6 +32,7 @@ InboundStream::InboundStream(const InboundLimits& limits, const EnvelopePolicy& 
 void InboundStream::reset(bool accepted) {
   message_.reset();
   compress_.reset();
+  envelope_ = {};
   label_bytes_ = 0;
   frame_header_bytes_ = 0;
   frame_bytes_ = 0;
@@ -139,10 +140,11 @@ void InboundStream::read_frame(Bytes& chunk, InboundSink& sink) {
 
   const FrameHeader header(frame_bytes_, policy_->label.label);
   const MutableBytes sealed = frame_.first(frame_bytes_);
-  const auto plain =
-      cipher_->open(sealed, header.associated(),
-                    sealed.subspan(frame_prefix_bytes, frame_bytes_ - encrypt_overhead_v1));
+  const auto plain = cipher_->open(
+      sealed, header.associated(),
+      sealed.subspan(frame_prefix_bytes, frame_bytes_ - encrypt_overhead_v1), &envelope_);
   if (!plain) return fail(plain.error(), true);
+  if (const auto rejected = filter_.check(envelope_)) return fail(*rejected, true);
   begin_plain((*plain)[0]);
   read_plain(*plain, sink);
   if (stage_ < Stage::done) {  // the frame ended before the message did

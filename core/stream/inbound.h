@@ -40,6 +40,11 @@ class InboundStream {
                 const InboundMemory& memory);
   // Prepares for a new stream. `accepted` is true on the accepting side, which expects the label.
   void reset(bool accepted);
+  // Sets the envelopes to accept; by default, all.
+  void set_filter(const EnvelopeFilter& filter) { filter_ = filter; }
+  const EnvelopeFilter& filter() const { return filter_; }
+  // Describes the frame once it is authenticated, also if the filter rejects it.
+  const EnvelopeInfo& envelope() const { return envelope_; }
 
   // Consumes the whole chunk and ignores bytes after the message. An error or a refusal is final.
   Decoded<Progress> feed(Bytes chunk, InboundSink& sink);
@@ -83,6 +88,8 @@ class InboundStream {
   InboundLimits limits_;
   const EnvelopePolicy* policy_;
   Cipher* cipher_;
+  EnvelopeFilter filter_;
+  EnvelopeInfo envelope_;
   MutableBytes frame_;
   MessageReader message_;
   CompressReader compress_;

@@ -31,6 +31,8 @@ inline constexpr std::uint8_t ability_ungrouped = 16;
 // The member's node does not run an optional service (ServiceOptions). These bits are inverted,
 // because an agent that predates them runs both services.
 inline constexpr std::uint8_t ability_lacks_kv = 32, ability_lacks_ordering = 64;
+// Accepts the timed envelope; see protocol/envelope.
+inline constexpr std::uint8_t ability_timed_envelope = 128;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;
 }

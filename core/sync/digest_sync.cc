@@ -6,6 +6,7 @@
 #include "core/event_gossip/event_gossip.h"
 #include "core/membership/membership.h"
 #include "core/node/cookie.h"
+#include "core/node/freshness.h"
 #include "core/node/route.h"
 #include "core/node/send.h"
 #include "core/swim/scaling.h"
@@ -189,12 +190,15 @@ bool request_summary(SyncState& sync, Instant now, std::string_view name,
   // leave.
   const bool omit_gossip = !open->periodic && !shard.options.swim.streams;
   DigestSummaryBuffer buffer;
-  send_message(shard, open->peer,
-               Ping{.sequence = open->sequence,
-                    .node = name,
-                    .source = {.address = {}, .node = shard.hosted.name(*representative)},
-                    .digest_summary = own_digest_summary(shard, buffer)},
-               omit_gossip ? 0 : SIZE_MAX);
+  const Ping ping{.sequence = open->sequence,
+                  .node = name,
+                  .source = {.address = {}, .node = shard.hosted.name(*representative)},
+                  .digest_summary = own_digest_summary(shard, buffer)};
+  if (open->dial.join && has_freshness(shard)) {
+    send_in_envelope(shard, open->peer, ping, contact_envelope(shard));
+  } else {
+    send_message(shard, open->peer, ping, omit_gossip ? 0 : SIZE_MAX);
+  }
   const TimerId id = sync.timer(SyncTimer::sync_request);
   if (!shard.wheel.armed(id)) shard.wheel.arm(id, due);
   return true;

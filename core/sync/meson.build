@@ -10,6 +10,7 @@ core_sources += files(
   'merge.cc',
   'peer_choice.cc',
   'reconnect.cc',
+  'session_envelope.cc',
   'session_pool.cc',
   'shard_records.cc',
   'stream_admission.cc',

@@ -29,6 +29,7 @@ struct DialOptions {
   bool enter_time = false;       // adopt the peer's clocks, because the application chose this peer
   bool first_join = false;       // this node had no peers, so earlier queries were not meant for it
   std::uint64_t request_id = 0;  // the command to respond to
+  bool repeated = false;         // the peer has rejected a first attempt as stale
 };
 
 struct Session {

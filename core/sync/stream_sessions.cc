@@ -12,6 +12,7 @@
 #include "core/sync/local_state.h"
 #include "core/sync/local_state_gather.h"
 #include "core/sync/merge.h"
+#include "core/sync/session_envelope.h"
 #include "core/sync/stream_admission.h"
 
 namespace starling {
@@ -49,33 +50,13 @@ void write(ShardState& shard, Session& session, Bytes bytes) {
       {.kind = StreamOp::Kind::write, .stream = session.id, .to = session.peer, .bytes = bytes});
 }
 
-// Encodes the stream envelope of `message` into `buffer`. Returns an empty span if it does not fit.
-Bytes encode_envelope(SyncState& sync, Bytes message, bool dialed, MutableBytes buffer) {
-  ShardState& shard = sync.shard;
-  const Nonce nonce = shard.next_nonce();
-  const std::size_t bytes = shard.envelope_encoder.stream(
-      message, dialed, shard.options.capacity.stream_compress_bytes_max, shard.policy, shard.cipher,
-      nonce, sync.sessions.compress_buffer(), buffer);
-  return Bytes(buffer).first(bytes);
-}
-
-template <class Message>
-Bytes encode_small_message(SyncState& sync, Session& session, const Message& message, bool dialed) {
-  std::array<std::byte, 2048> plain;
-  Writer out(plain);
-  encode(message, out);
-  if (!out.ok()) return {};
-  return encode_envelope(sync, out.written(), dialed, session.small);
-}
-
 // Encodes the local state and its envelope into a pooled buffer. Empty if it does not fit.
-Bytes encode_local_state(SyncState& sync, Session& session, const LocalStateOptions& contents,
-                         bool dialed) {
+Bytes encode_local_state(SyncState& sync, Session& session, const LocalStateOptions& contents) {
   const MutableBytes buffer = sync.sessions.lend_local_state(session);
   if (buffer.empty()) return {};
   const Bytes message = build_push_pull(sync, contents, buffer, sync.sessions.message_buffer());
   if (message.empty()) return {};
-  return encode_envelope(sync, message, dialed, buffer);
+  return encode_envelope(sync, session, message, buffer);
 }
 
 void count_ended_push_pull(ShardState& shard, Instant now, const Session& session) {
@@ -135,7 +116,7 @@ void write_state(SyncState& sync, Instant now, Session& session) {
       // The parts gathered from other shards are never partial.
       .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer),
       .now = now};
-  const Bytes bytes = encode_local_state(sync, session, contents, dialed);
+  const Bytes bytes = encode_local_state(sync, session, contents);
   if (!bytes.empty()) {
     if (!dialed) arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
     return write(shard, session, bytes);
@@ -186,6 +167,7 @@ void accept(SyncState& sync, Instant now, const StreamEvent& event) {
   ++shard.counters.streams_accepted;
   session->id = event.stream;
   session->peer = event.peer;
+  session->inbound.set_filter(shard.freshness.filter);
   session->due = now + shard.options.swim.stream_timeout;
   session->last_progress = now;
   session->bytes_since_progress = 0;
@@ -202,7 +184,7 @@ void begin_response(SyncState& sync, Session& session) {
 void connected(SyncState& sync, Instant now, Session& session) {
   if (session.kind == Session::Kind::ping) {
     const Bytes ping = Bytes(session.ping_text).first(session.ping_bytes);
-    const Bytes bytes = encode_envelope(sync, ping, true, session.small);
+    const Bytes bytes = encode_envelope(sync, session, ping, session.small);
     return bytes.empty() ? end_ping(sync, now, session) : write(sync.shard, session, bytes);
   }
   arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
@@ -235,14 +217,14 @@ void serve(SyncState& sync, Instant now, Session& session) {
                        {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
     return request_local_state(sync, now, session);
   } else if (session.message == Session::Message::ping) {
-    answer = encode_small_message(sync, session,
-                                  Ack{.sequence = session.ping_sequence, .payload = {}}, false);
+    answer =
+        encode_small_message(sync, session, Ack{.sequence = session.ping_sequence, .payload = {}});
   } else if (session.message == Session::Message::user) {
     const PayloadReceipt receipt =
         shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
-    if (receipt.ack) answer = encode_small_message(sync, session, Ack{}, false);
+    if (receipt.ack) answer = encode_small_message(sync, session, Ack{});
     if (!receipt.error.empty())
-      answer = encode_small_message(sync, session, ErrorMessage{.text = receipt.error}, false);
+      answer = encode_small_message(sync, session, ErrorMessage{.text = receipt.error});
   }
   if (answer.empty()) return end(sync, session, StreamOp::Kind::finish);
   arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
@@ -261,6 +243,12 @@ void conclude(SyncState& sync, Instant now, Session& session) {
   if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
   if (session.message == Session::Message::error) {
     const std::string_view text(session.error_text.data(), session.error_bytes);
+    if (text == stale_envelope_text && session.kind == Session::Kind::push_pull &&
+        !std::exchange(session.dial.repeated, true)) {
+      // The response has advanced the cluster clock.
+      end(sync, session, StreamOp::Kind::close);
+      return dial_push_pull(sync, now, Endpoint(session.peer), DialOptions(session.dial));
+    }
     return fail(sync, now, session, {.result = CommandResult::peer_error, .text = text},
                 StreamOp::Kind::close);
   }
@@ -317,7 +305,7 @@ void input_failed(SyncState& sync, Instant now, Session& session, const WireErro
   begin_response(sync, session);
   const std::string_view text = encryption_error_text(error);
   const Bytes bytes = encode_small_message(
-      sync, session, ErrorMessage{.text = text.empty() ? to_text(error.fault) : text}, false);
+      sync, session, ErrorMessage{.text = text.empty() ? to_text(error.fault) : text});
   if (bytes.empty()) return end(sync, session, StreamOp::Kind::close);
   write(shard, session, bytes);
 }
@@ -332,7 +320,10 @@ void readable(SyncState& sync, Instant now, Session& session, Bytes bytes) {
   }
   MergeSink sink(sync, now, session);
   const Decoded<InboundStream::Progress> progress = session.inbound.feed(bytes, sink);
-  if (progress != InboundStream::Progress::more) sync.sessions.record_ended_frame();
+  if (progress != InboundStream::Progress::more) {
+    sync.sessions.record_ended_frame();
+    witness_session(sync, now, session);
+  }
   if (!progress) return input_failed(sync, now, session, progress.error());
   switch (*progress) {
     case InboundStream::Progress::more:
@@ -394,6 +385,7 @@ Session* dial(SyncState& sync, Session::Kind kind, const Endpoint& peer) {
   ++shard.counters.streams_dialled;
   session->id = sync.sessions.next_dial_id();
   session->peer = peer;
+  session->inbound.set_filter(shard.freshness.filter);
   shard.out.stream(
       {.kind = StreamOp::Kind::connect, .stream = session->id, .to = peer, .bytes = {}});
   return session;

@@ -40,12 +40,13 @@ STARLING_API int starling_config_set_tag_matcher(starling_config* config,
 
 /* Supplies the 32 secret random bytes of the next node, which otherwise calls getentropy(). All
    random choices derive from them, so a polled node becomes deterministic. They apply to one node
-   only, because a second use would repeat nonces and expose encrypted traffic. */
+   only, because a second use would repeat nonces and expose encrypted traffic. For the same reason,
+   do not clone a VM that runs such a node. */
 STARLING_API int starling_config_set_entropy(starling_config* config, const uint8_t* entropy);
 
-/* Replaces the system's wall clock, which dates incarnations, KV writes and ordered events. `clock`
-   returns microseconds since 1970, and runs within calls of the node or on its control thread.
-   `context` must outlive the node. */
+/* Replaces the system's wall clock, which dates incarnations, KV writes, ordered events and
+   encrypted messages. `clock` returns microseconds since 1970, and runs within calls of the node or
+   on any of its threads, possibly concurrently. `context` must outlive the node. */
 STARLING_API int starling_config_set_wall_clock(starling_config* config,
                                                 uint64_t (*clock)(void* context), void* context);
 

@@ -5,3 +5,4 @@
 
 #include "core/api/explanation.h"
 #include "core/engine/engine.h"
+#include "io/environment.h"

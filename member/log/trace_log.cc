@@ -38,7 +38,8 @@ std::string rejected_packet_text(const events::Trace& trace, const std::string& 
                        go_quote(trace.name), remote);
   }
   if (is_of_layer(trace, "encryption")) {
-    const bool plain = trace.error.fault != WireFault::mismatch;
+    const bool plain =
+        trace.error.fault != WireFault::mismatch && trace.error.fault != WireFault::wrong_type;
     return format_text("memberlist: Decrypt packet failed: {}{} from={}", error_text(trace.error),
                        plain ? " (packet appears to be unencrypted)" : "", remote);
   }
@@ -106,6 +107,7 @@ std::string degraded_path_text(const events::Trace& trace, const std::string& re
 
 bool is_rejected_input(TraceKind kind) {
   return kind == TraceKind::packet_dropped || kind == TraceKind::message_dropped ||
+         kind == TraceKind::stale_envelope || kind == TraceKind::clock_stepped ||
          kind == TraceKind::stream_failed || kind == TraceKind::alive_ignored ||
          kind == TraceKind::push_pull_refused || kind == TraceKind::conflict ||
          kind == TraceKind::reply_unmatched || kind == TraceKind::event_dropped ||
@@ -227,6 +229,18 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::push_pull_served:
       return {debug,
               format_text("memberlist: Push/pull served from={}, {} nodes", remote, trace.number)};
+    case TraceKind::stale_envelope:
+      return {warn, format_text("memberlist: Dropped a stale message: from={} age={}s; it was "
+                                "replayed or delayed, or the sender's clock is behind",
+                                remote, trace.number)};
+    case TraceKind::clock_stepped:
+      return {warn, format_text("memberlist: Cluster clock stepped forward: source={} offset={}s; "
+                                "check time synchronization here and at the source",
+                                trace.endpoint.address.empty() ? "local" : remote, trace.number)};
+    case TraceKind::clock_behind:
+      return {warn, format_text("memberlist: Local clock is behind the cluster clock: offset={}s; "
+                                "check time synchronization on all members",
+                                trace.number)};
     case TraceKind::push_pull_refused:
       return {err, format_text("memberlist: Push/pull with {} rejected: {}", remote,
                                stream_error(trace))};

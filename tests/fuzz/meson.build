@@ -21,6 +21,7 @@ fuzz_targets = {
   'decode': decoding,
   'dns_question': agent,
   'envelope': wire,
+  'timed_envelope': wire,
   'etcd_response': journals,
   'frame': frames,
   'inbound_stream': core,

@@ -188,7 +188,8 @@ TEST_P(CipherTest, RejectsShortInputUnknownVersionAndSmallOutput) {
   for (unsigned version = 2; version < 256; ++version) {
     Octets packet(60);
     packet[0] = static_cast<std::byte>(version);
-    EXPECT_EQ(cipher.open(packet, {}, out).error().fault, WireFault::unsupported);
+    EXPECT_EQ(cipher.open(packet, {}, out).error().fault,
+              is_timed_version(packet[0]) ? WireFault::mismatch : WireFault::unsupported);
   }
   const Octets sealed = sealed_by(cipher, 1, {}, Octets(10, std::byte{1}));
   EXPECT_EQ(cipher.open(sealed, {}, MutableBytes(out).first(9)).error().fault, WireFault::no_space);

@@ -7,6 +7,7 @@ wire_test_sources = files(
   'crc_test.cc',
   'envelope_test.cc',
   'keyring_test.cc',
+  'timed_envelope_test.cc',
   'label_test.cc',
   'log_event_test.cc',
   'log_messages_test.cc',

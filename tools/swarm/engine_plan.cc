@@ -6,6 +6,7 @@
 
 #include "core/base/rng.h"
 #include "core/engine/engine.h"
+#include "io/environment.h"
 #include "tools/swarm/event_tally.h"
 
 namespace starling::agent::swarm {
@@ -47,6 +48,7 @@ EngineOptions engine_options(const SwarmOptions& options, const SwimOptions& swi
   // Each engine needs its own seed.
   engine.seed = options.seed * 1'000'003 + index + 1;
   Rng(engine.seed ^ 0x656e'7472'6f70'7900).fill(engine.entropy);
+  engine.environment = io::system_environment();
   engine.compress = options.compress;
   engine.traces = EventTally::traces;
   engine.swim = swim;

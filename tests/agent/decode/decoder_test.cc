@@ -130,6 +130,18 @@ TEST(Decoder, ReportsWhichKeyDecrypted) {
   EXPECT_TRUE(keyless.datagram(sealed)["error"].contains("hint"));
 }
 
+TEST(Decoder, ReportsTheTimeOfATimedEnvelope) {
+  Keyring ring;
+  ASSERT_TRUE(ring.add(*AesKey::from(std::vector<std::byte>(16))));
+  std::vector<std::byte> sealed(64);
+  sealed.resize(
+      Cipher(ring).seal_timed({EnvelopeTime{77}}, Nonce{}, {}, as_bytes("\x08hello"), sealed));
+  const Json decoded = Decoder({.keys = {ring.primary()}, .label = {}}).datagram(sealed);
+  EXPECT_EQ(decoded["layers"][0]["time"], 77);
+  EXPECT_EQ(decoded["messages"][0]["payload"]["text"], "hello");
+  EXPECT_TRUE(Decoder({}).datagram(sealed)["error"].contains("hint"));
+}
+
 TEST(Decoder, RejectsUnexpectedOrMissingLabel) {
   const auto packet = from_hex("f401780b81a55365714e6f01");
   EXPECT_FALSE(is_bad(Decoder({}).datagram(packet)));

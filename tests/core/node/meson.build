@@ -2,6 +2,7 @@ core_node_test = executable('core_node_test',
   files(
     'broadcast_test.cc',
     'cookie_test.cc',
+    'freshness_test.cc',
     'digest_state_test.cc',
     'hosted_test.cc',
     'local_health_test.cc',
