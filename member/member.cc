@@ -28,8 +28,10 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
              .response_bytes_max = engine_options.serf.query_response_bytes_max,
              .key_queries = options.key_queries,
              .plaintext = !engine_options.verify_incoming || !engine_options.verify_outgoing}),
+      join_monitor_(context_, mirror, engine_options.swim.probe_interval),
       joiner_(context_, engine_options.bind_port()) {
-  joiner_.on_success([this] {
+  joiner_.on_success([this](bool reached_all) {
+    join_monitor_.on_join(reached_all);
     for (Service* service : services_) service->on_joined();
   });
 }
@@ -84,6 +86,7 @@ void Member::apply(const Event& event, const events::Member& row) {
   for (Service* service : services_) service->on_member(row);
   queries_.on_member(row.name, is_live_status(before));
   conflicts_.on_member(event.at, row);
+  if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
   if (auto_rejoin_ && before == MemberStatus::failed && row.change == MemberEventKind::reap) {
     auto_rejoin_->remember(context_.host.now(), row.endpoint);
   }

@@ -16,6 +16,7 @@
 #include "member/direct/direct_dispatcher.h"
 #include "member/direct/path_responder.h"
 #include "member/join/auto_rejoin.h"
+#include "member/join/join_monitor.h"
 #include "member/join/joiner.h"
 #include "member/join/retry_join.h"
 #include "member/keys/key_manager.h"
@@ -89,6 +90,7 @@ class Member {
   KeyManager& keys() { return keys_; }
   NameConflictResolver& conflicts() { return conflicts_; }
   Joiner& joiner() { return joiner_; }
+  JoinMonitor& join_monitor() { return join_monitor_; }
   DirectDispatcher& direct() { return direct_; }
 
  private:
@@ -104,6 +106,7 @@ class Member {
   QueryManager queries_;
   NameConflictResolver conflicts_;
   KeyManager keys_;
+  JoinMonitor join_monitor_;
   Joiner joiner_;
   std::unique_ptr<RetryJoin> retry_join_;
   std::unique_ptr<AutoRejoin> auto_rejoin_;

@@ -13,6 +13,7 @@ member_sources = files(
   'direct/direct_dispatcher.cc',
   'direct/path_responder.cc',
   'join/auto_rejoin.cc',
+  'join/join_monitor.cc',
   'join/joiner.cc',
   'join/retry_join.cc',
   'keys/key_change.cc',

@@ -52,6 +52,16 @@ inline constexpr CounterText counter_texts[] = {
 inline constexpr std::size_t counter_count = sizeof(counter_texts) / sizeof(counter_texts[0]);
 static_assert(sizeof(Counters) == counter_count * sizeof(std::uint64_t));
 
+// What peers have shown about this node's membership since the engine was created.
+struct JoinEvidence {
+  bool table_received = false;  // a peer has sent its member table, or a sample of it
+  bool table_loading = false;   // the rows that a sample omitted have not all arrived
+  // A peer lists a hosted member at this node's address: it has pinged the member by name, or its
+  // table contained the member.
+  bool listed = false;
+  bool listed_elsewhere = false;  // a peer's table had a hosted member's name at another address
+};
+
 // The statistics behind `serf info` and /metrics. Trivially copyable, so that it can pass through
 // the event ring as bytes.
 struct Stats {
@@ -82,6 +92,7 @@ struct Stats {
   std::uint32_t digest_count = 0;
   // hash_name() of the peer that most recently made this node's user events wait; 0 if none has.
   std::uint64_t slowest_reporter = 0;
+  JoinEvidence join;
 
   // Merges the statistics of another shard of the same node into this object.
   void add(const Stats& other);
@@ -91,6 +102,10 @@ inline void Stats::add(const Stats& other) {
 #define COUNTER(name, help) counters.name += other.counters.name;
 #include "core/api/counters.def"
 #undef COUNTER
+  join.table_received |= other.join.table_received;
+  join.table_loading |= other.join.table_loading;
+  join.listed |= other.join.listed;
+  join.listed_elsewhere |= other.join.listed_elsewhere;
   members += other.members;
   members_alive += other.members_alive;
   members_failed += other.members_failed;

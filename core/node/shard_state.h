@@ -148,6 +148,7 @@ struct ShardState {
   std::optional<NodeView> own_view;  // used only if the node has a single shard
   NodeView* view;
   ShardQueues queues;
+  JoinEvidence join_evidence;
   Counters counters;
   Reporter report;
   ShardListener* listener = nullptr;            // must be set before the first member is added

@@ -70,6 +70,7 @@ Stats stats_of(const StatsState& collector) {
   const SerfMembers::Counts counts = shard.serf.counts();
   Stats stats;
   stats.counters = shard.counters;
+  stats.join = shard.join_evidence;
   stats.members = counts.total;
   stats.members_alive = counts.alive;
   stats.members_failed = counts.failed;

@@ -13,6 +13,7 @@
 #include "core/sync/clock_sync.h"
 #include "core/sync/coded_symbols.h"
 #include "core/sync/digest_shards.h"
+#include "core/sync/join_evidence.h"
 #include "core/sync/left_sync.h"
 #include "core/sync/local_state.h"
 #include "core/sync/peer_choice.h"
@@ -68,6 +69,7 @@ void after_exchange_step(SyncState& sync, Instant now) {
   const ExchangeOutcome& outcome = digest_sync.exchange.outcome();
   const bool responded =
       outcome.end == ExchangeEnd::converged || outcome.end == ExchangeEnd::differing;
+  if (responded) note_tables_reconciled(sync, now);
   end_join(sync, now, responded ? CommandResult::ok : CommandResult::timed_out);
   switch (outcome.end) {
     case ExchangeEnd::running:
@@ -257,6 +259,7 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
                             const std::optional<DigestSummary>& theirs) {
   ShardState& shard = sync.shard;
   request.used = false;
+  if (theirs) note_summary(sync, now, request.peer, *theirs);
   if (request.tables_only) {
     if (!theirs || shard.view->root() == Root{theirs->root, theirs->count}) return;
     if (!sync.digest_sync->waiting) begin_exchange(sync, now, request.peer, theirs->cookie);

@@ -129,11 +129,14 @@ void for_each_sampled(ShardState& shard, const SampleRange& range, Fn&& fn) {
 
 // Writes as many members as fit, and Serf's state for them and for a sample of left members.
 LocalStatePart write_sample(ShardState& shard, const StateShare& share, std::uint32_t members_max,
-                            MutableBytes buffer) {
+                            MutableBytes buffer, Slot requester) {
   LocalStatePart part;
   if (shard.peers.empty()) return part;
-  const SampleRange sample{.first = shard.rng.below(shard.peers.size()),
-                           .count = std::min(members_max, shard.peers.size())};
+  SampleRange sample{.first = shard.rng.below(shard.peers.size()),
+                     .count = std::min(members_max, shard.peers.size())};
+  const std::span<const Slot> peers = shard.peers.all();
+  if (const auto at = std::ranges::find(peers, requester); at != peers.end())
+    sample.first = static_cast<std::uint32_t>(at - peers.begin());
   const std::span<const Slot> left = shard.serf.left();
   const SampleRange gone = choose_left(shard, share.bytes / 8);
   Writer out(buffer);
@@ -231,12 +234,14 @@ void write_user_state(ShardState& shard, Instant now, const StateParts& parts, b
 
 }  // namespace
 
-LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer) {
+LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer,
+                                      Slot requester) {
   const StateShare share = share_of(shard);
   const bool sampled = partial && shard.peers.size() > partial_nodes_max;
   LocalStatePart part;
   if (!sampled && write_all(shard, share, buffer, part)) return part;
-  return write_sample(shard, share, sampled ? partial_nodes_max : shard.peers.size(), buffer);
+  return write_sample(shard, share, sampled ? partial_nodes_max : shard.peers.size(), buffer,
+                      requester);
 }
 
 Bytes build_push_pull(SyncState& sync, const LocalStateOptions& contents, MutableBytes part_buffer,
@@ -246,7 +251,8 @@ Bytes build_push_pull(SyncState& sync, const LocalStateOptions& contents, Mutabl
   LocalStatePart own;
   StateParts parts;
   if (!contents.events_only) {
-    own = write_local_state_part(shard, contents.partial, part_buffer);
+    own = write_local_state_part(shard, contents.partial, part_buffer,
+                                 contents.join ? contents.requester : no_slot);
     parts.add(shard, own);
     for (const LocalStatePart& part : sync.local_state_gather.parts) parts.add(shard, part);
   }

@@ -16,6 +16,7 @@ struct LocalStateOptions {
   bool events_only = false;  // no members
   bool partial = false;      // a sample of a large table suffices: the peer continues with digests
   Instant now{};             // for the ages of Serf copies
+  Slot requester = no_slot;  // a sample includes this member, as evidence that its join succeeded
 };
 // A table up to this size is sent in full even to peers that need only a sample.
 inline constexpr std::uint32_t partial_nodes_max = 1'024;
@@ -27,6 +28,7 @@ Bytes build_push_pull(SyncState& sync, const LocalStateOptions& contents, Mutabl
                       MutableBytes buffer);
 // Writes this shard's part of the message. The part is limited to a share of the size that peers
 // accept, proportional to the shard's members. See LocalStateOptions for `partial`.
-LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer);
+LocalStatePart write_local_state_part(ShardState& shard, bool partial, MutableBytes buffer,
+                                      Slot requester = no_slot);
 
 }  // namespace starling

@@ -5,12 +5,14 @@
 #include "core/node/route.h"
 #include "core/swim/rules.h"
 #include "core/sync/clock_sync.h"
+#include "core/sync/join_evidence.h"
 
 namespace starling {
 
 bool MergeSink::on_push_pull_header(const PushPullHeader& header) {
   session_.message = Session::Message::push_pull;
   session_.header = header;
+  note_state_header(sync_, now_, session_);
   if (shard_.options.plain_memberlist()) {
     session_.payload_bytes = static_cast<std::size_t>(header.user_state_bytes);
   }
@@ -50,6 +52,7 @@ bool MergeSink::on_node(const NodeState& state) {
   if (!session_.versions.compatible()) session_.merge_refused = true;
   if (session_.merge_refused || !admits(state)) return true;
   ++session_.nodes_merged;
+  note_state_row(shard_, session_, state);
   const NameHash hash = hash_name(state.name);
   if (!shard_.owns(hash)) {
     pass_on(state);
@@ -67,6 +70,8 @@ bool MergeSink::on_node(const NodeState& state) {
                    .meta = state.meta,
                    .versions = state.versions},
                   {.subject = hash});
+      if (session_.nodes_merged == 1)
+        session_.evidence.first = shard_.members.find(hash, state.name).value_or(no_slot);
       break;
     case MergeAction::suspect:
       apply_suspect(shard_, now_,
@@ -152,6 +157,7 @@ bool MergeSink::on_user_bytes(Bytes part) {
 bool MergeSink::on_ping(const Ping& ping) {
   if (session_.kind != Session::Kind::inbound) return false;
   if (!ping.node.empty() && shard_.hosted.find(ping.node) == nullptr) return false;
+  shard_.join_evidence.listed |= !ping.node.empty() && !shard_.hosted.find(ping.source.node);
   session_.message = Session::Message::ping;
   session_.ping_sequence = ping.sequence;
   return true;

@@ -4,6 +4,7 @@ core_sources += files(
   'digest_shards.cc',
   'digest_sync.cc',
   'digest_sync_state.cc',
+  'join_evidence.cc',
   'left_sync.cc',
   'local_state.cc',
   'local_state_gather.cc',

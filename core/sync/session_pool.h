@@ -32,6 +32,14 @@ struct DialOptions {
   bool repeated = false;         // the peer has rejected a first attempt as stale
 };
 
+// What the rows of one push/pull state show; see join_evidence.h.
+struct StateEvidence {
+  bool has_peer = false;       // a member that is not hosted here
+  bool has_responder = false;  // such a member at the address that this node dialed
+  bool has_self = false;       // a hosted member, live and at its own address
+  Slot first = no_slot;        // the first row, which is the sender if it is new or sends a sample
+};
+
 struct Session {
   enum class Kind : std::uint8_t { unused, inbound, push_pull, ping, message };
   // The type of the peer's request or response.
@@ -79,6 +87,7 @@ struct Session {
   bool all_rejected() const { return any_rejected && !any_admitted; }
   std::uint32_t epoch = 0;  // identifies the merge; 0 if nothing is merged yet
   std::uint64_t nodes_merged = 0;
+  StateEvidence evidence;
   SerfStateReader state;
   MutableBytes state_carry_buffer;
   bool state_started = false;  // the type byte of Serf's state was read

@@ -43,6 +43,14 @@ struct LocalStateGather {
   std::array<LocalStatePart, shards_max> parts;  // shard 0 only
 };
 
+// The transfer of a table that is too large for one push/pull; see join_evidence.h.
+struct TableLoad {
+  Endpoint source;         // the peer that sent the sample
+  std::uint32_t rows = 0;  // the size of its table; 0 if unknown
+  Instant started{};
+  bool completed = false;  // this node has had a complete large table
+};
+
 struct SyncState {
   SyncState(const ComponentSetup& setup, MembershipState& its_membership,
             EventGossipState& its_event_gossip);
@@ -54,6 +62,7 @@ struct SyncState {
 
   Sessions sessions;
   Merging merging;
+  TableLoad table_load;
   LocalStateGather local_state_gather;
   std::optional<DigestSyncState> digest_sync;  // empty if ShardState::digests is
 

@@ -9,6 +9,7 @@
 #include "core/node/shard_requests.h"
 #include "core/swim/scaling.h"
 #include "core/sync/digest_sync.h"
+#include "core/sync/join_evidence.h"
 #include "core/sync/local_state.h"
 #include "core/sync/local_state_gather.h"
 #include "core/sync/merge.h"
@@ -115,7 +116,8 @@ void write_state(SyncState& sync, Instant now, Session& session) {
       .events_only = dialed ? session.dial.events_only : starling_peer && session.header.nodes == 0,
       // The parts gathered from other shards are never partial.
       .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer),
-      .now = now};
+      .now = now,
+      .requester = dialed ? no_slot : session.evidence.first};
   const Bytes bytes = encode_local_state(sync, session, contents);
   if (!bytes.empty()) {
     if (!dialed) arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
@@ -213,6 +215,7 @@ void serve(SyncState& sync, Instant now, Session& session) {
     if (session.merge_refused) report_refused_merge(shard, now, session);
     shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
     ++shard.counters.push_pulls_served;
+    note_state_end(shard, session);
     shard.report.trace(now, TraceKind::push_pull_served,
                        {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
     return request_local_state(sync, now, session);
@@ -273,6 +276,7 @@ void conclude(SyncState& sync, Instant now, Session& session) {
   }
   shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
   ++shard.counters.push_pulls_succeeded;
+  note_state_end(shard, session);
   count_ended_push_pull(shard, now, session);
   shard.report.trace(now, TraceKind::push_pull_sent,
                      {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);

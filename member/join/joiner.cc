@@ -134,7 +134,7 @@ void Joiner::finish() {
         context_.log.routine("join").info("agent: joined: {} nodes", attempt.reached);
       if (!error.empty())
         context_.log.routine("join-failed").warn("agent: error joining: {}", error);
-      if (attempt.reached > 0 && on_success_) on_success_();
+      if (attempt.reached > 0 && on_success_) on_success_(attempt.errors.empty());
       attempt.done(attempt.reached, error);
     });
   };

@@ -28,8 +28,8 @@ class Joiner {
   // `done` is called during this call if no target needs a lookup or a connection. It may call
   // join() again.
   void join(std::vector<std::string> targets, bool replay, Done done);
-  // Sets a callback for each successful join.
-  void on_success(std::function<void()> callback) { on_success_ = std::move(callback); }
+  // Sets a callback for each successful join. Its argument is true if no target failed.
+  void on_success(std::function<void(bool)> callback) { on_success_ = std::move(callback); }
 
  private:
   struct Attempt {
@@ -50,7 +50,7 @@ class Joiner {
 
   Context& context_;
   std::uint16_t default_port_;
-  std::function<void()> on_success_;
+  std::function<void(bool)> on_success_;
   SerialQueue<Attempt> attempts_{[this](Attempt&) { advance(); }};
 };
 

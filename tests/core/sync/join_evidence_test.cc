@@ -1,0 +1,52 @@
+#include "core/sync/join_evidence.h"
+
+#include <gtest/gtest.h>
+
+#include "core/membership/hosting.h"
+#include "core/sync/local_state.h"
+#include "tests/support/bare_shard.h"
+#include "tests/support/lone_node.h"
+
+namespace starling::test {
+namespace {
+
+class JoinEvidenceTest : public testing::Test {
+ protected:
+  JoinEvidenceTest() { host(shard.membership(), Instant{}, {options.name, options.advertise, {}}); }
+  void receive_state(const Endpoint& dialed, const Endpoint& own_row) {
+    session.peer = dialed;
+    note_state_header(shard.sync(), Instant{}, session);
+    for (const auto& [name, at] : {std::pair("me", own_row), std::pair("peer", peer)})
+      note_state_row(shard.state(), session,
+                     {.name = name, .address = at.address.bytes(), .port = at.port});
+    note_state_end(shard.state(), session);
+  }
+
+  const Endpoint peer{IpAddress::v4(10, 9, 9, 9), 7946};
+  EngineOptions options = LoneNode::options_named("me");
+  BareShard shard{options};
+  Session& session = *shard.sync().sessions.acquire(Session::Kind::push_pull);
+  const JoinEvidence& evidence = shard.state().join_evidence;
+};
+
+TEST_F(JoinEvidenceTest, OnlyAPeersRowWithOwnAddressCounts) {
+  receive_state(options.advertise, options.advertise);
+  receive_state(peer, {options.advertise.address, 1});
+  EXPECT_FALSE(evidence.listed);
+  EXPECT_TRUE(evidence.listed_elsewhere);
+  receive_state(peer, options.advertise);
+  EXPECT_TRUE(evidence.listed);
+}
+
+TEST_F(JoinEvidenceTest, ExchangeWithSmallerTableDoesNotEndLoading) {
+  session.header = {.nodes = partial_nodes_max, .digests = true};
+  receive_state(peer, options.advertise);
+  note_summary(shard.sync(), Instant{}, peer, {.count = 5000});
+  note_tables_reconciled(shard.sync(), Instant{});
+  EXPECT_TRUE(evidence.table_loading);
+  note_tables_reconciled(shard.sync(), Instant{std::chrono::minutes(5)});
+  EXPECT_FALSE(evidence.table_loading);
+}
+
+}  // namespace
+}  // namespace starling::test
