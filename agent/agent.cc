@@ -208,6 +208,7 @@ void Agent::start_components(const EngineOptions& options) {
                                                                    .bind = addresses_.bind,
                                                                    .advertise = options.advertise,
                                                                    .seed = random_seed()});
+  join_manager_->report_to(health_);
   ordered_broadcast_ = std::make_unique<OrderedBroadcast>(
       OrderedBroadcast::Parts{
           .config = config_,
@@ -224,8 +225,7 @@ void Agent::start_components(const EngineOptions& options) {
   const auto add_stats = [this](Tags& numbers) {
     transport_monitor_.add_stats(numbers);
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
-    const auto* const http = servers_ ? servers_->http() : nullptr;
-    if (http != nullptr) numbers["http_clients"] = std::to_string(http->clients());
+    if (servers_) servers_->add_stats(numbers);
     numbers["handler_events_dropped"] = std::to_string(router_->handler_stats().dropped);
   };
   const auto on_leave = [this] {
@@ -243,7 +243,8 @@ void Agent::start_components(const EngineOptions& options) {
           .ordered_broadcast = *ordered_broadcast_,
           .add_stats = add_stats,
           .on_leave = on_leave,
-          .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); }},
+          .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); },
+          .retains = [this](auto name) { return servers_ && servers_->retains(name); }},
       options, files_, scripts_of(config_.event_handlers));
   router_ = std::make_unique<EventRouter>(
       EventRouter::Parts{.config = config_,
@@ -269,7 +270,8 @@ void Agent::start_components(const EngineOptions& options) {
                            const Instant now = EventLoop::now();
                            health_.shards_responded(now);
                            transport_monitor_.check(now, log_);
-                           service_manager_.alive(now, health_.readiness_error(now), stats);
+                           service_manager_.alive(now, health_.readiness_error(now), stats,
+                                                  health_.startup_error(now).empty());
                            if (servers_) servers_->on_stats(stats);
                          }});
 }
@@ -318,7 +320,8 @@ bool Agent::start_servers() {
                                .memory_reserved = memory_.reserved_bytes()},
                      .rpc_closed = [this] { return rpc_ ? rpc_->closed() : ClosedConnections(); },
                      .handler_stats = [this] { return router_->handler_stats(); },
-                     .transport_stats = [this] { return transport_monitor_.total(); }});
+                     .transport_stats = [this] { return transport_monitor_.total(); },
+                     .advertise = advertise_});
   if (!servers) {
     output(servers.error());
     return false;

@@ -47,6 +47,7 @@ class AgentBackend : public Backend {
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
     // conflict.
     std::function<void(bool name_lost)> on_end;
+    std::function<bool(std::string_view)> retains = {};  // see Backend::retains()
   };
   // `options` are the engine's options. `scripts` are the event handlers at startup, for stats().
   AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -69,6 +70,9 @@ class AgentBackend : public Backend {
 
   MembersMirror& members() override { return parts_.members; }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
+  bool retains(std::string_view name) const override {
+    return parts_.retains && parts_.retains(name);
+  }
   Log& log() override { return parts_.log; }
   void count(std::string_view metric, std::uint64_t times) override {
     parts_.metrics.count(metric, {.sum = static_cast<double>(times), .times = times});

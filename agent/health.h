@@ -1,7 +1,8 @@
 // Liveness and readiness of the agent, as reported by GET /healthz, GET /readyz and to systemd.
 //
-// Neither depends on other members. Otherwise a partition would restart every agent, and members
-// that wait for each other would never become ready. Owned by the agent; control thread only.
+// Only readiness depends on other members, and only until the join is confirmed. Otherwise a
+// partition would restart every agent or take it out of service. Owned by the agent; control thread
+// only.
 #pragma once
 
 #include <optional>
@@ -9,16 +10,20 @@
 #include <string_view>
 #include <utility>
 
+#include "agent/discovery/view_status.h"
 #include "core/base/time.h"
+#include "member/join/join_monitor.h"
 
 namespace starling::agent {
+
+// The strongest reason that the agent has to expect an existing cluster.
+enum class PeerSource : std::uint8_t { none, mdns, targets, snapshot };
 
 class Health {
  public:
   // The agent is unhealthy if the shards, queried every second, do not respond for this long.
   static constexpr Duration response_timeout = std::chrono::seconds(5);
-  // The agent is not ready until its first join attempts finish, or until this much time has
-  // passed.
+  // Startup waits at most this long for the first join attempts, and readiness for an mDNS peer.
   static constexpr Duration join_time_max = std::chrono::seconds(10);
 
   explicit Health(Instant now) : last_response_(now) {}
@@ -26,6 +31,9 @@ class Health {
   void shards_responded(Instant now) { last_response_ = now; }
   void started(Instant now) { started_ = now; }
   void joins_tried() { joins_tried_ = true; }  // successfully or not
+  void expect_peers(PeerSource source) { source_ = source; }
+  // `refusal` is JoinMonitor::refusal().
+  void set_join(Instant now, member::JoinState state, std::string_view refusal);
   void leaving() { leaving_ = true; }
   // Records that a limit keeps members out of the table, which makes the agent unready with
   // `error` as the reason. An empty string clears the condition.
@@ -35,8 +43,18 @@ class Health {
   std::string_view liveness_error(Instant now) const;
   // Returns why the agent is not ready, or an empty string. An unhealthy agent is never ready.
   std::string_view readiness_error(Instant now) const;
+  // Like readiness_error(), but does not wait for peers, so that a boot ends while seeds are down.
+  std::string_view startup_error(Instant now) const;
+  // Returns whether the member list is complete. `stale` is not set.
+  ViewStatus table(Instant now) const;
 
  private:
+  bool is_first_member(Instant now) const;
+
+  PeerSource source_ = PeerSource::none;
+  member::JoinState join_ = member::JoinState::alone;
+  bool was_first_member_ = false;
+  std::string refusal_;
   Instant last_response_;
   std::optional<Instant> started_;
   std::string limit_error_;

@@ -58,6 +58,21 @@ void JoinManager::start_retry_join(std::function<void()> exhausted) {
       std::move(exhausted));
 }
 
+void JoinManager::report_to(Health& health) {
+  const Config& config = parts_.config;
+  if (rejoins()) {
+    health.expect_peers(PeerSource::snapshot);
+  } else if (!config.start_join.empty() || !config.retry_join.empty()) {
+    health.expect_peers(PeerSource::targets);
+  } else if (!config.discover.empty()) {
+    health.expect_peers(PeerSource::mdns);
+  }
+  JoinMonitor& monitor = parts_.engine.member().join_monitor();
+  monitor.on_update([&health, &monitor] {
+    health.set_join(EventLoop::now(), monitor.state(), monitor.refusal());
+  });
+}
+
 void JoinManager::when_tried(std::function<void()> tried) {
   tried_ = std::move(tried);
   if (!retry_join_pending_ && !rejoin_pending_) tried_();

@@ -13,6 +13,7 @@
 #include "agent/cluster/engine_runner.h"
 #include "agent/config/config.h"
 #include "agent/dns/mdns.h"
+#include "agent/health.h"
 #include "agent/log/log.h"
 #include "agent/snapshot/rejoin.h"
 #include "agent/snapshot/snapshot.h"
@@ -39,6 +40,8 @@ class JoinManager {
 
   // Whether the snapshot names other members to rejoin.
   bool rejoins() const;
+  // Keeps `health`, which must outlive the engine, informed of the state of the join.
+  void report_to(Health& health);
   // Starts mDNS discovery if it is configured. Returns an error if multicast is unavailable.
   std::expected<void, std::string> start_mdns();
   // `exhausted` is called when the last attempt has failed.

@@ -113,6 +113,7 @@ servers_lib = static_library('starling_servers', files('servers.cc', 'health.cc'
 discovery_lib = static_library('starling_discovery',
   'discovery/case_index.cc',
   'discovery/check_probe.cc',
+  'discovery/contact_monitor.cc',
   'discovery/discovery.cc',
   'discovery/dns_answer.cc',
   'discovery/dns_message.cc',

@@ -79,8 +79,12 @@ Servers::Servers(const Parts& parts)
 
 std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& parts) {
   std::unique_ptr<Servers> servers(new Servers(parts));
-  auto discovery =
-      Discovery::open({.config = parts.config, .loop = parts.loop, .backend = parts.backend});
+  auto discovery = Discovery::open(
+      {.config = parts.config,
+       .loop = parts.loop,
+       .backend = parts.backend,
+       .advertise = parts.advertise,
+       .table = [&health = parts.health] { return health.table(EventLoop::now()); }});
   if (!discovery) return std::unexpected(discovery.error());
   servers->discovery_ = std::move(*discovery);
   servers->add_routes();
@@ -165,6 +169,19 @@ void Servers::add_metrics() {
        }});
 }
 
+std::string Servers::readiness_error() const {
+  const std::string_view error = parts_.health.readiness_error(EventLoop::now());
+  return error.empty() ? journal_error(parts_.backend.ordering()) : std::string(error);
+}
+
+void Servers::add_stats(Tags& stats) const {
+  if (http_) stats["http_clients"] = std::to_string(http_->clients());
+  if (const std::string error = readiness_error(); !error.empty()) stats["not_ready"] = error;
+  const ViewStatus view = discovery_->view();
+  stats["members_incomplete"] = std::to_string(view.incomplete.empty() ? 0 : 1);
+  stats["discovery_stale"] = std::to_string(view.stale ? 1 : 0);
+}
+
 void Servers::add_health() {
   routes_.add({.method = "GET",
                .path = "/healthz",
@@ -179,9 +196,7 @@ void Servers::add_health() {
                .path = "/readyz",
                .description = "Readiness check: returns ready, or 503 with the reason.",
                .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 std::string error(parts_.health.readiness_error(EventLoop::now()));
-                 if (error.empty()) error = journal_error(parts_.backend.ordering());
-                 done(health_response(error, "ready"));
+                 done(health_response(readiness_error(), "ready"));
                }});
 }
 

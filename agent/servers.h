@@ -48,6 +48,7 @@ class Servers {
     std::function<ClosedConnections()> rpc_closed = [] { return ClosedConnections(); };
     std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
     std::function<io::TransportStats()> transport_stats = [] { return io::TransportStats(); };
+    Endpoint advertise = {};
   };
   // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);
@@ -62,15 +63,25 @@ class Servers {
   // The agent calls these three whether or not clients are connected. on_event() receives each
   // engine event after the other components have processed it. on_stats() receives the statistics
   // once per second. publish() receives each event as it is delivered to handlers.
-  void on_event(const Event& event) { accusations_.apply(event); }
-  void on_stats(const starling::Stats& stats) { stats_history_.add(EventLoop::now(), stats); }
+  void on_event(const Event& event) {
+    accusations_.apply(event);
+    discovery_->on_event(event);
+  }
+  void on_stats(const starling::Stats& stats) {
+    stats_history_.add(EventLoop::now(), stats);
+    discovery_->on_stats(stats);
+  }
   void publish(const HandlerEvent& event) { events_.notify(event); }
+  // Adds the HTTP clients, readiness and the state of discovery to the output of `info`.
+  void add_stats(Tags& stats) const;
+  bool retains(std::string_view name) const { return discovery_->retains(name); }
   // On SIGHUP, reloads the services and the HTTP tokens, but not the TLS certificate. On failure
   // the error names the invalid file, and the previous value stays in effect.
   std::expected<void, std::string> reload();
 
  private:
   explicit Servers(const Parts& parts);
+  std::string readiness_error() const;
   void add_routes();
   void add_health();
   void add_metrics();

@@ -63,9 +63,9 @@ ServiceManager::ServiceManager(const Settings& settings) : watchdog_(settings.wa
 }
 
 void ServiceManager::alive(Instant now, std::string_view not_ready_reason,
-                           const starling::Stats& stats) {
+                           const starling::Stats& stats, bool started) {
   if (!socket_.open()) return;
-  const bool ready = ready_ || not_ready_reason.empty();
+  const bool ready = ready_ || started || not_ready_reason.empty();
   const std::string status =
       not_ready_reason.empty() ? members_text(stats) : std::string(not_ready_reason);
   // Ping four times per watchdog period, so that a lost ping is harmless.

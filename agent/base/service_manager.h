@@ -32,8 +32,10 @@ class ServiceManager {
   explicit ServiceManager(const Settings& settings);
 
   // Sends readiness, status and watchdog pings as needed. Call about once per second, and only
-  // while all shards respond. `not_ready_reason` is empty if the agent is ready.
-  void alive(Instant now, std::string_view not_ready_reason, const starling::Stats& stats);
+  // while all shards respond. `not_ready_reason` is empty if the agent is ready. `started`
+  // sends READY=1 regardless, and the reason only as the status.
+  void alive(Instant now, std::string_view not_ready_reason, const starling::Stats& stats,
+             bool started = false);
   // Calls `read`, which reloads the configuration, between RELOADING=1 and READY=1.
   void reload(Instant now, const std::function<void()>& read);
   void stopping();

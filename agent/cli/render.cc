@@ -9,6 +9,7 @@
 #include "agent/cli/interrupt.h"
 #include "agent/dns/addresses.h"
 #include "agent/loop/event_loop.h"
+#include "agent/members/filter.h"
 #include "agent/members/service_tag.h"
 #include "agent/render/debouncer.h"
 #include "agent/render/swap.h"
@@ -57,11 +58,12 @@ struct RenderFlags {
 
 Help render_help() {
   RenderFlags options;
-  return help_text("render -service name -template path -out path [options]",
-                   "  Renders a file from the instances of a service whenever they change, then\n"
-                   "  runs the reload command. Runs until interrupted. Example template:\n\n"
-                   "    {{#instances}}server {{address}}:{{port}};{{/instances}}\n",
-                   options.flags());
+  return help_text(
+      "render -service name -template path -out path [options]",
+      "  Renders a file from the instances of a service whenever they change, then\n"
+      "  runs the reload command. Runs until interrupted. Example template:\n\n"
+      "    {{#instances}}{{#port}}server {{address}}:{{port}};{{/port}}{{/instances}}\n",
+      options.flags());
 }
 
 std::string address_text(const IpAddress& address) {
@@ -77,7 +79,8 @@ std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& 
   std::set<ServedInstance> found;
   std::set<std::string> seen;
   const auto ask = [&](const std::string& key, const std::string& value) {
-    const MembersFilteredRequest filter{.name = {}, .status = "alive", .tags = {{key, value}}};
+    const MembersFilteredRequest filter{
+        .name = {}, .status = std::string(serving_status), .tags = {{key, value}}};
     return client.members_filtered(filter, [&](MemberInfo&& member) {
       const auto tag = member.tags.find(key);
       const auto offer = tag == member.tags.end() ? std::nullopt : service_of(key, tag->second);
@@ -96,23 +99,49 @@ std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& 
   return std::vector<ServedInstance>(found.begin(), found.end());
 }
 
+struct RenderInput {
+  std::string incomplete;  // why the agent's member list is incomplete; empty if it is complete
+  bool stale = false;
+  std::vector<ServedInstance> instances;
+  friend bool operator==(const RenderInput&, const RenderInput&) = default;
+};
+
+// Reads the status first, so that a list from before the end of a join is never used.
+std::expected<RenderInput, std::string> input_of(RpcClient& client, const RenderFlags& options) {
+  auto stats = client.stats();
+  if (!stats) return std::unexpected(stats.error());
+  Tags& status = (*stats)["starling"];
+  RenderInput input;
+  input.stale = status["discovery_stale"] == "1";
+  if (status["members_incomplete"] == "1") {
+    input.incomplete = "Member list is incomplete: " + status["not_ready"];
+    return input;
+  }
+  auto instances = instances_of(client, options);
+  if (!instances) return std::unexpected(instances.error());
+  input.instances = std::move(*instances);
+  return input;
+}
+
 // Renders and installs the file. Returns the error of the template, the file or a command.
-std::expected<void, std::string> render_file(const RenderFlags& options,
-                                             const std::vector<ServedInstance>& instances,
+std::expected<void, std::string> render_file(const RenderFlags& options, const RenderInput& input,
                                              const Console& console) {
+  if (!input.incomplete.empty())
+    return std::unexpected(input.incomplete + "; leaving " + options.file.path + " unchanged");
+  const std::vector<ServedInstance>& instances = input.instances;
   if (instances.empty() && !options.allow_empty) {
     return std::unexpected("No instance of " + options.service + " is up; leaving " +
                            options.file.path + " unchanged (see -allow-empty)");
   }
   const auto text = read_text_file(options.template_path);
   if (!text) return std::unexpected(text.error());
-  const auto content = render_template(*text, options.service, instances);
+  const auto content = render_template(*text, options.service, instances, input.stale);
   if (!content) return std::unexpected(options.template_path + ": " + content.error());
   const auto swapped = swap_file(options.file, *content);
   if (!swapped) return std::unexpected(swapped.error());
   if (*swapped == Swapped::yes) {
     console.out << "Rendered " << options.file.path << ": service=" << options.service
-                << " instances=" << instances.size() << "\n"
+                << " instances=" << instances.size() << (input.stale ? " stale=true\n" : "\n")
                 << std::flush;
   }
   return {};
@@ -123,11 +152,11 @@ int follow(RpcClient& client, const RenderFlags& options, const DebounceTimes& t
   const InterruptDescriptor interrupt;
   client.interrupt_by(interrupt.descriptor());
   Debouncer debouncer(times);
-  std::optional<std::vector<ServedInstance>> before;
+  std::optional<RenderInput> before;
   Instant retry = Instant::max();
   for (;;) {
     const Instant began = EventLoop::now();
-    auto now = instances_of(client, options);
+    auto now = input_of(client, options);
     if (!now && interrupt.interrupted()) return 0;
     if (!now) return console.fail("Error retrieving members: " + now.error());
     const Instant seen = EventLoop::now();
@@ -136,7 +165,8 @@ int follow(RpcClient& client, const RenderFlags& options, const DebounceTimes& t
     if (debouncer.should_fire(seen) || seen >= retry) {
       const auto rendered = render_file(options, *before, console);
       if (!rendered) console.errors() << rendered.error() << "\n" << std::flush;
-      retry = rendered || before->empty() ? Instant::max() : EventLoop::now() + retry_interval;
+      retry = rendered || before->instances.empty() ? Instant::max()
+                                                    : EventLoop::now() + retry_interval;
     }
     // Poll less often when the request is slow, as in a large cluster.
     const Duration pause = std::max(render_poll_interval, 10 * (seen - began));
@@ -168,9 +198,9 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (!options.once) return follow(*client, options, *times, console);
-  const auto instances = instances_of(*client, options);
-  if (!instances) return console.fail("Error retrieving members: " + instances.error());
-  const auto rendered = render_file(options, *instances, console);
+  const auto input = input_of(*client, options);
+  if (!input) return console.fail("Error retrieving members: " + input.error());
+  const auto rendered = render_file(options, *input, console);
   return rendered ? 0 : console.fail(rendered.error());
 }
 

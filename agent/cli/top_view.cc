@@ -57,7 +57,7 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   };
   std::vector<std::string> lines;
   lines.push_back(fmt::format(" {}  {}", strong("starling top"), top.node));
-  lines.emplace_back();
+  lines.push_back(top.warning.empty() ? "" : fmt::format(" {}", strong(top.warning)));
   lines.push_back(
       row("members",
           fmt::format("{} alive, {} leaving, {}, {} left", grouped(top.alive), grouped(top.leaving),
@@ -141,6 +141,7 @@ std::string top_line(const TopStats& top) {
   for (const TopPath& path : top_paths_shown(top)) {
     line += fmt::format("; degraded: {} {}", path.member, top_path_text(path));
   }
+  if (!top.warning.empty()) line += "; " + top.warning;
   return line;
 }
 

@@ -48,6 +48,8 @@ class Backend {
   virtual MembersMirror& members() = 0;
   // true for a hosted member, false for the local one
   virtual bool hosts(std::string_view name) const = 0;
+  // true for a failed member that stale discovery still serves
+  virtual bool retains(std::string_view /*name*/) const { return false; }
   virtual Log& log() = 0;
   virtual void count(std::string_view metric, std::uint64_t times) = 0;  // increments a counter
   virtual Backpressure& backpressure() = 0;

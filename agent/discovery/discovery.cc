@@ -5,12 +5,13 @@
 #include <fmt/format.h>
 
 #include "agent/base/random_seed.h"
+#include "core/api/options.h"
 
 namespace starling::agent {
 namespace {
 
-ServiceIndex::Options index_options(const Config& config) {
-  ServiceIndex::Options options{.members_max = static_cast<std::size_t>(config.members_max)};
+ServiceIndex::Options index_options(const Config& config, ContactMonitor& contact) {
+  ServiceIndex::Options options{.contact = &contact};
   if (!config.service_tags.empty()) options.value_tags = config.service_tags;
   return options;
 }
@@ -19,6 +20,9 @@ ServiceIndex::Options index_options(const Config& config) {
 
 Discovery::Discovery(const Parts& parts)
     : parts_(parts),
+      contact_(parts.backend.members(), parts.advertise,
+               SwimOptions::of(profile_from(parts.config.profile).value_or(Profile::lan))
+                   .probe_interval),
       checks_(parts.loop, parts.backend.log(),
               [this](TagsRequest change, auto done) {
                 // Keep a configured tag when its service's check is removed.
@@ -32,15 +36,17 @@ Discovery::Discovery(const Parts& parts)
   const Config& config = parts.config;
   MembersMirror& members = parts.backend.members();
   if (config.dns_addr.empty() && config.http_addr.empty()) return;
-  services_.emplace(members, index_options(config));
-  pages_.emplace(members, *services_);
+  services_.emplace(members, index_options(config, contact_));
+  pages_.emplace(members, *services_, [this] { return view(); });
   if (config.dns_addr.empty()) return;
   const auto ttl = std::chrono::ceil<std::chrono::seconds>(config.dns_ttl);
   answers_.emplace(members, *services_,
                    DnsAnswers::Options{.domain = config.dns_domain,
                                        .ttl_seconds = static_cast<std::uint32_t>(ttl.count()),
                                        .own_name = config.node_name,
-                                       .seed = random_seed()});
+                                       .seed = random_seed(),
+                                       .view = [this] { return view(); },
+                                       .contact = &contact_});
 }
 
 std::expected<std::unique_ptr<Discovery>, std::string> Discovery::open(const Parts& parts) {
@@ -59,10 +65,40 @@ void Discovery::add_to(HttpRoutes& routes) {
   if (pages_) pages_->add_to(routes);
 }
 
+void Discovery::on_stats(const starling::Stats& stats) {
+  contact_.tick(EventLoop::now(), stats.hosted_alive);
+  if (std::exchange(logged_stale_, contact_.stale()) == contact_.stale()) return;
+  Log& log = parts_.backend.log();
+  if (!logged_stale_) return log.info("agent: Discovery is current again");
+  log.warn(
+      "agent: Discovery is stale: most peers are unreachable, so their services stay listed; check "
+      "this agent's network");
+}
+
+ViewStatus Discovery::view() const {
+  ViewStatus status = parts_.table();
+  status.stale = contact_.stale();
+  return status;
+}
+
+bool Discovery::retains(std::string_view name) const {
+  const auto row = parts_.backend.members().row_of(name);
+  return row && contact_.retains(*row);
+}
+
 std::string Discovery::metrics() const {
+  const auto gauge = [](std::string_view name, std::string_view help, std::size_t value) {
+    return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0} {2}\n", name, help, value);
+  };
+  std::string lines = gauge("starling_discovery_stale",
+                            "Whether discovery serves the last known instances after losing "
+                            "contact with most peers (1) or not (0).",
+                            contact_.stale() ? 1 : 0);
+  lines += gauge("starling_discovery_retained_members",
+                 "Failed members that stale discovery still serves.", contact_.retained());
   const auto services = read_services(parts_.config.services);
-  if (!services || services->empty()) return "";
-  std::string lines =
+  if (!services || services->empty()) return lines;
+  lines +=
       "# HELP starling_service_up Whether a local service passes its health check (1) or not "
       "(0).\n# TYPE starling_service_up gauge\n";
   for (const ServiceSpec& service : *services) {

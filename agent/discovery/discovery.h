@@ -24,6 +24,8 @@ class Discovery {
     const Config& config;
     EventLoop& loop;
     Backend& backend;
+    Endpoint advertise = {};
+    ViewSource table = complete_view;  // its `stale` is ignored
   };
   // Returns an error if the DNS server cannot listen.
   static std::expected<std::unique_ptr<Discovery>, std::string> open(const Parts& parts);
@@ -33,8 +35,15 @@ class Discovery {
   // Returns the DNS server, or nullptr if DNS is not configured.
   const DnsServer* dns() const { return dns_.get(); }
   void add_to(HttpRoutes& routes);
-  // Returns Prometheus metrics that show which local services are up.
+  // Returns Prometheus metrics that show whether discovery is stale and which local services are
+  // up.
   std::string metrics() const;
+  // Call for each engine event, and with the statistics once per second.
+  void on_event(const Event& event) { contact_.apply(event); }
+  void on_stats(const starling::Stats& stats);
+  ViewStatus view() const;
+  // Returns whether the member `name` has failed and is still served; see ContactMonitor.
+  bool retains(std::string_view name) const;
   // Applies a changed configuration.
   void reload();
 
@@ -42,6 +51,8 @@ class Discovery {
   explicit Discovery(const Parts& parts);
 
   const Parts parts_;
+  ContactMonitor contact_;
+  bool logged_stale_ = false;
   // Created only if DNS or HTTP is enabled.
   std::optional<ServiceIndex> services_;
   std::optional<ServicePages> pages_;

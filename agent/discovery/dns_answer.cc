@@ -79,7 +79,16 @@ std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Requester& request
   } else if (all && question->type == DnsType::soa) {
     answer.add_authority(options_.domain, true);
   } else {
-    answer.set(fill(*inside, *question, requester, answer));
+    const ViewStatus view = options_.view();
+    if (view.stale) answer.set_extended_error(DnsExtendedError::stale_answer);
+    // A balancer would take the first few instances for all of them.
+    const bool partial = view.loading && inside->ends_with(".service");
+    if (!partial) answer.set(fill(*inside, *question, requester, answer));
+    if (!view.incomplete.empty() && (partial || answer.outcome() != DnsOutcome::fine)) {
+      answer.set(DnsOutcome::server_failure);
+      answer.set_extended_error(DnsExtendedError::not_ready);
+      return std::move(answer).finish();
+    }
     if (answer.empty()) answer.add_authority(options_.domain, false);
   }
   return std::move(answer).finish();
@@ -116,8 +125,10 @@ DnsOutcome DnsAnswers::node(std::string_view name, const DnsQuestion& question,
   auto member = members_.find(std::string_view(question.name).substr(0, name.size()));
   if (!member) member = members_.find(name);
   if (!member) member = capitals_.find(name);
-  if (!member) return DnsOutcome::no_such_name;
-  if (is_live_status(member->status))
+  // NXDOMAIN would deny all names below this one too (RFC 8020).
+  if (!member) return capitals_.has_names_below(name) ? DnsOutcome::fine : DnsOutcome::no_such_name;
+  if (is_live_status(member->status) ||
+      (options_.contact && options_.contact->retains(*members_.row_of(member->name))))
     add_if_requested(question, unmapped(member->endpoint.address), answer);
   return DnsOutcome::fine;
 }
@@ -126,6 +137,7 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
                                const Requester& requester, DnsAnswer& answer) {
   const ServiceIndex::Service* const service = services_.find(name);
   if (service == nullptr) return DnsOutcome::no_such_name;
+  if (service->up.empty() && !options_.view().incomplete.empty()) return DnsOutcome::server_failure;
   const bool is_srv = question.type == DnsType::srv;
   if (!is_srv && question.type != DnsType::a && question.type != DnsType::aaaa) {
     return DnsOutcome::fine;

@@ -18,6 +18,7 @@
 #include "agent/discovery/case_index.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
+#include "agent/discovery/view_status.h"
 #include "core/base/rng.h"
 #include "member/mirror/mirror.h"
 
@@ -32,6 +33,8 @@ class DnsAnswers {
     // clients on different machines get different ones although all connect from 127.0.0.1.
     std::string own_name;
     std::uint64_t seed = 0;
+    ViewSource view = complete_view;
+    const ContactMonitor* contact = nullptr;  // if set, must outlive this object
   };
   struct Requester {
     IpAddress address;

@@ -14,6 +14,7 @@ constexpr std::size_t records_max = 16;
 // The UDP payload size that this server advertises in EDNS.
 constexpr std::uint16_t own_bytes_max = 1232;
 constexpr std::size_t edns_bytes = 11;
+constexpr unsigned extended_error_option = 15, extended_error_bytes = 6;
 // A pointer to a name has 14 bits.
 constexpr std::size_t pointer_bytes = 2, pointed_at_max = 0x3fff;
 constexpr std::size_t record_bytes = 10;  // type, class, time to live and length
@@ -77,6 +78,11 @@ DnsAnswer::DnsAnswer(const DnsQuestion& question, std::size_t bytes_max, std::ui
   out_.header(question.id, 0, question.section.empty() ? 0 : 1, 0);
   out_.raw(question.section);
   if (question.answer_bytes_max) reserved_ = edns_bytes;
+}
+
+void DnsAnswer::set_extended_error(DnsExtendedError error) {
+  if (!question_.answer_bytes_max || space() < extended_error_bytes) return;
+  if (!std::exchange(extended_error_, error)) reserved_ += extended_error_bytes;
 }
 
 std::size_t DnsAnswer::address_bytes(bool v4) {
@@ -147,7 +153,12 @@ std::vector<std::byte> DnsAnswer::finish() && {
     out_.u16(static_cast<unsigned>(DnsType::opt));
     out_.u16(own_bytes_max);
     out_.u32(outcome >> 4 << 24);
-    out_.u16(0);
+    out_.u16(extended_error_ ? extended_error_bytes : 0);
+    if (extended_error_) {
+      out_.u16(extended_error_option);
+      out_.u16(sizeof(DnsExtendedError));
+      out_.u16(static_cast<unsigned>(*extended_error_));
+    }
   }
   const bool ours = outcome_ == DnsOutcome::fine || outcome_ == DnsOutcome::no_such_name;
   out_.set_u16(2, is_answer | (question_.flags & (operation_bits | recursion_desired)) |

@@ -18,11 +18,15 @@ namespace starling::agent {
 enum class DnsOutcome : std::uint8_t {
   fine = 0,
   malformed = 1,
+  server_failure = 2,
   no_such_name = 3,
   not_implemented = 4,
   refused = 5,
   unknown_edns = 16,
 };
+
+// Extended DNS Errors (RFC 8914).
+enum class DnsExtendedError : std::uint16_t { stale_answer = 3, not_ready = 14 };
 
 struct DnsQuestion {
   std::uint16_t id = 0;
@@ -46,6 +50,8 @@ class DnsAnswer {
   DnsAnswer(const DnsQuestion& question, std::size_t bytes_max, std::uint32_t ttl_seconds);
 
   void set(DnsOutcome outcome) { outcome_ = outcome; }
+  // Has no effect unless the question uses EDNS. Call it before adding records.
+  void set_extended_error(DnsExtendedError error);
   // Sets the truncation (TC) bit.
   void truncate() { truncated_ = true; }
 
@@ -57,6 +63,7 @@ class DnsAnswer {
   }
   static std::size_t address_bytes(bool v4);
   std::size_t srv_record_bytes(bool v4, std::size_t host_bytes) const;
+  DnsOutcome outcome() const { return outcome_; }
   bool empty() const { return answers_ == 0; }
   // Adds an A or AAAA record for the question's name. For this and add_srv(), the caller must first
   // check space().
@@ -82,6 +89,7 @@ class DnsAnswer {
   const std::uint32_t ttl_seconds_;
   DnsWriter out_;
   DnsOutcome outcome_;
+  std::optional<DnsExtendedError> extended_error_;
   bool truncated_ = false;
   unsigned answers_ = 0, authorities_ = 0;
   std::vector<Host> hosts_;

@@ -155,9 +155,10 @@ bool DnsServer::is_rate_limited(const IpAddress& from) {
     second_ = now;
     answered_.fill(0);
   }
-  // An IPv6 /64 counts as one source.
-  const Bytes raw = from.bytes();
-  const std::string_view source = as_text(raw.first(std::min<std::size_t>(raw.size(), 8)));
+  // A reflection attack can spoof every address of its victim's network, so count per /24 or /56.
+  const IpAddress plain = unmapped(from);
+  const Bytes raw = plain.bytes();
+  const std::string_view source = as_text(raw).substr(0, raw.size() == 4 ? 3 : 7);
   return ++answered_[key_.of(source) % answered_.size()] > options_.answers_per_second;
 }
 

@@ -32,7 +32,7 @@ class DnsServer {
     std::size_t streams_max = 64;
     // TCP idle timeout since the last complete question; checked once per second.
     Duration quiet_time_max = std::chrono::seconds(30);
-    unsigned answers_per_second = 1000;  // rate limit per remote source
+    unsigned answers_per_second = 1000;  // rate limit per remote IPv4 /24 or IPv6 /56
     bool trust_loopback = true;          // false applies the remote limits to loopback too
   };
 

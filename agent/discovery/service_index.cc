@@ -9,6 +9,8 @@ ServiceIndex::ServiceIndex(MembersMirror& members, Options options)
   for (RowSet::Row row = 0; row < members.rows(); ++row) update(row);
   subscription_ =
       members.changes().add([this](const MembersMirror::Change& change) { update(change.row); });
+  if (options_.contact != nullptr)
+    retention_ = options_.contact->changes().add([this](RowSet::Row row) { update(row); });
 }
 
 const ServiceIndex::Service* ServiceIndex::find(std::string_view name) const {
@@ -37,32 +39,20 @@ std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& serv
 
 // Reindexes one row. The row of a reaped member is empty, so its services are removed.
 void ServiceIndex::update(RowSet::Row row) {
-  const std::size_t before =
-      row < of_row_.size() && of_row_[row] != nullptr ? of_row_[row]->first.size() : 0;
   const auto member = member_at(row);
-  replace(row, member ? offer_of(*member, before) : Offer());
+  replace(row, member ? offer_of(*member, row) : Offer());
 }
 
-ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, std::size_t entries_before) {
+ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, RowSet::Row row) {
   Offer offer;
   if (member.status == MemberStatus::left || member.status == MemberStatus::none) return offer;
-  const std::vector<ServiceTag> tags = services_of(member.tags, options_.value_tags);
-  if (entries_ - entries_before + tags.size() > entries_per_member * options_.members_max) {
-    ++left_out_;
-    return offer;
-  }
-  for (const ServiceTag& tag : tags) {
-    auto service = services_.find(tag.name);
-    if (service == services_.end()) {
-      // Services without a port, such as roles, may fill only half of the table. Otherwise a
-      // cluster in which every member has its own role would leave no space for declared services.
-      if (services_.size() >= (tag.port == 0 ? services_max / 2 : services_max)) {
-        ++left_out_;
-        continue;
-      }
-      service = services_.emplace(tag.name, Service{.name = tag.name, .rows = {}, .up = {}}).first;
-    }
-    offer.emplace_back(&service->second, tag.up && member.status == MemberStatus::alive);
+  const bool serving =
+      member.status == MemberStatus::alive ||
+      (member.status == MemberStatus::failed && options_.contact && options_.contact->retains(row));
+  for (const ServiceTag& tag : services_of(member.tags, options_.value_tags)) {
+    Service& service = services_[tag.name];
+    service.name = tag.name;
+    offer.emplace_back(&service, tag.up && serving);
   }
   return offer;
 }
@@ -77,7 +67,6 @@ void ServiceIndex::replace(RowSet::Row row, Offer offer) {
   HeldOffer* const now = offer.empty() ? nullptr : &*offers_.try_emplace(std::move(offer)).first;
   if (now != nullptr) {
     ++now->second;
-    entries_ += now->first.size();
     for (const auto& [service, up] : now->first) {
       service->rows.insert(row);
       up ? service->up.insert(row) : service->up.erase(row);
@@ -85,7 +74,6 @@ void ServiceIndex::replace(RowSet::Row row, Offer offer) {
   }
   of_row_[row] = now;
   if (before == nullptr) return;
-  entries_ -= before->first.size();
   for (const auto& [service, up] : before->first) {
     const auto same = [service](const auto& entry) { return entry.first == service; };
     if (now != nullptr && std::ranges::any_of(now->first, same)) continue;

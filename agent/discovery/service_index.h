@@ -3,8 +3,7 @@
 // Updated from member changes, so a lookup never scans the members. Owned by Discovery; control
 // thread only. Members with identical services share one record and cost eight bytes each.
 //
-// Limits: services_max services, of which those without a port may fill only the first half, and 4
-// * members_max (member, service) pairs. The excess is dropped and counted.
+// The index has no limit of its own: the member table and the size of a member's tags bound it.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +15,7 @@
 #include <vector>
 
 #include "agent/base/member_names.h"
+#include "agent/discovery/contact_monitor.h"
 #include "agent/discovery/row_set.h"
 #include "agent/members/service_tag.h"
 #include "member/mirror/mirror.h"
@@ -24,17 +24,14 @@ namespace starling::agent {
 
 class ServiceIndex {
  public:
-  static constexpr std::size_t services_max = 1024;
-  static constexpr std::size_t entries_per_member = 4;
-
   struct Options {
     std::vector<std::string> value_tags = {"role"};  // see services_of()
-    std::size_t members_max = 16'384;
+    ContactMonitor* contact = nullptr;               // if set, must outlive the index
   };
   struct Service {
     std::string name;
     RowSet rows;  // members that offer the service and have not left
-    RowSet up;    // the subset that is alive and not marked down or draining
+    RowSet up;    // the subset that is alive or retained, and not marked down or draining
   };
   struct Instance {
     MemberView member;
@@ -52,8 +49,6 @@ class ServiceIndex {
   const std::map<std::string, Service, std::less<>>& all() const { return services_; }
   // Returns the instance in a row of service.rows. Valid until members change.
   std::optional<Instance> instance(const Service& service, RowSet::Row row) const;
-  // Returns how often a limit was exceeded.
-  std::uint64_t left_out() const { return left_out_; }
 
  private:
   // A member's services, each with its up state. Equal offers are interned and reference-counted.
@@ -62,7 +57,7 @@ class ServiceIndex {
 
   std::optional<MemberView> member_at(RowSet::Row row) const;
   void update(RowSet::Row row);
-  Offer offer_of(const MemberView& member, std::size_t entries_before);
+  Offer offer_of(const MemberView& member, RowSet::Row row);
   void replace(RowSet::Row row, Offer offer);
 
   const MembersMirror& members_;
@@ -70,9 +65,7 @@ class ServiceIndex {
   std::map<std::string, Service, std::less<>> services_;
   std::map<Offer, std::uint32_t> offers_;
   std::vector<HeldOffer*> of_row_;  // nullptr: the member offers no service
-  std::size_t entries_ = 0;
-  std::uint64_t left_out_ = 0;
-  CallbackHandle subscription_;
+  CallbackHandle subscription_, retention_;
 };
 
 }  // namespace starling::agent

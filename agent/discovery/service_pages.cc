@@ -78,6 +78,27 @@ class InstancesBody : public HttpBody {
   bool first_ = true;
 };
 
+// The elements of "services", in batches. Services may change between batches.
+class ServicesBody : public HttpBody {
+ public:
+  explicit ServicesBody(const ServiceIndex& services) : services_(services) {}
+  Then read(std::string& out) override {
+    for (auto at = services_.all().upper_bound(last_); at != services_.all().end(); ++at) {
+      if (out.size() >= piece_bytes) return Then::more;
+      out += last_.empty() ? "\n" : ",\n";
+      out += fmt::format(R"({{"name": "{}", "instances": {}, "up": {}}})", at->first,
+                         at->second.rows.size(), at->second.up.size());
+      last_ = at->first;
+    }
+    out += "\n]}\n";
+    return Then::end;
+  }
+
+ private:
+  const ServiceIndex& services_;
+  std::string last_;
+};
+
 // Replaces the characters that Prometheus forbids in label names.
 std::string label_of(std::string_view key) {
   std::string label(key);
@@ -146,36 +167,41 @@ class TargetsBody : public HttpBody {
 
 }  // namespace
 
+HttpHandler ServicePages::guarded(HttpHandler handler) const {
+  return [this, handler = std::move(handler)](const HttpRequest& request, HttpDone done) {
+    const ViewStatus view = view_();
+    if (!view.incomplete.empty()) return done(http_busy(view.incomplete));
+    handler(request, [stale = view.stale, done = std::move(done)](HttpResponse response) {
+      if (stale) response.headers.emplace_back("Starling-Stale", "true");
+      done(std::move(response));
+    });
+  };
+}
+
 void ServicePages::add_to(HttpRoutes& routes) {
-  routes.add({.method = "GET",
-              .path = "/v1/services",
-              .description = "Lists services and how many instances of each are up.",
-              .handler = [this](const HttpRequest&, const HttpDone& done) { services(done); }});
+  routes.add(
+      {.method = "GET",
+       .path = "/v1/services",
+       .description = "Lists services and how many instances of each are up.",
+       .handler = guarded([this](const HttpRequest&, const HttpDone& done) { services(done); })});
   routes.add({.method = "GET",
               .path = "/v1/services/NAME",
               .description = "Lists the instances of a service, paginated.",
-              .handler = [this](const HttpRequest& request, const HttpDone& done) {
+              .handler = guarded([this](const HttpRequest& request, const HttpDone& done) {
                 instances(request, done);
-              }});
+              })});
   routes.add({.method = "GET",
               .path = "/v1/sd/prometheus",
               .description =
                   "Lists http_sd_configs targets: instances of ?service=, or members at ?port=.",
-              .handler = [this](const HttpRequest& request, const HttpDone& done) {
+              .handler = guarded([this](const HttpRequest& request, const HttpDone& done) {
                 targets(request, done);
-              }});
+              })});
 }
 
 void ServicePages::services(const HttpDone& done) const {
-  std::string body = "{\"services\": [";
-  bool first = true;
-  for (const auto& [name, service] : services_.all()) {
-    body += fmt::format("{}\n{{\"name\": \"{}\", \"instances\": {}, \"up\": {}}}",
-                        std::exchange(first, false) ? "" : ",", name, service.rows.size(),
-                        service.up.size());
-  }
-  body += fmt::format("\n], \"left_out\": {}}}\n", services_.left_out());
-  done({.body = std::move(body)});
+  done({.body = fmt::format(R"({{"stale": {}, "services": [)", view_().stale),
+        .rest = std::make_unique<ServicesBody>(services_)});
 }
 
 void ServicePages::instances(const HttpRequest& request, const HttpDone& done) const {
@@ -185,7 +211,7 @@ void ServicePages::instances(const HttpRequest& request, const HttpDone& done) c
   const std::uint64_t limit =
       std::max<std::uint64_t>(1, request.number("limit", page_instances_max, page_instances_max));
   const auto row = static_cast<RowSet::Row>(request.number("from", 0, UINT32_MAX));
-  done({.body = "{\"instances\": [",
+  done({.body = fmt::format(R"({{"stale": {}, "instances": [)", view_().stale),
         .rest = std::make_unique<InstancesBody>(InstancesWalk(services_, name, row), limit)});
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/discovery/service_index.h"
+#include "agent/discovery/view_status.h"
 #include "agent/http/routes.h"
 #include "member/mirror/mirror.h"
 
@@ -16,18 +17,22 @@ class ServicePages {
   static constexpr std::size_t page_instances_max = 1000;
   static constexpr std::size_t sample_max = 1000;
 
-  // Both arguments must outlive this object.
-  ServicePages(const MembersMirror& members, const ServiceIndex& services)
-      : members_(members), services_(services) {}
+  // The references must outlive this object.
+  ServicePages(const MembersMirror& members, const ServiceIndex& services,
+               ViewSource view = complete_view)
+      : members_(members), services_(services), view_(std::move(view)) {}
   void add_to(HttpRoutes& routes);
 
  private:
+  // Wraps a handler: responds with 503 while the list is incomplete, and marks stale responses.
+  HttpHandler guarded(HttpHandler handler) const;
   void services(const HttpDone& done) const;
   void instances(const HttpRequest& request, const HttpDone& done) const;
   void targets(const HttpRequest& request, const HttpDone& done) const;
 
   const MembersMirror& members_;
   const ServiceIndex& services_;
+  const ViewSource view_;
 };
 
 }  // namespace starling::agent

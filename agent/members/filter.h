@@ -15,6 +15,10 @@
 
 namespace starling::agent {
 
+// The status expression that also selects the failed members that stale discovery retains. To a
+// Serf agent it means "alive".
+inline constexpr std::string_view serving_status = "alive|retained";
+
 class MemberFilter {
  public:
   // Returns nullopt if an expression is invalid.

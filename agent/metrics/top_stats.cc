@@ -68,6 +68,9 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   const Section serf(now, "serf"), own(now, "starling");
   TopStats top;
   top.node = Section(now, "agent").text("name");
+  if (own.number("discovery_stale") != 0)
+    top.warning = "Discovery is stale: this agent lost contact with most peers";
+  if (!own.text("not_ready").empty()) top.warning = "Not ready: " + own.text("not_ready");
   top.members = serf.number("members");
   top.failed = serf.number("failed");
   top.left = serf.number("left");
@@ -173,7 +176,8 @@ nlohmann::ordered_json top_json(const TopStats& top) {
           {"rpc_clients", top.rpc_clients},
           {"refutations", top.refutations},
           {"probes_failed", top.probes_failed},
-          {"packets_dropped", top.packets_dropped}};
+          {"packets_dropped", top.packets_dropped},
+          {"warning", top.warning}};
 }
 
 }  // namespace starling::agent

@@ -27,6 +27,7 @@ struct TopPath {
 
 struct TopStats {
   std::string node;
+  std::string warning;  // why the agent is not ready, or that discovery is stale; usually empty
   std::uint64_t members = 0, alive = 0, leaving = 0, failed = 0, left = 0;
   std::uint64_t hosted = 0;
   std::int64_t health = 0;

@@ -6,7 +6,8 @@ namespace starling::agent {
 std::expected<std::string, std::string> render_template(const std::string& /*text*/,
                                                         const std::string& /*service*/,
                                                         const std::vector<ServedInstance>&
-                                                        /*instances*/) {
+                                                        /*instances*/,
+                                                        bool /*stale*/) {
   return std::unexpected("this starling was built without templates (libkainjow-mustache-dev)");
 }
 

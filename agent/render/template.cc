@@ -31,7 +31,7 @@ std::string sanitize_for_template(std::string_view text) {
 
 std::expected<std::string, std::string> render_template(
     const std::string& text, const std::string& service,
-    const std::vector<ServedInstance>& instances) {
+    const std::vector<ServedInstance>& instances, bool stale) {
   mustache::mustache page(text);
   if (!page.is_valid()) return std::unexpected(page.error_message());
   // Values are already sanitized, and the output is not HTML.
@@ -52,6 +52,7 @@ std::expected<std::string, std::string> render_template(
   mustache::data data;
   data.set("service", sanitize_for_template(service));
   data.set("count", std::to_string(instances.size()));
+  data.set("stale", stale);
   data.set("instances", all);
   return page.render(data);
 }

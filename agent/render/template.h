@@ -1,6 +1,6 @@
 // Renders the instances of a service with a mustache template.
 //
-//   {{#instances}}server {{address}}:{{port}};{{/instances}}
+//   {{#instances}}{{#port}}server {{address}}:{{port}};{{/port}}{{/instances}}
 //
 // Names and tags come from the network, so every character other than letters, digits, '.', '_' and
 // '-' becomes '_'. Otherwise a tag could inject nginx directives. Pure functions.
@@ -25,12 +25,12 @@ struct ServedInstance {
   friend auto operator<=>(const ServedInstance&, const ServedInstance&) = default;
 };
 
-// The template can use `service`, `count` and `instances`. Each instance has `name`, `address`,
-// `port`, `tags` (such as tags.svc_web or tags.zone) and `last`, which is true for the final
-// instance. Returns an error if the template is invalid.
+// The template can use `service`, `count`, `stale` and `instances`. Each instance has `name`,
+// `address`, `port`, `tags` (such as tags.svc_web or tags.zone) and `last`, which is true for the
+// final instance. Returns an error if the template is invalid.
 std::expected<std::string, std::string> render_template(
     const std::string& text, const std::string& service,
-    const std::vector<ServedInstance>& instances);
+    const std::vector<ServedInstance>& instances, bool stale = false);
 
 std::string sanitize_for_template(std::string_view text);
 

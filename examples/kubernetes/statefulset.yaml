@@ -9,7 +9,7 @@
 #
 # Known limitations:
 #   - 0.0.0.0 means IPv4 only. For IPv6 pods, use -http-addr=[::]:7380, or the probes fail.
-#   - After a node is lost, a replacement pod with a new address stays failed for about a minute, although it reports ready.
+#   - After a node is lost, a replacement pod with a new address stays failed for about a minute, and is not ready.
 #   - A new pod has no snapshot, so replayed gossip packets can make its agent exit. Restrict port 7946, or use a persistent volume.
 apiVersion: v1
 kind: Service
@@ -66,8 +66,8 @@ spec:
             - {name: serf-tcp, containerPort: 7946, protocol: TCP}
             - {name: serf-udp, containerPort: 7946, protocol: UDP}
             - {name: http, containerPort: 7380}
-          # Both probes check only the local agent. A cluster-wide liveness probe would restart every pod during a partition. A
-          # readiness probe that waited for peers would deadlock where DNS lists only ready pods.
+          # Liveness checks only the local agent. Readiness waits until a peer lists the pod, or the name resolves only to this pod,
+          # so a cold start needs publishNotReadyAddresses. A later partition fails neither probe.
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10

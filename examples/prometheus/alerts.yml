@@ -90,6 +90,13 @@ groups:
           summary: "{{ $labels.instance }} observes {{ $value }} members over degraded paths"
           action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.
 
+      - alert: StarlingDiscoveryStale
+        expr: starling_discovery_stale == 1
+        for: 2m
+        annotations:
+          summary: "{{ $labels.instance }} lost contact with most peers and serves stale instances"
+          action: Check this agent's network. If the failed members are gone, remove them with starling force-leave.
+
       - alert: StarlingJournalFailing
         expr: starling_sequencer_state{state="failing"} == 1
         for: 1m

@@ -158,6 +158,19 @@ tests:
       - {eval_time: 50m, alertname: StarlingNamedConsumerLags, exp_alerts: []}
 
   - interval: 1m
+    name: an agent that is cut off fires the discovery alert
+    input_series:
+      - {series: 'starling_discovery_stale{job="starling", instance="a"}', values: "0x10 1x50"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: StarlingDiscoveryStale
+        exp_alerts:
+          - exp_labels: {job: starling, instance: a}
+            exp_annotations:
+              summary: a lost contact with most peers and serves stale instances
+              action: Check this agent's network. If the failed members are gone, remove them with starling force-leave.
+
+  - interval: 1m
     name: a dead journal and slow consumers fire every ordering alert
     input_series:
       - {series: 'starling_sequencer_state{job="starling", instance="a", state="failing"}', values: "0x10 1x50"}

@@ -30,12 +30,44 @@ TEST(Health, ReadyAfterFirstJoinAttempts) {
   EXPECT_EQ(health.liveness_error(start + 6s), "");
 }
 
-// When a whole cluster starts at once, its members could otherwise all wait for each other.
-TEST(Health, ReadyAfterTenSecondsEvenIfJoinIsPending) {
+TEST(Health, StartupEndsAfterTenSecondsEvenIfJoinIsPending) {
   Health health(start);
+  health.expect_peers(PeerSource::targets);
   health.started(start);
   health.shards_responded(start + 10s);
-  EXPECT_EQ(health.readiness_error(start + 10s), "");
+  EXPECT_EQ(health.startup_error(start + 10s), "");
+  EXPECT_NE(health.readiness_error(start + 10s), "");
+}
+
+TEST(Health, ReadinessFollowsJoinStateAndPeerSource) {
+  using enum member::JoinState;
+  const auto ready = [](PeerSource source, std::vector<member::JoinState> states,
+                        Duration age = {}) {
+    Health health(start + age);
+    health.expect_peers(source);
+    health.started(start);
+    health.joins_tried();
+    for (const auto state : states) health.set_join(start + age, state, "cause");
+    return health.readiness_error(start + age).empty();
+  };
+  for (const auto state : {alone, loading, unconfirmed, refused})
+    EXPECT_FALSE(ready(PeerSource::targets, {state}));
+  EXPECT_TRUE(ready(PeerSource::targets, {own_seed, unconfirmed}));
+  EXPECT_FALSE(ready(PeerSource::none, {refused}));
+  EXPECT_FALSE(ready(PeerSource::snapshot, {own_seed}, 1h));
+  EXPECT_TRUE(ready(PeerSource::snapshot, {joined}));
+  EXPECT_FALSE(ready(PeerSource::mdns, {}, 9s));
+  EXPECT_TRUE(ready(PeerSource::mdns, {}, 10s));
+}
+
+TEST(Health, LimitMakesTableIncompleteButDoesNotDelayStartup) {
+  Health health(start);
+  health.started(start);
+  health.joins_tried();
+  health.set_limit_error("full");
+  EXPECT_EQ(health.readiness_error(start), "full");
+  EXPECT_EQ(health.table(start).incomplete, "full");
+  EXPECT_EQ(health.startup_error(start), "");
 }
 
 }  // namespace

@@ -25,8 +25,13 @@ void RpcSession::members_filtered(const MembersFilteredRequest& request) {
   if (!filter) return close("failed to compile a members-filtered expression");
   // Shared, because std::function must be copyable.
   const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
-  respond_with_members([shared](const MemberView& member) { return shared->matches(member); },
-                       [shared] { shared->clear_cache(); });
+  const auto selector = [this, shared,
+                         serving = request.status == serving_status](MemberView member) {
+    if (serving && member.status == MemberStatus::failed && backend_.retains(member.name))
+      member.status = MemberStatus::alive;
+    return shared->matches(member);
+  };
+  respond_with_members(selector, [shared] { shared->clear_cache(); });
 }
 
 void RpcSession::respond_with_members(MemberSelector selector, std::function<void()> next_batch) {

@@ -12,8 +12,10 @@ Outcome render(const std::vector<std::vector<MemberView>>& lists,
                std::vector<std::string> arguments) {
   std::string responses;
   append(responses, ResponseHeader{.error = "", .sequence = 1});
+  append(responses, ResponseHeader{.error = "", .sequence = 2});
+  append_stats(responses, {});
   for (std::uint64_t i = 0; i < lists.size(); ++i) {
-    append(responses, ResponseHeader{.error = "", .sequence = i + 2});
+    append(responses, ResponseHeader{.error = "", .sequence = i + 3});
     append_members_header(responses, lists[i].size());
     for (const MemberView& member : lists[i]) append(responses, member);
   }
@@ -60,6 +62,11 @@ TEST(RenderCommand, RendersInstancesThatAreUp) {
   EXPECT_EQ(read_text_file(out_path), "a 10.0.0.1:8080;d 10.0.0.1;");
   std::remove(template_path.c_str());
   std::remove(out_path.c_str());
+}
+
+TEST(RenderCommand, ExampleInHelpSkipsInstancesWithoutPort) {
+  const Outcome help = run_command(render_command(), {"-help"});
+  EXPECT_TRUE((help.out + help.err).contains("{{#port}}server {{address}}:{{port}};{{/port}}"));
 }
 
 TEST(RenderCommand, RejectsMissingOrInvalidFlags) {

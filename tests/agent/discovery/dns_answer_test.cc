@@ -22,7 +22,9 @@ class DnsAnswersTest : public ::testing::Test {
 
   SomeMembers members;
   ServiceIndex index{members.mirror, {}};
-  DnsAnswers answers{members.mirror, index, {.own_name = "me", .seed = 1}};
+  ViewStatus view;
+  DnsAnswers answers{
+      members.mirror, index, {.own_name = "me", .seed = 1, .view = [this] { return view; }}};
 };
 
 TEST_F(DnsAnswersTest, ServiceQueryReturnsInstancesThatAreUp) {
@@ -159,6 +161,28 @@ TEST_F(DnsAnswersTest, RateLimitedClientIsReferredToTcp) {
   const Answered answer = ask(asked, {.refer_to_stream = true});
   EXPECT_TRUE(answer.truncated());
   EXPECT_EQ(answer.bytes, question_of(asked).size());
+}
+
+TEST_F(DnsAnswersTest, ParentsOfDottedNamesExistWithoutRecords) {
+  for (int i = 0; i < 2; ++i) members.put("web-1.EC2.internal", {});
+  for (const std::string name : {"internal.node.starling", "ec2.internal.node.starling"}) {
+    EXPECT_EQ(ask({.name = name}).outcome(), DnsOutcome::fine);
+    EXPECT_EQ(ask({.name = name}).addresses(), All{});
+  }
+  EXPECT_EQ(ask({.name = "c2.internal.node.starling"}).outcome(), DnsOutcome::no_such_name);
+  members.reap("web-1.EC2.internal");
+  EXPECT_EQ(ask({.name = "internal.node.starling"}).outcome(), DnsOutcome::no_such_name);
+}
+
+TEST_F(DnsAnswersTest, IncompleteListDeniesNoName) {
+  members.put("a", {{"svc.web", "80"}, {"svc.db", "1 down"}});
+  view.incomplete = "full";
+  for (const std::string name : {"b.node.starling", "x.service.starling", "db.service.starling"})
+    EXPECT_EQ(ask({.name = name}).outcome(), DnsOutcome::server_failure) << name;
+  EXPECT_EQ(ask({.name = "web.service.starling"}).addresses(), All{one});
+  view.loading = true;
+  EXPECT_EQ(ask({.name = "web.service.starling"}).outcome(), DnsOutcome::server_failure);
+  EXPECT_EQ(ask({.name = "a.node.starling"}).addresses(), All{one});
 }
 
 }  // namespace

@@ -165,5 +165,21 @@ TEST_F(DnsServerTest, ReportsListenErrors) {
   EXPECT_FALSE(DnsServer::listen("/run/dns", loop, log, answers, {}));
 }
 
+TEST_F(DnsServerTest, AddressesOfOneNetworkShareTheRateLimit) {
+  start({.answers_per_second = 5, .trust_loopback = false});
+  io::SocketAddress from, to;
+  io::to_socket_address(server->bound(), AF_INET, io::Zone::none, to);
+  int referred = 0;
+  for (std::uint8_t host = 1; host <= 100; ++host) {
+    const io::File packets(::socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0));
+    io::to_socket_address({IpAddress::v4(127, 0, 9, host), 0}, AF_INET, io::Zone::none, from);
+    ASSERT_EQ(::bind(packets.descriptor(), from.get(), from.bytes), 0);
+    ASSERT_EQ(::connect(packets.descriptor(), to.get(), to.bytes), 0);
+    send_all(packets, question);
+    referred += Answered(receive(packets)).records.empty() ? 1 : 0;
+  }
+  EXPECT_GT(referred, 0);
+}
+
 }  // namespace
 }  // namespace starling::agent

@@ -80,22 +80,14 @@ TEST(ServiceIndex, AgreesWithFullScan) {
   }
 }
 
-TEST(ServiceIndex, StaysWithinItsBounds) {
+TEST(ServiceIndex, IndexesEveryServiceAndForgetsReapedOnes) {
   SomeMembers members;
-  ServiceIndex index(members.mirror, {.members_max = 300});
-  Tags five;
-  for (int i = 0; i < 5; ++i) five["svc." + std::to_string(i)] = "80";
-  for (int i = 0; i < 300; ++i) members.put("m" + std::to_string(i), five);
-  EXPECT_EQ(index.find("0")->rows.size(), 240U);
-  EXPECT_EQ(index.left_out(), 60U);
-
-  SomeMembers others;
-  ServiceIndex many(others.mirror, {});
-  for (int i = 0; i < 2000; ++i) {
-    others.put("m" + std::to_string(i), {{"svc.s" + std::to_string(i), "80"}});
-  }
-  EXPECT_EQ(many.all().size(), ServiceIndex::services_max);
-  EXPECT_EQ(many.left_out(), 2000 - ServiceIndex::services_max);
+  ServiceIndex index(members.mirror, {});
+  for (int i = 0; i < 2000; ++i)
+    members.put(std::to_string(i), {{"svc.s" + std::to_string(i), "80"}});
+  EXPECT_EQ(index.all().size(), 2000U);
+  for (int i = 0; i < 2000; ++i) members.reap(std::to_string(i));
+  EXPECT_TRUE(index.all().empty());
 }
 
 TEST(ServiceIndex, UniqueRolesDoNotCrowdOutServices) {

@@ -44,7 +44,9 @@ using Targets = std::vector<std::string>;
 TEST_F(ServicePagesTest, CountsServices) {
   const Json all = ask("/v1/services");
   EXPECT_EQ(all["services"], Json::parse(R"([{"name": "web", "instances": 4, "up": 2}])"));
-  EXPECT_EQ(all["left_out"], 0);
+  EXPECT_EQ(all["stale"], false);
+  for (int i = 0; i < 2000; ++i) members.put(std::to_string(i), {{"role", std::to_string(i)}});
+  EXPECT_EQ(ask("/v1/services")["services"].size(), 2001U);
 }
 
 TEST_F(ServicePagesTest, ListsInstancesInPages) {
