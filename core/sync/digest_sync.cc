@@ -87,6 +87,9 @@ void after_exchange_step(SyncState& sync, Instant now) {
       if (shard.nodes() <= push_pull_fallback_max) {
         full_push_pull(sync, now, now, digest_sync.exchange.peer());
       }
+      // The node is not ready without the table, so it does not wait for the next tick.
+      if (shard.join_evidence.table_loading)
+        continue_with_digests(sync, now, digest_sync.exchange.peer());
       break;
   }
   shard.report.trace(now, TraceKind::sync_ended,

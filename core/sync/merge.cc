@@ -157,7 +157,9 @@ bool MergeSink::on_user_bytes(Bytes part) {
 bool MergeSink::on_ping(const Ping& ping) {
   if (session_.kind != Session::Kind::inbound) return false;
   if (!ping.node.empty() && shard_.hosted.find(ping.node) == nullptr) return false;
-  shard_.join_evidence.listed |= !ping.node.empty() && !shard_.hosted.find(ping.source.node);
+  // A ping without a source is commands::PingMember, and not a probe.
+  shard_.join_evidence.listed |=
+      !ping.node.empty() && !ping.source.node.empty() && !shard_.hosted.find(ping.source.node);
   session_.message = Session::Message::ping;
   session_.ping_sequence = ping.sequence;
   return true;
