@@ -14,10 +14,12 @@ using Words __attribute__((vector_size(4 * Keystream::blocks_at_once))) = std::u
 
 std::uint32_t little_endian_word(const std::byte* at) {
   std::uint32_t word = 0;
+#pragma GCC unroll 4
   for (int i = 3; i >= 0; --i) word = word << 8 | std::to_integer<std::uint32_t>(at[i]);
   return word;
 }
 void put_little_endian(std::byte* at, std::uint32_t word) {
+#pragma GCC unroll 4
   for (int i = 0; i < 4; ++i) at[i] = static_cast<std::byte>(word >> (8 * i) & 0xff);
 }
 
@@ -35,7 +37,10 @@ struct Chacha {
     std::ranges::copy(input, start.begin() + 12);
     state = start;
     for (int round = 0; round < 10; ++round) {
+      // Unrolled, so that the state stays in registers.
+#pragma GCC unroll 4
       for (std::size_t i = 0; i < 4; ++i) quarter_round(i, 4 + i, 8 + i, 12 + i);
+#pragma GCC unroll 4
       for (std::size_t i = 0; i < 4; ++i) {
         quarter_round(i, 4 + (i + 1) % 4, 8 + (i + 2) % 4, 12 + (i + 3) % 4);
       }
@@ -43,13 +48,14 @@ struct Chacha {
     for (std::size_t i = 0; i < state.size(); ++i) state[i] += start[i];
   }
 
-  void quarter_round(std::size_t a, std::size_t b, std::size_t c, std::size_t d) {
+  [[gnu::always_inline]] void quarter_round(std::size_t a, std::size_t b, std::size_t c,
+                                            std::size_t d) {
     step(a, b, d, 16);
     step(c, d, b, 12);
     step(a, b, d, 8);
     step(c, d, b, 7);
   }
-  void step(std::size_t to, std::size_t from, std::size_t rotated, int by) {
+  [[gnu::always_inline]] void step(std::size_t to, std::size_t from, std::size_t rotated, int by) {
     state[to] += state[from];
     const Word mixed = state[rotated] ^ state[to];
     state[rotated] = mixed << by | mixed >> (32 - by);
