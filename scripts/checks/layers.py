@@ -115,6 +115,9 @@ def violations(root):
                 if not match:
                     continue
                 target = match[1]
+                # Users build the examples outside the tree, so examples include their own headers by name.
+                if here == "examples" and "/" not in target and (file.parent / target).is_file():
+                    continue
                 there = layer_of(target)
                 if there is None:
                     if "/" in target and target.split("/")[0] in {f.split("/")[0] for f in RANK}:

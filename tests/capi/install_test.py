@@ -91,7 +91,8 @@ class Installation(unittest.TestCase):
     def test_cpp_headers_keep_the_macros_of_the_application(self):
         source = APPLICATION / "headers.cc"
         for header in self.headers.glob("*.hpp"):
-            self.assertIn(f"<starling/{header.name}>", source.read_text())
+            user = ROOT / "examples/dpdk_loop.cc" if header.name == "dpdk.hpp" else source
+            self.assertIn(f"<starling/{header.name}>", user.read_text())
         run(self.build(source, "starling-static"))
 
     def test_headers_use_only_prefixed_macros_and_paths(self):

@@ -10,9 +10,6 @@
 #include <starling/ordering.hpp>
 #include <starling/tags.hpp>
 #include <starling/transport.hpp>
-#if __has_include(<rte_mbuf.h>)
-#include <starling/dpdk.hpp>
-#endif
 
 static_assert(CHECK(0) == 1 && DCHECK(0) == 2 && COUNTER == 3);
 
