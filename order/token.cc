@@ -89,29 +89,10 @@ TokenDigest digest_of(TokenKeys::Purpose purpose, const BatchStamp& stamp, Bytes
   return digest;
 }
 
-bool verifies(EVP_PKEY* key, Bytes message, Bytes signature) {
-  const DigestContext context(EVP_MD_CTX_new());
-  CHECK(context != nullptr);
-  return EVP_DigestVerifyInit(context.get(), nullptr, nullptr, nullptr, key) == 1 &&
-         EVP_DigestVerify(context.get(), raw(signature), signature.size(), raw(message),
-                          message.size()) == 1;
-}
-
-std::array<std::byte, SigningKey::half_bytes> open_half(const EVP_PKEY* key) {
-  std::array<std::byte, SigningKey::half_bytes> open;
-  std::size_t size = open.size();
-  CHECK(EVP_PKEY_get_raw_public_key(key, reinterpret_cast<unsigned char*>(open.data()), &size) ==
-        1);
-  return open;
-}
-
 }  // namespace
 
 void TokenKeys::FreeMac::operator()(evp_mac_ctx_st* context) const {
   EVP_MAC_CTX_free(context);  // wipes the key
-}
-void TokenKeys::FreeKey::operator()(evp_pkey_st* key) const {
-  EVP_PKEY_free(key);
 }
 
 SigningKey SigningKey::generate() {
@@ -121,7 +102,7 @@ SigningKey SigningKey::generate() {
   std::size_t size = generated.secret.size();
   CHECK(EVP_PKEY_get_raw_private_key(key, reinterpret_cast<unsigned char*>(generated.secret.data()),
                                      &size) == 1);
-  generated.open = open_half(key);
+  generated.open = Ed25519Key::from_secret(generated.secret)->public_key();
   EVP_PKEY_free(key);
   return generated;
 }
@@ -143,21 +124,19 @@ void TokenKeys::rekey(const Keyring& keyring) {
 }
 
 bool TokenKeys::sign_with(Bytes secret) {
-  decltype(Signer::key) key(
-      EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, raw(secret), secret.size()));
+  auto key = Ed25519Key::from_secret(secret);
   if (!key) return false;
-  const std::uint8_t name = name_of(open_half(key.get()));
-  signer_ = Signer{.name = name, .key = std::move(key)};
+  const std::uint8_t name = name_of(key->public_key());
+  signer_ = Signer{.name = name, .key = std::move(*key)};
   return true;
 }
 
 bool TokenKeys::trust(std::span<const Bytes> open_keys) {
   std::vector<Signer> trusted;
   for (const Bytes open : open_keys) {
-    decltype(Signer::key) key(
-        EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nullptr, raw(open), open.size()));
+    auto key = Ed25519Key::from_public(open);
     if (!key) return false;
-    trusted.push_back({.name = name_of(open), .key = std::move(key)});
+    trusted.push_back({.name = name_of(open), .key = std::move(*key)});
   }
   trusted_ = std::move(trusted);
   return true;
@@ -173,14 +152,9 @@ Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
     std::ranges::copy(Bytes(digest).first(token_bytes), token.bytes.begin());
     return token;
   }
-  const DigestContext context(EVP_MD_CTX_new());
-  CHECK(context != nullptr);
-  std::size_t size = signature_bytes;
-  CHECK(EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, signer_->key.get()) == 1);
-  CHECK(EVP_DigestSign(context.get(), reinterpret_cast<unsigned char*>(token.bytes.data()), &size,
-                       raw(message), message.size()) == 1);
+  std::ranges::copy(signer_->key.sign(message), token.bytes.begin());
   token.key = signer_->name;
-  token.size = static_cast<std::uint8_t>(size);
+  token.size = signature_bytes;
   return token;
 }
 
@@ -189,7 +163,7 @@ bool TokenKeys::check(Purpose purpose, const BatchStamp& stamp, Bytes content) {
   if (!trusted_.empty()) {
     return stamp.token.size() == signature_bytes &&
            std::ranges::any_of(trusted_, [&](const Signer& signer) {
-             return signer.name == stamp.key && verifies(signer.key.get(), message, stamp.token);
+             return signer.name == stamp.key && signer.key.verifies(message, stamp.token);
            });
   }
   return stamp.token.size() == token_bytes &&

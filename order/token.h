@@ -15,11 +15,11 @@
 #include <string_view>
 #include <vector>
 
+#include "wire/ed25519.h"
 #include "wire/keyring.h"
 #include "wire/stamp.h"
 
 struct evp_mac_ctx_st;
-struct evp_pkey_st;
 
 namespace starling::order {
 
@@ -70,16 +70,13 @@ class TokenKeys {
   struct FreeMac {
     void operator()(evp_mac_ctx_st* context) const;
   };
-  struct FreeKey {
-    void operator()(evp_pkey_st* key) const;
-  };
   struct Secret {
     std::uint8_t name = 0;
     std::unique_ptr<evp_mac_ctx_st, FreeMac> mac;  // already keyed
   };
   struct Signer {
     std::uint8_t name = 0;
-    std::unique_ptr<evp_pkey_st, FreeKey> key;
+    Ed25519Key key;
   };
 
   std::vector<Secret> secrets_;  // the first creates tokens

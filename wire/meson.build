@@ -34,6 +34,7 @@ wire_sources += files(
   'liveness.cc',
   'log_event.cc',
   'log_messages.cc',
+  'ed25519.cc',
 )
 
 wire_sources += wire_sources.length() % unity_size == 0 ? unity_padding : []

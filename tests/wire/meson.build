@@ -5,6 +5,7 @@ wire_test_sources = files(
   'application_message_test.cc',
   'compound_test.cc',
   'crc_test.cc',
+  'ed25519_test.cc',
   'envelope_test.cc',
   'keyring_test.cc',
   'timed_envelope_test.cc',
