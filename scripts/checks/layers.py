@@ -27,7 +27,7 @@ LAYERS = [
     "core core/engine",
     "kv order",
     "member/base",
-    "member/log member/mirror",
+    "member/log member/mirror member/policy",
     "member/commands",
     "member/direct member/join member/query",
     "member/conflict member/keys",
