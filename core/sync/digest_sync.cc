@@ -460,8 +460,9 @@ void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer) {
   if (!shard.digests || sync.digest_sync->exchange.running()) return;
   if (!digests_complete(shard) || now < sync.digest_sync->quiet_until) return;
   // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
-  // were retrying a lost one.
-  if (add_summary_request(sync, {.periodic = true, .tries_left = 4, .peer = peer}, now) !=
+  // were retrying a lost one. A seed that is busy with joins may respond late for many seconds.
+  const std::uint8_t tries = shard.join_evidence.table_loading ? 60 : 4;
+  if (add_summary_request(sync, {.periodic = true, .tries_left = tries, .peer = peer}, now) !=
       nullptr) {
     shard.wheel.arm(sync.timer(SyncTimer::sync_request), now);
   }
