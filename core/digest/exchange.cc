@@ -58,6 +58,8 @@ void Exchange::begin(Instant now, ExchangeId id, const Endpoint& peer, SyncCooki
   outcome_ = {};
   serial_ = 0;
   deadline_ = now + options_.deadline;
+  messages_left_ = options_.messages_max;
+  rows_peak_ = source.digest().root().count;
   found_ = found_before_ = UINT32_MAX;
   failed_attempts_ = 0;
   SyncOutbox out(source, peer_, options_.space);
@@ -71,7 +73,7 @@ void Exchange::on_message(Instant now, const SyncMessage& message, std::size_t b
   if (!message.header.from_responder || message.header.cookie != cookie_) return;
   ++outcome_.messages_in;
   outcome_.bytes_in += bytes;
-  if (outcome_.messages_in > options_.messages_max) return end(ExchangeEnd::aborted);
+  if (messages_left_-- == 0) return end(ExchangeEnd::aborted);
   SyncOutbox out(source, peer_, options_.space);
   std::visit([&](const auto& body) { on(now, body, out); }, message.body);
   count(out);
@@ -218,6 +220,7 @@ void Exchange::on(Instant now, const SyncRecords& message, SyncOutbox& out) {
   if (message.of_range()) {
     if (phase_ != Phase::streaming) return;
     stream_.on_page(now, message, header(), out);
+    note_progress(now, out.source().digest().root().count);
     if (stream_.done()) after_stream(now, out);
     return;
   }
@@ -429,6 +432,15 @@ void Exchange::stream(Instant now, SyncOutbox& out) {
                                         .attempts_max = options_.attempts_max};
   stream_.begin(now, policy, std::max(opened_.count, peer_root_.count), header(), out);
   if (stream_.done()) after_stream(now, out);
+}
+
+// Only a new peak counts, so the table's capacity bounds how often a peer can extend the exchange.
+void Exchange::note_progress(Instant now, std::uint32_t rows) {
+  if (rows <= rows_peak_) return;
+  outcome_.rows_added += rows - rows_peak_;
+  rows_peak_ = rows;
+  deadline_ = now + options_.deadline;
+  messages_left_ = options_.messages_max;
 }
 
 void Exchange::after_stream(Instant now, SyncOutbox& out) {

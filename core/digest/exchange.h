@@ -45,7 +45,8 @@ struct ExchangeOptions {
   // Time to wait for a response before retrying, and the maximum number of attempts.
   Duration response_timeout = std::chrono::milliseconds(300);
   std::uint32_t attempts_max = 5;
-  // The exchange is aborted after this time, in any phase. Streaming a million rows takes seconds.
+  // The exchange is aborted after this time. Each streamed page that enlarges the table restarts
+  // the time.
   Duration deadline = std::chrono::seconds(60);
   // Maximum number of passes through the phases.
   std::uint32_t rounds_max = 10;
@@ -56,7 +57,7 @@ struct ExchangeOptions {
   // rows.
   std::uint32_t stream_rows_min = 15'000;
   std::uint32_t stream_percent_min = 25;
-  // Maximum messages accepted from the peer: twice the number for a million rows of 60 bytes.
+  // Maximum messages accepted from the peer within that time.
   std::uint32_t messages_max = 100'000;
 };
 
@@ -77,6 +78,7 @@ struct ExchangeOutcome {
   std::uint32_t differences = 0;  // decoded source symbols that only one side had, in all rounds
   std::uint32_t ranges = 0;       // bucket ranges streamed
   std::uint32_t retries = 0;      // retries after a timeout
+  std::uint32_t rows_added = 0;   // growth of the local table while rows were streamed
   bool converged() const { return end == ExchangeEnd::converged; }
 };
 
@@ -136,6 +138,7 @@ class Exchange {
   void deliver(Instant now, SyncOutbox& out);
   void send_root(Instant now, SyncOutbox& out);
   void stream(Instant now, SyncOutbox& out);
+  void note_progress(Instant now, std::uint32_t rows);
   void after_stream(Instant now, SyncOutbox& out);
   void next_round(Instant now, SyncOutbox& out);
   void restart_round(Instant now, SyncOutbox& out);
@@ -165,6 +168,8 @@ class Exchange {
   Phase phase_ = Phase::idle;
   Instant due_{};
   Instant deadline_{};
+  std::uint32_t messages_left_ = 0;
+  std::uint32_t rows_peak_ = 0;  // largest size of the local table in this exchange
   std::uint32_t retry_count_ = 0;
   ExchangeOutcome outcome_;
 

@@ -47,7 +47,8 @@ void RangeStream::fill(Instant now, std::uint32_t wave, const SyncHeader& header
     const Bucket first{static_cast<std::uint16_t>(next_bucket_)};
     RangeSlot* const slot = window_.open(first, end - next_bucket_);
     if (slot == nullptr) return;
-    next_bucket_ = end;
+    for (; next_bucket_ < end; ++next_bucket_)
+      selected_[next_bucket_ / 8] &= static_cast<std::uint8_t>(~(1U << next_bucket_ % 8));
     ++ranges_;
     slot->wave = wave;
     slot->sum_at_request = out.source().digest().sum(first, slot->buckets);
@@ -90,6 +91,8 @@ void RangeStream::on_page(Instant now, const SyncRecords& message, const SyncHea
   if (range.sum == slot->sum_at_request) {
     // The range was equal at the time of the request, so the peer sent no rows.
     window_.close(*slot);
+  } else if (range.last_page + 1U >= range_pages_max && slot->buckets > 1) {
+    split(*slot);
   } else {
     apply_records(message, header, out, [&](NameHash name) { RangeWindow::add_seen(*slot, name); });
     const std::uint32_t pages = std::min(range.last_page + 1U, range_pages_max);
@@ -104,6 +107,14 @@ void RangeStream::on_page(Instant now, const SyncRecords& message, const SyncHea
   const std::uint32_t ranges_before = ranges_;
   fill(now, next_wave, header, out);
   if (ranges_ != ranges_before) waves_ = std::max(waves_, next_wave);
+}
+
+void RangeStream::split(RangeSlot& slot) {
+  const std::uint32_t first = to_number(slot.first);
+  for (std::uint32_t i = 0; i < slot.buckets; ++i) select(bucket_bits, first + i);
+  next_bucket_ = std::min(next_bucket_, first);
+  range_buckets_ = std::clamp<std::uint32_t>(slot.buckets / 4, 1, range_buckets_);
+  window_.close(slot);
 }
 
 void RangeStream::finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out) {

@@ -51,10 +51,12 @@ class RangeStream {
                     SyncOutbox& out);
   // Requests the pages that have not been requested yet.
   void request_remaining_pages(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
+  // Closes a range that has too many pages, so that fill() requests it again in parts.
+  void split(RangeSlot& slot);
   void finish(RangeSlot& slot, const SyncHeader& header, SyncOutbox& out);
 
   RangeWindow window_;
-  std::array<std::uint8_t, bucket_count / 8> selected_{};
+  std::array<std::uint8_t, bucket_count / 8> selected_{};  // buckets that are still to be requested
   RetryPolicy policy_;
   std::uint32_t next_bucket_ = 0;
   std::uint32_t range_buckets_ = 1;

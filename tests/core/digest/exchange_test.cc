@@ -386,5 +386,26 @@ TEST(Exchange, AcceptsOnlyResponsesOfCurrentRound) {
   EXPECT_TRUE(exchange.outcome().converged());
 }
 
+TEST(Exchange, OutlastsItsLimitsWhileRowsArrive) {
+  test::MemberBag ours({}), theirs({});
+  fill(theirs, 0, 20'000);
+  test::SyncLink link(ours, theirs, {.deadline = milliseconds(8), .messages_max = 50});
+  EXPECT_TRUE(link.run().converged());
+  EXPECT_GT(link.took(), milliseconds(8));
+}
+
+TEST(Exchange, StreamsRowsWithTheLargestTagsInOneRound) {
+  test::MemberBag ours({}), theirs({});
+  for (std::uint32_t i = 0; i < 600; ++i) {
+    std::string name, tags = std::to_string(i);
+    tags.resize(512, '.');
+    MemberRecord record = test::synthetic_record(i, true, name);
+    record.meta = as_bytes(tags);
+    theirs.put(record);
+  }
+  test::SyncLink link(ours, theirs, {.rounds_max = 1});
+  EXPECT_TRUE(link.run().converged());
+}
+
 }  // namespace
 }  // namespace starling
