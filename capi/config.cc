@@ -18,6 +18,7 @@ Settings defaults_for(NodeKind kind) {
   engine.environment = io::system_environment();
   capacity.hosted_max = 1;
   engine.messages.bytes_max = 4u << 20;
+  capacity.reserve_largest_rows = kind == NodeKind::managed;
   if (kind == NodeKind::managed) return settings;
   engine.serf.coordinates = false;
   engine.messages.bytes_max = 1u << 20;

@@ -132,6 +132,8 @@ constexpr Option table[] = {
     {"disable_coordinates",
      [](auto& s, auto v) { return set_inverted(s.engine.serf.coordinates, v); }},
     {"disable_grouped_sends", [](auto& s, auto v) { return set(s.engine.ungrouped, v); }},
+    {"reserve_largest_rows",
+     [](auto& s, auto v) { return set(s.engine.capacity.reserve_largest_rows, v); }},
     {"members_max", [](auto& s, auto v) { return set(s.engine.capacity.members_max, v); }},
     {"shards", [](auto& s, auto v) { return set(s.engine.shards, v); }},
     {"log_level", set_log_level},

@@ -20,7 +20,8 @@ std::expected<MappedMemory, std::string> MappedMemory::map(Options options) {
                            " bytes of memory: " + errno_text(error));
   }
   // Only a hint: the mapping also works on a system without huge pages.
-  if (options.huge_pages) ::madvise(start, options.bytes, MADV_HUGEPAGE);
+  // Where huge pages are the default, the first row of each column would take 2 MiB.
+  ::madvise(start, options.bytes, options.huge_pages ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
   MappedMemory memory;
   memory.data_ = static_cast<std::byte*>(start);
   memory.bytes_ = options.bytes;

@@ -16,7 +16,7 @@ class MappedMemory {
  public:
   struct Options {
     std::size_t bytes = 0;    // size of the block; must be greater than 0
-    bool huge_pages = false;  // request transparent huge pages; best effort
+    bool huge_pages = false;  // request transparent huge pages, or decline them; best effort
   };
 
   // Maps a page-aligned, writable block. The error gives the requested size and the cause.

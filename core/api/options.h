@@ -229,20 +229,28 @@ struct CapacityOptions {
   // stream_frame_bytes_max.
   std::size_t stream_frames_bytes_max = 64u << 20;
 
+  // Makes slab_bytes() large enough for any history of names up to 255 bytes and metadata up to 512
+  // bytes, with up to 12 million rows per shard. Set it where untouched memory is free.
+  bool reserve_largest_rows = false;
+
   // Returns the effective value of streams_per_source_max.
   std::uint32_t source_streams() const {
     return streams_per_source_max != 0 ? streams_per_source_max : streams_max - streams_max / 4;
   }
 
   // Returns how many query acks and responses are tracked for deduplication: enough for two queries
-  // that every member acks and responds to, up to 131072.
-  std::uint32_t answers_max() const { return std::min<std::uint32_t>(members_max, 1u << 15) * 4; }
+  // that every member acks and responds to.
+  std::uint32_t answers_max() const { return members_max * 4; }
 
   // Returns the effective value of member_slab_bytes. The default assumes names and metadata of
   // typical size; with maximum-size metadata the slab fills before the table does.
   std::size_t slab_bytes() const {
     if (member_slab_bytes != 0) return member_slab_bytes;
-    return (std::size_t{1} << 20) + std::size_t{members_max} * 320;
+    // A Slab never merges blocks, so a row may come to need one block of each size class. For
+    // metadata these add up to 2,520 bytes, and metadata gets three fifths of the storage.
+    const std::uint64_t rows = std::uint64_t{members_max} * (reserve_largest_rows ? 4'200 : 320);
+    const std::uint64_t addressable = std::min<std::uint64_t>(SIZE_MAX / 4, 50ull << 30);
+    return static_cast<std::size_t>((1u << 20) + std::min(rows, addressable));
   }
 };
 

@@ -98,7 +98,11 @@ SlabRef Slab::take_block(std::size_t size_class) {
     std::memcpy(&free_[candidate], block(ref) + header_bytes, sizeof(SlabRef));
     return ref;
   }
-  return SlabRef::none;
+  if (used_bytes_ > 0 || carved_bytes_ == unit_bytes) return SlabRef::none;
+  // Without a reset, one burst of short strings would keep longer ones out permanently.
+  carved_bytes_ = unit_bytes;
+  free_ = {};
+  return take_block(size_class);
 }
 
 }  // namespace starling

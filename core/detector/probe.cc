@@ -349,6 +349,7 @@ void apply_indirect_ping(DetectorState& detector, Instant now, const IndirectPin
   }
   // Overwrite the oldest entry rather than drop the request. In a quorum probe, a voter that acks
   // its own ping but does not relay the indirect one would count as evidence against the target.
+  if (relay.used) ++shard.counters.indirect_pings_evicted;
   relay = {.used = true,
            .nack = ping.nack,
            .ours = ours,

@@ -216,7 +216,9 @@ HeartbeatTarget* follow(DetectorState& detector, Instant now, Slot slot) {
   const NameHash hash = detector.shard.members.hash(slot);
   HeartbeatTarget* const previous = detector.heartbeats.find(slot);
   if (previous != nullptr && previous->hash != hash) stop_heartbeats(detector, now, *previous);
-  return detector.heartbeats.follow(slot, hash);
+  HeartbeatTarget* const row = detector.heartbeats.follow(slot, hash);
+  if (row == nullptr) ++detector.shard.counters.heartbeat_targets_refused;
+  return row;
 }
 
 auto endpoints_of(const ShardState& shard) {

@@ -80,6 +80,8 @@ Slot add_to_node_list(MembershipState& membership, Instant now, NameHash hash,
   if (row == no_slot) row = shard.members.insert(hash, name);
   if (row == no_slot) row = insert_by_eviction(membership, now, hash, name);
   if (row == no_slot) return no_slot;
+  if (shard.members.size() * shard.shards > compact_table_rows && shard.view->known)
+    shard.view->known->expand();
   shard.members.listed(row) = true;
   shard.members.state(row) = MemberState::dead;
   shard.members.incarnation(row) = Incarnation{0};

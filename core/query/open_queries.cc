@@ -1,5 +1,6 @@
 #include "core/query/open_queries.h"
 
+#include <algorithm>
 #include <bit>
 
 #include "wire/base/check.h"
@@ -15,7 +16,9 @@ std::uint64_t key_of(const OpenQuery& query, ReplyKind kind, NameHash from) {
 }
 
 std::size_t buckets_of(OpenQueryLimits limits) {
-  return std::bit_ceil(std::size_t{limits.answers_max});
+  // A small cluster touches all pages of the buckets too, so a large table accepts longer chains.
+  const std::size_t entries = std::bit_ceil(std::size_t{limits.answers_max});
+  return std::max(std::min<std::size_t>(entries, 65'536), entries / 8);
 }
 
 }  // namespace

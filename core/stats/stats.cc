@@ -71,6 +71,7 @@ Stats stats_of(const StatsState& collector) {
   Stats stats;
   stats.counters = shard.counters;
   stats.join = shard.join_evidence;
+  stats.counters.intents_evicted = shard.recent_intents.evictions();
   stats.members = counts.total;
   stats.members_alive = counts.alive;
   stats.members_failed = counts.failed;

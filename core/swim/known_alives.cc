@@ -1,5 +1,9 @@
 #include "core/swim/known_alives.h"
 
+#include <algorithm>
+
+#include "core/swim/slot.h"
+
 namespace starling {
 
 std::size_t KnownAlives::lines_for(std::uint32_t members_max) {
@@ -13,7 +17,9 @@ std::size_t KnownAlives::footprint(std::uint32_t members_max) {
 }
 
 KnownAlives::KnownAlives(Arena& arena, std::uint32_t members_max, HashKey key)
-    : key_(key), lines_(arena.make_zeroed<Line>(lines_for(members_max))) {}
+    : key_(key),
+      lines_(arena.make_zeroed<Line>(lines_for(members_max))),
+      lines_used_(lines_for(std::min(members_max, compact_table_rows))) {}
 
 bool KnownAlives::contains(NameHash subject, Sum message) const {
   const std::uint64_t keyed_hash = key_.of(subject);

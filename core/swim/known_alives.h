@@ -47,6 +47,13 @@ class KnownAlives {
   // Removes the member's fingerprint, so that its next message is processed normally. Call when the
   // row is erased, or when the same message could have a different effect.
   void forget(NameHash subject);
+  // Starts to use the whole cache; see compact_table_rows. Most fingerprints are lost. Any shard
+  // may call this, repeatedly.
+  void expand() {
+    // Pairs with the load in lines_used().
+    if (lines_used() != lines_.size())
+      std::atomic_ref(lines_used_).store(lines_.size(), std::memory_order_relaxed);
+  }
 
  private:
   static constexpr std::size_t fingerprints_per_line = 8;
@@ -67,8 +74,12 @@ class KnownAlives {
   static void store(Fingerprint& fingerprint, Fingerprint value) {
     std::atomic_ref(fingerprint).store(value, std::memory_order_relaxed);
   }
+  // Pairs with the store in expand(). A stale value has the effect of a stale fingerprint.
+  std::size_t lines_used() const {
+    return std::atomic_ref(lines_used_).load(std::memory_order_relaxed);
+  }
   Line& line_of(std::uint64_t keyed_hash) const {
-    return lines_[static_cast<std::size_t>(((keyed_hash >> 32) * lines_.size()) >> 32)];
+    return lines_[static_cast<std::size_t>(((keyed_hash >> 32) * lines_used()) >> 32)];
   }
   // Never returns 0, because sum_of sets the lowest bit of the message part.
   static Fingerprint fingerprint_of(std::uint64_t keyed_hash, Sum message) {
@@ -77,6 +88,7 @@ class KnownAlives {
 
   HashKey key_;
   std::span<Line> lines_;
+  mutable std::size_t lines_used_;
 };
 
 }  // namespace starling

@@ -1,5 +1,7 @@
 #include "core/swim/member_table.h"
 
+#include <algorithm>
+
 #include "wire/base/check.h"
 
 namespace starling {
@@ -31,6 +33,19 @@ MemberTable::MemberTable(Arena& arena, std::uint32_t members_max, std::size_t sl
       name_(arena.make<SlabRef>(members_max)),
       meta_(arena.make<SlabRef>(members_max)) {
   CHECK(members_max < to_number(no_slot));
+  index_.set_capacity(std::min(members_max, compact_table_rows));
+}
+
+[[gnu::cold, gnu::noinline]] void MemberTable::expand() {
+  expanded_ = true;
+  metas_.expand();
+  index_.clear();
+  index_.set_capacity(capacity());
+  // The table has never been larger, so it has no holes.
+  for (std::uint32_t row = 0; row < size_; ++row) {
+    const Slot slot{row};
+    index_.insert(hash(slot), name(slot), {.slot = slot, .name = name_[row]});
+  }
 }
 
 std::size_t MemberTable::footprint(std::uint32_t members_max, std::size_t slab_bytes) {
@@ -54,6 +69,7 @@ std::size_t MemberTable::footprint(std::uint32_t members_max, std::size_t slab_b
 Slot MemberTable::insert(NameHash hash, std::string_view name) {
   DCHECK(!find(hash, name));
   if (size_ == capacity()) return no_slot;
+  if (size_ == compact_table_rows && !expanded_) expand();
   // Skip the search for a free slot if the table has no holes.
   const Slot slot = size_ == slots_end_ ? Slot{size_} : taken_.lowest_free();
   const SlabRef stored_name = names_.put(as_bytes(name));

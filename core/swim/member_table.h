@@ -125,6 +125,7 @@ class MemberTable {
                                            BucketLists::row_bytes + NameIndex::entry_bytes_average;
 
  private:
+  void expand();
   std::size_t at(Slot slot) const {
     DCHECK(occupied(slot));
     return index_of(slot);
@@ -146,6 +147,7 @@ class MemberTable {
   std::uint32_t size_ = 0;
   std::uint32_t slots_end_ = 0;
   std::uint32_t text_changes_ = 0;
+  bool expanded_ = false;  // see compact_table_rows
 };
 
 }  // namespace starling

@@ -1,9 +1,11 @@
 #include "core/swim/meta_store.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "core/base/hash.h"
 #include "core/base/short_bytes.h"
+#include "core/swim/slot.h"
 #include "wire/base/check.h"
 
 namespace starling {
@@ -23,7 +25,14 @@ std::uint64_t hash_of(Bytes meta) {
 
 MetaStore::MetaStore(Arena& arena, std::uint32_t members_max, std::size_t slab_bytes)
     : slab_(arena, slab_bytes),
-      buckets_(arena.make_zeroed<EntryBucket>(buckets_for(members_max))) {}
+      buckets_(arena.make_zeroed<EntryBucket>(buckets_for(members_max))),
+      buckets_used_(buckets_for(std::min(members_max, compact_table_rows))) {}
+
+void MetaStore::expand() {
+  std::fill_n(buckets_.begin(), buckets_used_, EntryBucket{});
+  buckets_used_ = buckets_.size();
+  shared_count_ = 0;
+}
 
 std::size_t MetaStore::footprint(std::uint32_t members_max, std::size_t slab_bytes) {
   Footprint sum;
@@ -82,7 +91,7 @@ void MetaStore::set_ref_count(SlabRef ref, std::uint32_t references) {
 
 // The high 32 bits of the hash select the bucket. The low 32 bits are stored in the entry.
 std::span<MetaStore::Entry> MetaStore::bucket(std::uint64_t hash) {
-  return buckets_[static_cast<std::size_t>(((hash >> 32) * buckets_.size()) >> 32)].entries;
+  return buckets_[static_cast<std::size_t>(((hash >> 32) * buckets_used_) >> 32)].entries;
 }
 
 }  // namespace starling

@@ -44,6 +44,10 @@ class MetaStore {
   void release(SlabRef ref);
   void prefetch(SlabRef ref) const { slab_.prefetch(ref); }
 
+  // Starts to use the whole hash table; see compact_table_rows. The stored strings stay valid, but
+  // later calls to put do not share them.
+  void expand();
+
   // The number of strings in the hash table, which later calls to put can share.
   std::uint32_t shared_count() const { return shared_count_; }
   std::size_t slab_used_bytes() const { return slab_.used_bytes(); }
@@ -64,6 +68,7 @@ class MetaStore {
 
   Slab slab_;
   std::span<EntryBucket> buckets_;
+  std::size_t buckets_used_;
   std::uint32_t shared_count_ = 0;
 };
 

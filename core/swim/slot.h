@@ -16,4 +16,8 @@ constexpr std::size_t index_of(Slot slot) {
   return static_cast<std::size_t>(slot);
 }
 
+// Hashing spreads even a few members over all pages of a table. The hash tables of members
+// therefore use only the space for this many, and expand to their capacity when there are more.
+inline constexpr std::uint32_t compact_table_rows = 16'384;
+
 }  // namespace starling

@@ -88,8 +88,10 @@ void after_exchange_step(SyncState& sync, Instant now) {
         full_push_pull(sync, now, now, digest_sync.exchange.peer());
       }
       // The node is not ready without the table, so it does not wait for the next tick.
-      if (shard.join_evidence.table_loading)
+      if (shard.join_evidence.table_loading || outcome.rows_added >= range_rows) {
+        ++shard.counters.syncs_resumed;
         continue_with_digests(sync, now, digest_sync.exchange.peer());
+      }
       break;
   }
   shard.report.trace(now, TraceKind::sync_ended,
@@ -283,6 +285,13 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
   const Instant requested_at = request.due - shard.options.swim.probe_timeout;
   if (theirs) return on_digest_summary(sync, now, requested_at, request.peer, *theirs);
   full_push_pull(sync, now, requested_at, request.peer);
+  if (!shard.join_evidence.table_loading || now < request.due) return;
+  // The peer has timed out, so the transfer continues with another one.
+  if (std::ranges::any_of(sync.digest_sync->summary_requests,
+                          &DigestSyncState::SummaryRequest::used))
+    return;
+  if (const std::optional<Slot> other = pick_sync_peer(shard, now, PeerUse::push_pull))
+    continue_with_digests(sync, now, shard.members.endpoint(*other));
 }
 
 // Returns whether responding to this initiator message requires the coded symbols.

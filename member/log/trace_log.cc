@@ -203,6 +203,8 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       return {warn, format_text("memberlist: Dropped an application message: from={} reason=\"{}\"",
                                 remote, trace.text)};
     case TraceKind::member_refused:
+      return {warn, format_text("memberlist: Member table is full: refused={}; raise members_max",
+                                trace.name)};
     case TraceKind::alive_ignored:
       if (trace.number != 0) {
         return {

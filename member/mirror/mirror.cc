@@ -10,6 +10,7 @@ namespace starling::member {
 namespace {
 
 constexpr std::size_t index_size_min = 64;
+constexpr std::size_t index_doubling_rows = 16'384;
 constexpr std::size_t retained_limit_min = 1024;
 
 Tags tags_of(const events::Member& event) {
@@ -33,7 +34,7 @@ MemberInfo member_of(const events::Member& event) {
 MembersMirror::MembersMirror(std::uint32_t members_max, std::uint64_t secret)
     : key_(secret), tag_sets_(key_) {
   rows_.reserve(members_max);
-  index_.resize(std::max(index_size_min, std::bit_ceil(std::size_t{members_max} * 2)));
+  index_.resize(index_size_min);
 }
 
 std::size_t MembersMirror::home(std::string_view name) const {
@@ -51,7 +52,9 @@ std::size_t MembersMirror::position_of(std::string_view name) const {
 void MembersMirror::index_insert(std::string_view name, std::uint32_t slot) {
   if ((size_ + 1) * 2 > index_.size()) {
     const std::vector<std::uint32_t> before = std::move(index_);
-    index_.assign(before.size() * 2, 0);
+    // Rehashing blocks the thread, so a large index grows to the reserved size in one step.
+    const std::size_t rows = size_ < index_doubling_rows ? 0 : rows_.capacity();
+    index_.assign(std::bit_ceil(std::max(before.size(), rows) * 2), 0);
     for (const std::uint32_t number : before) {
       if (number != 0) index_[position_of(rows_[number - 1].name)] = number;
     }

@@ -142,5 +142,13 @@ TEST(SlabDeath, DoubleReleaseAborts) {
   EXPECT_DEATH(store.slab.release(SlabRef::none), "CHECK failed");
 }
 
+TEST(Slab, EmptySlabServesALargerClass) {
+  std::vector<std::byte> memory(1024);
+  Arena arena(memory);
+  Slab slab(arena, 64);
+  slab.release(slab.reserve(20));
+  EXPECT_NE(slab.reserve(60), SlabRef::none);
+}
+
 }  // namespace
 }  // namespace starling

@@ -59,5 +59,25 @@ TEST(Eviction, ChurnNeverExhaustsRowsNamesOrMetadata) {
   }
 }
 
+TEST(Eviction, IsNotNeededForTagsThatGrowAndShrinkInAFullTable) {
+  const CapacityOptions capacity{.members_max = compact_table_rows + 500,
+                                 .reserve_largest_rows = true};
+  std::vector<std::byte> memory(
+      MemberTable::footprint(capacity.members_max, capacity.slab_bytes()) + cache_line_bytes);
+  Arena arena(memory);
+  MemberTable table(arena, capacity.members_max, capacity.slab_bytes(), HashKey(1));
+  for (const std::size_t bytes :
+       {8u, 16u, 24u, 40u, 56u, 88u, 120u, 171u, 201u, 376u, 500u, 512u, 150u, 511u}) {
+    for (std::uint32_t i = 0; i < capacity.members_max; ++i) {
+      std::string name = std::to_string(i), tags = name;
+      name.resize(30, '.');
+      tags.resize(bytes, '.');
+      if (i == table.size()) table.insert(hash_name(name), name);
+      ASSERT_EQ(table.find(hash_name(name), name), Slot{i});
+      ASSERT_TRUE(table.set_meta(Slot{i}, as_bytes(tags))) << bytes;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace starling::test
