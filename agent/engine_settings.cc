@@ -135,6 +135,10 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.swim.streams = !in.config.disable_streams;
   options.swim.detect_others = detect_time_from(in.config.detect_others).value_or(DetectTime());
   options.capacity.members_max = static_cast<std::uint32_t>(in.config.members_max);
+  options.capacity.reserve_largest_rows = true;
+  options.capacity.streams_max = static_cast<std::uint32_t>(in.config.streams_max);
+  options.capacity.logs_max = static_cast<std::uint32_t>(in.config.sender_logs_max);
+  options.capacity.queue_slab_bytes = static_cast<std::size_t>(in.config.broadcast_queue_bytes);
   options.serf.broadcast_timeout = broadcast_timeout(in.config, in.files.hosted.size());
   options.serf.reconnect_interval = in.config.reconnect_interval;
   options.serf.reconnect_timeout = in.config.reconnect_timeout;

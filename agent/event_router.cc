@@ -104,12 +104,7 @@ EventRouter::EventRouter(Parts parts)
       user_lines_(parts_.loop, single_user_events_max,
                   [this](std::string_view, std::uint64_t count) {
                     parts_.log.info("agent: Received further user events: count={}", count);
-                  }),
-      dropped_lines_(parts_.loop, LogLimiter::refused_lines_max,
-                     [this](std::string_view, std::uint64_t count) {
-                       parts_.log.warn(
-                           "agent: Handler queue full, dropped further events: count={}", count);
-                     }) {
+                  }) {
   set_handlers(parts_.config.event_handlers);
 }
 
@@ -146,7 +141,7 @@ void EventRouter::on_event(const Event& event, MemberStatus before) {
 
 void EventRouter::flush() {
   pipeline_.flush();
-  for (BurstCounter* sums : {&user_metrics_, &user_lines_, &dropped_lines_}) sums->flush();
+  for (BurstCounter* sums : {&user_metrics_, &user_lines_}) sums->flush();
 }
 
 void EventRouter::start_queued_handlers(Duration limit) {
@@ -284,8 +279,7 @@ void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
   for (const Listener& listener : listeners_) listener(event, coalesce);
   if (is_user) return run_handlers(event);
   if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
-    parts_.log.refused("delayed-event-dropped")
-        .warn("agent: Delayed handler queue full, dropping member events: count={}", overflow);
+    parts_.log.count_limit("delayed_handlers", {}, overflow);
   }
   run_handlers(event);
 }
@@ -308,8 +302,7 @@ bool EventRouter::still_applies(MemberEventKind change, std::string_view name) c
 
 void EventRouter::run_handlers(const HandlerEvent& event) {
   if (!handlers_.wants(event) || handlers_.submit(event, handler_self())) return;
-  if (!dropped_lines_.add()) return;
-  parts_.log.warn("agent: Handler queue full, dropping event: type={}", event.kind_text());
+  parts_.log.count_limit("handler_queue");
 }
 
 const HandlerSelf& EventRouter::handler_self() {

@@ -105,7 +105,7 @@ class EventRouter {
   // Both are reused, so that a user event needs no allocation.
   HandlerEvent user_event_;
   HandlerSelf self_;
-  BurstCounter user_metrics_, user_lines_, dropped_lines_;
+  BurstCounter user_metrics_, user_lines_;
   PathLog path_log_{parts_.loop, parts_.log};
 };
 

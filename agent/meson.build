@@ -108,6 +108,7 @@ subdir('bench')
 subdir('http')
 subdir('web')
 servers_lib = static_library('starling_servers', files('servers.cc', 'health.cc'), http_sources, page_source,
+  'limits/limit_monitor.cc', 'limits/limit_table.cc',
   include_directories: root, dependencies: [io, order, fmt, re2, nlohmann_json, microhttpd, libcurl],
   cpp_args: agent_arguments)
 discovery_lib = static_library('starling_discovery',

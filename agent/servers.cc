@@ -92,6 +92,19 @@ std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& 
   return servers;
 }
 
+void Servers::on_stats(const starling::Stats& stats) {
+  LimitInputs inputs;
+  inputs.kv_tombstones_evicted = parts_.kv.replica().map().tombstones_evicted();
+  inputs.kv_writes_refused = parts_.kv.replica().counters().writes_refused;
+  inputs.path_reports_dropped = parts_.history.degraded_paths().reports_dropped();
+  inputs.stream_events_missed = parts_.backend.backpressure().missed();
+  inputs.metric_names_dropped = parts_.metrics.dropped();
+  limits_.check(EventLoop::now(), stats, inputs);
+  parts_.health.set_limit_error(limits_.error());
+  stats_history_.add(EventLoop::now(), stats);
+  discovery_->on_stats(stats);
+}
+
 // Registers all HTTP routes, in the order in which GET /v1/ lists them.
 void Servers::add_routes() {
   add_page();
@@ -164,7 +177,8 @@ void Servers::add_metrics() {
                        order_metrics(parts_.backend.ordering().status(EventLoop::now()),
                                      handlers.lags) +
                        propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
-                       transport_metrics(parts_.transport_stats()) + process_metrics(),
+                       transport_metrics(parts_.transport_stats()) + limits_.metrics() +
+                       process_metrics(),
                .type = metrics_type});
        }});
 }

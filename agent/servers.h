@@ -22,6 +22,7 @@
 #include "agent/http/propagation.h"
 #include "agent/http/routes.h"
 #include "agent/http/server.h"
+#include "agent/limits/limit_monitor.h"
 #include "agent/log/log.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/accusations.h"
@@ -39,7 +40,7 @@ class Servers {
     const Config& config;
     EventLoop& loop;
     Log& log;
-    const Health& health;
+    Health& health;
     Backend& backend;
     KvManager& kv;
     const MemberHistory& history;
@@ -67,10 +68,7 @@ class Servers {
     accusations_.apply(event);
     discovery_->on_event(event);
   }
-  void on_stats(const starling::Stats& stats) {
-    stats_history_.add(EventLoop::now(), stats);
-    discovery_->on_stats(stats);
-  }
+  void on_stats(const starling::Stats& stats);
   void publish(const HandlerEvent& event) { events_.notify(event); }
   // Adds the HTTP clients, readiness and the state of discovery to the output of `info`.
   void add_stats(Tags& stats) const;
@@ -89,6 +87,7 @@ class Servers {
   std::expected<void, std::string> open_http();
 
   const Parts parts_;
+  LimitMonitor limits_{parts_.log, static_cast<std::uint32_t>(parts_.config.members_max)};
   StatsHistory stats_history_;
   Accusations accusations_;
   MemberChanges changes_;

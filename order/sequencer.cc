@@ -255,7 +255,7 @@ void Sequencer::on_frame(const ReplyTo& from, const Frame& frame) {
   }
   if (found == peers_.end()) {
     if (peers_.size() >= connections_max) {
-      return state_.host.log(Host::Severity::warning, "sequencer-connections",
+      return state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
                              "Sequencer has too many connections; further members wait: limit=" +
                                  std::to_string(connections_max));
     }

@@ -9,7 +9,10 @@ std::expected<std::unique_ptr<EngineRunner>, std::string> EngineRunner::start(
   std::unique_ptr<EngineRunner> runner(new EngineRunner(parts));
   runner->transport_ = std::move(transport);
   auto memory = io::MappedMemory::map({.bytes = Engine::footprint(options)});
-  if (!memory) return std::unexpected(memory.error());
+  if (!memory)
+    return std::unexpected(
+        memory.error() +
+        "; lower members_max or streams_max, or check ulimit -v and vm.overcommit_memory");
   runner->memory_ = std::move(*memory);
   auto engine = Engine::create(options, runner->memory_.bytes(), EventLoop::now());
   if (!engine) return std::unexpected(engine.error());

@@ -94,7 +94,10 @@ struct Config {
   int user_event_size_limit = 512;
   bool disable_name_resolution = false;
   bool validate_node_names = false;
-  int members_max = 16'384;
+  int members_max = 131'072;
+  int streams_max = 64;
+  int sender_logs_max = 16'384;
+  int broadcast_queue_bytes = 16 << 20;
   bool disable_coordinates = false;
   int coordinates_max = 0;   // 0: derived from members_max, see CapacityOptions
   std::string host_members;  // see hosted_members.h
@@ -567,11 +570,27 @@ inline constexpr auto all_options = std::to_array<Option>({
       "and dots."}},
     {"members_max",
      &Config::members_max,
-     {"members-max", "16384",
-      "Capacity of the member table, 1 to 16777216. When it is\n"
-      "full, the agent rejects new members and logs this.\n"
-      "Default: 16384."},
+     {"members-max", "131072",
+      "Capacity of the member table, 1 to 16777216. Unused rows\n"
+      "take only address space. A full table evicts departed\n"
+      "members, then refuses new ones. Default: 131072."},
      {.min = 1, .max = 1 << 24}},
+    {"streams_max",
+     &Config::streams_max,
+     {"", "", "Concurrent TCP streams with peers, 4 to 4096. Default: 64."},
+     {.min = 4, .max = 4096}},
+    {"sender_logs_max",
+     &Config::sender_logs_max,
+     {"", "",
+      "Senders of user events that each shard tracks, 16 to\n"
+      "1048576. Default: 16384."},
+     {.min = 16, .max = 1 << 20}},
+    {"broadcast_queue_bytes",
+     &Config::broadcast_queue_bytes,
+     {"", "",
+      "Storage for each shard's queued membership updates, 1 MiB\n"
+      "to 1 GiB, in bytes. Default: 16777216."},
+     {.min = 1 << 20, .max = 1 << 30}},
     {"disable_coordinates",
      &Config::disable_coordinates,
      {"", "", "Disable network coordinates, which 'starling rtt' needs."}},

@@ -129,6 +129,7 @@ std::expected<std::unique_ptr<DnsServer>, std::string> DnsServer::listen(const s
 DnsServer::DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
                      RpcListenSocket listen_socket, io::File packets)
     : loop_(loop),
+      log_(log),
       answers_(answers),
       options_(options),
       acceptor_(
@@ -181,6 +182,7 @@ void DnsServer::on_accept(RpcListenSocket::Connection connection) {
     const auto quietest = std::ranges::min_element(
         streams_, {}, [](const auto& stream) { return stream.second.since; });
     drop(quietest->first);
+    log_.count_limit("dns_streams");
   }
   const int descriptor = connection.socket.descriptor();
   loop_.watch(descriptor, POLLIN,

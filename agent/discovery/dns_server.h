@@ -75,6 +75,7 @@ class DnsServer {
   void drop(int descriptor);
 
   EventLoop& loop_;
+  Log& log_;
   DnsAnswers& answers_;
   const Options options_;
   Acceptor acceptor_;  // for streams

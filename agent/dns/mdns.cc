@@ -221,6 +221,7 @@ void Mdns::take(const MdnsMessage& message) {
   for (const auto& [name, entry] : entries_) {
     if (entry.port == 0 || !entry.text || entry.address.empty()) continue;
     std::string endpoint = format_endpoint({entry.address, entry.port});
+    if (seen_.size() >= endpoints_max) log_.count_limit("mdns_peers");
     if (seen_.size() >= endpoints_max || !seen_.insert(endpoint).second) continue;
     to_join_.push_back(std::move(endpoint));
     loop_.cancel(quiet_timer_);

@@ -202,9 +202,7 @@ bool HttpServer::Inside::start() {
 void HttpServer::Inside::add_connection(RpcListenSocket::Connection accepted) {
   if (!make_space(accepted.from)) {
     ++closed_.refused;
-    log_.refused("http-too-many-clients")
-        .warn("agent.http: Too many clients, refusing connection: from={} http_clients_max={}",
-              io::to_text(accepted.from), options_.clients_max);
+    log_.count_limit("http_clients", "refused=" + io::to_text(accepted.from));
     return;
   }
   io::SocketAddress from;
@@ -239,11 +237,7 @@ bool HttpServer::Inside::make_space(const IpAddress& from) {
   const std::optional<int> evicted = connection_to_evict(candidates);
   if (!evicted) return false;
   ++closed_.evicted;
-  log_.refused("http-client-evicted")
-      .warn("agent.http: Too many clients, evicting connection: from={} {}={}",
-            io::to_text(connections_.at(*evicted).from),
-            source_is_full ? "limit_per_address" : "http_clients_max",
-            source_is_full ? options_.clients_of_source_max : options_.clients_max);
+  log_.count_limit("http_clients", "evicted=" + io::to_text(connections_.at(*evicted).from));
   disconnect(*evicted);
   acceptor_.end_batch();
   return true;
@@ -438,8 +432,7 @@ std::optional<HttpResponse> HttpServer::Inside::reserve_body(Exchange& exchange,
     exchange.authorized = true;
   }
   if (large_bytes_ - exchange.large_bytes + bytes > large_bodies_bytes_max) {
-    log_.refused("http-large-body")
-        .warn("agent.http: Too many large requests at once: from={}", io::to_text(exchange.from));
+    log_.count_limit("http_bodies", "from=" + io::to_text(exchange.from));
     return http_busy("too many large requests at once");
   }
   large_bytes_ += bytes - exchange.large_bytes;

@@ -41,7 +41,23 @@ void Log::write(LogLevel level, std::string_view text) {
   writing_ = false;
 }
 
+void Log::count_limit(std::string_view name, std::string detail, std::uint64_t times) {
+  LimitCount& count = limit_counts_[name];
+  count.times += times;
+  count.detail = std::move(detail);
+}
+
+Log::LimitCount Log::limit_count(std::string_view name) const {
+  const auto found = limit_counts_.find(name);
+  return found == limit_counts_.end() ? LimitCount() : found->second;
+}
+
 Log::Limited Log::limited(std::string_view kind, unsigned lines_per_second) {
+  // The layers below the agent report their limits in this way; see member::Logger.
+  if (constexpr std::string_view prefix = "limit:"; kind.starts_with(prefix)) {
+    count_limit(kind.substr(prefix.size()));
+    return Limited(nullptr);
+  }
   const bool may = limiter_ == nullptr || limiter_->admit(kind, EventLoop::now(), lines_per_second);
   return Limited(may ? this : nullptr);
 }

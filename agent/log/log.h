@@ -97,6 +97,16 @@ class Log {
   // suppressed.
   void limit_by(LogLimiter* limiter) { limiter_ = limiter; }
 
+  // Counts that the limit `name` of agent/limits/limit_table.cc was reached. `name` must be a
+  // static string. LimitMonitor logs the warning, with the latest `detail` ("key=value" or empty).
+  void count_limit(std::string_view name, std::string detail = {}, std::uint64_t times = 1);
+  struct LimitCount {
+    std::uint64_t times = 0;
+    std::string detail;
+  };
+  // Returns the total of count_limit() for `name`.
+  LimitCount limit_count(std::string_view name) const;
+
   void open_gate();
   void set_threshold(LogLevel threshold) { threshold_ = threshold; }
   LogLevel threshold() const { return threshold_; }
@@ -112,6 +122,7 @@ class Log {
 
  private:
   LogLimiter* limiter_ = nullptr;
+  std::map<std::string_view, LimitCount> limit_counts_;
   LogLevel threshold_;
   Sink sink_;
   bool gate_open_ = false;

@@ -83,6 +83,7 @@ void StatsSink::failed(std::string_view why) {
 void StatsSink::add(std::string_view line) {
   if (lines_.size() + line.size() > lines_bytes_max) {
     ++dropped_;
+    log_.count_limit("statsd_buffer");
     return;
   }
   lines_ += line;

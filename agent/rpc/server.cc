@@ -88,10 +88,8 @@ bool RpcServer::evict_client() {
   const std::optional<int> evicted = connection_to_evict(candidates);
   if (!evicted) return false;
   ++closed_.evicted;
-  backend_.log()
-      .refused("rpc-client-evicted")
-      .warn("agent.ipc: Too many clients, evicting connection: client={} rpc_clients_max={}",
-            clients_.at(*evicted).session->peer(), options_.clients_max);
+  backend_.log().count_limit("rpc_clients",
+                             fmt::format("evicted={}", clients_.at(*evicted).session->peer()));
   drop(*evicted);
   acceptor_->end_batch();
   return true;
@@ -101,10 +99,7 @@ void RpcServer::on_accept(RpcListenSocket::Connection connection) {
   const std::string& name = connection.name;
   if (clients_.size() >= options_.clients_max && !evict_client()) {
     ++closed_.refused;
-    backend_.log()
-        .refused("rpc-too-many-clients")
-        .warn("agent.ipc: Too many clients, refusing connection: client={} rpc_clients_max={}",
-              name, options_.clients_max);
+    backend_.log().count_limit("rpc_clients", "refused=" + name);
     return;
   }
   backend_.log().refused("rpc-client-accepted").info("agent.ipc: Accepted client: {}", name);

@@ -171,9 +171,7 @@ void RpcSession::sent(std::size_t bytes) {
     output_sent_ = 0;
     if (dropped_ > 0) {
       const std::uint64_t dropped = std::exchange(dropped_, 0);
-      backend_.log()
-          .refused("rpc-slow-client")
-          .warn("agent.ipc: Dropped records for slow client: client={} count={}", peer_, dropped);
+      backend_.log().count_limit("rpc_output", "client=" + peer_, dropped);
     }
   } else if (output_sent_ >= std::max(output().size(), listing_bytes_max)) {
     output_.erase(0, output_sent_);

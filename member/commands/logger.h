@@ -13,7 +13,8 @@ class Logger {
   explicit Logger(Host* host) : host_(host) {}
 
   // Return the logger for one line that a peer or client can trigger: refused() for rejected input
-  // and errors, routine() for valid input. `kind` must be a static string.
+  // and errors, routine() for valid input. `kind` must be a static string. For the kind
+  // "limit:NAME", the agent counts the row NAME of its limit table instead of logging the line.
   Logger refused(std::string_view kind) const {
     return limited(kind, LogLimiter::refused_lines_max);
   }

@@ -81,7 +81,10 @@ void NameConflictResolver::on_member(Instant at, const events::Member& event) {
 
 void NameConflictResolver::on_conflict(Instant at, const events::Conflict& event) {
   if (!options_.enabled || !is_local(event.name)) return;
-  if (running_.size() == votes_max || running_.contains(event.name)) return;
+  if (running_.contains(event.name)) return;
+  if (running_.size() == votes_max) {
+    return context_.log.refused("limit:name_votes").warn("serf: Too many name conflicts at once");
+  }
   const std::string name(event.name);
   const std::optional<MemberView> row = members_.find(name);
   if (name != options_.own_name && !row) return;  // the member is being removed

@@ -97,7 +97,11 @@ PathResponder::PathResponder(Context& context, DirectDispatcher& dispatcher)
 
 void PathResponder::on_request(const ReplyTo& from, Bytes message) {
   const std::optional<PathRequestMessage> request = decode_path_request(message);
-  if (!request || lookups_ == lookups_max) return;
+  if (!request) return;
+  if (lookups_ == lookups_max) {
+    return context_.log.refused("limit:path_requests")
+        .warn("agent: Too many path requests at once");
+  }
   ++lookups_;
   context_.commands.send(
       commands::Explain{.name = request->member},

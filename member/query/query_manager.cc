@@ -274,7 +274,7 @@ void QueryManager::on_event(const events::Query& event) {
                   .relayed = event.relayed};
   if (event.filter_count == 0) return dispatch(std::move(query));
   if (pending_.size() == pending_queries_max) {
-    return context_.log.refused("query-filter")
+    return context_.log.refused("limit:query_filters")
         .warn("serf: Dropping query: too many queries await filter evaluation");
   }
   std::vector<std::string> members = context_.host.hosted();

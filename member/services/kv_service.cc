@@ -72,8 +72,8 @@ void KvService::on_joined() {
 void KvService::after_input() {
   const std::uint64_t refused = replica_.counters().entries_refused;
   if (std::exchange(refused_logged_, refused) < refused) {
-    context_.log.refused("kv-full").warn(
-        "agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
+    context_.log.refused("limit:kv_store")
+        .warn("agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
   }
   const std::uint64_t rejected = replica_.counters().timestamps_rejected;
   if (std::exchange(timestamps_logged_, rejected) < rejected) {

@@ -48,7 +48,7 @@ LAYERS = [
     "agent/config",
     "agent/cluster",
     "agent/snapshot",
-    "agent/metrics",
+    "agent/limits agent/metrics",
     "agent/access",
     "agent/rpc",
     "agent/bench",

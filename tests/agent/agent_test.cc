@@ -117,7 +117,7 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
                           "                       Snapshot: false\n"
                           "                        Profile: local\n"
                           "    Message Compression Enabled: true\n"
-                          "                         Memory: 16384 members max, "))
+                          "                         Memory: 131072 members max, "))
       << printed;
   EXPECT_NE(printed.find("==> Joining cluster...(replay: false)\n"
                          "    Join completed. Synced with 1 initial agents\n"
@@ -291,7 +291,8 @@ TEST(Agent, StartupErrorsNameTheCause) {
       "==> Failed to start the starling agent: hosted_max=3 is too small for 3 hosted members "
       "plus the local member\n");
   EXPECT_EQ(
-      error_of({"-node", "b", "-bind", other_bind, "-host-members", "x:30000"}),
+      error_of(
+          {"-node", "b", "-bind", other_bind, "-host-members", "x:30000", "-members-max=16384"}),
       "==> Failed to start the starling agent: members_max=16384 is too small for 30000 hosted "
       "members plus the local member\n");
   EXPECT_EQ(

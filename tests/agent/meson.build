@@ -198,6 +198,9 @@ render_test = executable('render_test',
   'render/template_test.cc',
   dependencies: [cli, gtest, json], cpp_args: test_arguments)
 test('render', render_test)
+limits_test = executable('limits_test', 'limits/limit_monitor_test.cc', 'limits/limit_table_test.cc',
+  dependencies: [agent, gtest], cpp_args: test_arguments)
+test('limits', limits_test)
 
 # A separate executable, because only these tests need libpcap and the wire test vectors.
 decode_test_sources = files(

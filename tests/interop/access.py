@@ -172,7 +172,7 @@ def access_idle_connections_starve_no_client(stage, server):
     large = json.dumps({"name": "large", "payload": "x" * 70_000})
     expect_equal(fetch(agent, "/v1/event", ADMIN, method="POST", body=large, tls=tls).status, 200, "a large request with the token")
     expect_counted(stage, agent, f"{server.removesuffix('s')}_connections_evicted", tls=tls)
-    agent.expect_logged("Too many clients, evicting connection")
+    agent.expect_logged(f"Limit reached: limit={server.removesuffix('s')}_clients")
 
 
 @check(60)

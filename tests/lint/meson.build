@@ -7,6 +7,7 @@ test('tidy', python, args: [scripts / 'checks/tidy.py'], suite: 'lint', timeout:
 test('wording', python, args: ['-B', scripts / 'checks/wording.py'], suite: 'lint', timeout: 300)
 test('reference', python, args: [scripts / 'reference', '--check', starling_program], suite: 'lint', timeout: 300,
   depends: lab_program)
+test('limits_page', python, args: [scripts / 'checks/limits.py'], suite: 'lint', timeout: 300)
 test('pages', python, args: [scripts / 'checks/pages.py'], suite: 'lint', timeout: 300)
 test('picture', python, args: [scripts / 'plot-beside-serf', '--check'], suite: 'lint', timeout: 300)
 test('format', find_program(scripts / 'format'), args: ['--check'], suite: 'lint', timeout: 600)

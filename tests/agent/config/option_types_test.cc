@@ -69,7 +69,7 @@ TEST(OptionTypes, FormatsValuesForDisplay) {
   EXPECT_EQ(text("log_level"), "DEBUG");
   EXPECT_EQ(text("rpc_stall_timeout"), "1m0s");
   EXPECT_EQ(text("leave_on_terminate"), "false");
-  EXPECT_EQ(text("members_max"), "16384");
+  EXPECT_EQ(text("members_max"), "131072");
 }
 
 TEST(OptionTypes, ChoiceMustBeListedInHint) {

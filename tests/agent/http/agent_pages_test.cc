@@ -16,7 +16,7 @@ TEST(AgentPages, ReportAgentIdentity) {
   const Json json = Json::parse(call_route(f.routes, "/v1/agent").body);
   EXPECT_EQ(json["name"], "known");
   EXPECT_EQ(json["advertise"], "10.0.0.1:7946");
-  EXPECT_EQ(json["members_max"], 16'384);
+  EXPECT_EQ(json["members_max"], 131'072);
 }
 
 TEST(AgentPages, ComputeRatesSincePreviousReading) {

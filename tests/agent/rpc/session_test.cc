@@ -320,7 +320,7 @@ TEST(RpcSession, SlowConsumersLoseQueriesWithWarning) {
   EXPECT_TRUE(f.session->busy());
   f.take();
   EXPECT_FALSE(f.session->busy());
-  EXPECT_NE(f.log.ring().back().text.find("Dropped records for slow client"), std::string::npos);
+  EXPECT_GT(f.log.limit_count("rpc_output").times, 0U);
 }
 
 TEST(RpcSession, ForwardsHostingCommandsToBackend) {

@@ -1,0 +1,60 @@
+"""An agent with default limits among members with 30-byte names and 150 to 500 bytes of distinct tags."""
+import json
+import pathlib
+import re
+import socket
+import time
+
+from harness import check, expect_equal
+from packed import pack
+from readiness import expect_readyz, get, private_network, resolve, serving
+
+
+def member_total(agent):
+    return int(json.loads(agent.do("info", "-format=json"))["serf"]["members"])
+
+
+def announce(agent, names, incarnation):
+    """Sends an alive message for each name. The length of a member's tags depends on the incarnation."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
+        out.settimeout(60)
+        out.connect((agent.address, 7946))
+        for i, name in enumerate(names):
+            tags = {"serial": (f"{i:08x}" * 64)[:140 + (i + 120 * incarnation) % 350]}
+            out.send(b"\x04" + pack({"Incarnation": incarnation, "Node": name, "Addr": (0x7f010000 + i).to_bytes(4, "big"),
+                                     "Port": 7947, "Meta": b"\xff" + pack(tags), "Vsn": bytes([1, 5, 2, 2, 5, 4])}))
+            if i % 100 == 99:  # waiting for an ack keeps the socket buffer from overflowing
+                out.send(b"\x00" + pack({"SeqNo": i, "Node": agent.name}))
+                out.recv(2000)
+
+
+def cpu_ms(process):
+    return sum(int(path.read_text().split()[0]) for path in process.glob("task/*/schedstat")) / 1e6
+
+
+@check(600, {str(count): (count,) for count in (3, 1_000, 100_000)})
+def default_limits_hold_a_cluster(stage, count):
+    names = [f"machine-{i:022}" for i in range(count - 2)]
+    with private_network(stage):
+        seed = serving(stage, "seed", "-log-level=warn", profile="wan")
+        for incarnation in (1, 2):
+            announce(seed, names, incarnation)
+        began = time.monotonic()
+        agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="wan")
+        started = time.monotonic()
+        stage.wait("the agent lists all members", lambda: ((seen := member_total(agent)) == count, seen), 300)
+        joined = time.monotonic()
+        expect_readyz(stage, agent, "ready", 120)
+        sample = names[::1000]
+        # No process runs these members, so a few may have failed by now.
+        stage.wait("DNS resolves the members", lambda: (
+            (seen := sum(resolve(agent, f"{name}.node")[1] for name in sample)) >= len(sample) * 9 // 10, seen), 60)
+        process = pathlib.Path(f"/proc/{agent.process.pid}")
+        before = cpu_ms(process)
+        time.sleep(3)
+        busy = (cpu_ms(process) - before) / 3
+        resident = re.search(r"RssAnon:\s+(\d+)", (process / "status").read_text())[1]
+        for each in (seed, agent):
+            counts = re.findall(r"^starling_(?:members_refused|metadata_rejected)_total (\S+)", get(each, "/metrics")[1], re.M)
+            expect_equal(counts, ["0", "0"], f"the tags and members that {each.name} refused")
+        return f"start {started - began:.2f} s, join {joined - started:.1f} s, {resident} kB anonymous, CPU {busy:.1f} ms/s"
