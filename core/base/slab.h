@@ -5,7 +5,7 @@
 // them. Blocks are carved from the region on demand, and a released block goes to the free list of
 // its class. A string uses the smallest class that holds it and its 4-byte header. If that class
 // has no free block and the region is used up, the string takes a free block of a larger class.
-// If there is none and the slab is empty, the region is carved anew.
+// If there is none and the slab is empty, the region is carved again.
 // Owned by one shard and used only on its thread.
 #pragma once
 

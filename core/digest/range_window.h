@@ -18,7 +18,7 @@ namespace starling {
 // Maximum ranges in flight. At about five pages each, one round trip fits in a socket buffer.
 inline constexpr std::size_t ranges_max = 16;
 // Maximum pages per range: 90 KB, or 3000 rows of 30 bytes. With one bucket per range, that
-// supports twelve million members.
+// supports twelve million such members. RangeStream splits a range that needs more pages.
 inline constexpr std::uint32_t range_pages_max = 64;
 // Target number of rows per range: about five pages.
 inline constexpr std::uint32_t range_rows = 240;

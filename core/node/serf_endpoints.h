@@ -4,6 +4,9 @@
 // fingerprints in buckets of one cache line. A full bucket contains every endpoint that maps to it,
 // so an overflow never makes a Serf peer unreachable. An empty set touches no memory. Shared by all
 // shards of a node: the atomic operations pair with each other and guard no other data.
+//
+// A large set has a small front table, so that a small cluster touches few pages. An endpoint goes
+// to the main table only if its front bucket is full.
 #pragma once
 
 #include <algorithm>
@@ -13,15 +16,18 @@
 #include "core/base/arena.h"
 #include "core/base/endpoint.h"
 #include "core/base/hash.h"
+#include "core/swim/slot.h"
 
 namespace starling {
 
 class SerfEndpoints {
  public:
   SerfEndpoints(Arena& arena, std::uint32_t members_max)
-      : buckets_(arena.make_zeroed<Fingerprints>(bucket_count(members_max))) {}
+      : front_(arena.make_zeroed<Fingerprints>(front_count(members_max))),
+        buckets_(arena.make_zeroed<Fingerprints>(bucket_count(members_max))) {}
   static std::size_t footprint(std::uint32_t members_max) {
     Footprint need;
+    need.make_zeroed<Fingerprints>(front_count(members_max));
     need.make_zeroed<Fingerprints>(bucket_count(members_max));
     return need.total();
   }
@@ -36,19 +42,22 @@ class SerfEndpoints {
       if (stored == place.fingerprint) return true;
       full &= stored != 0;
     }
-    return full;
+    return full && !place.front;
   }
   void add(const Endpoint& peer) {
-    if (contains(peer)) return;
-    const Place place = place_of(peer);
-    if (replace(place.bucket, 0, place.fingerprint)) size_.fetch_add(1, std::memory_order_relaxed);
+    // Another shard may fill the front bucket in between.
+    while (!contains(peer)) {
+      const Place place = place_of(peer);
+      if (replace(place.bucket, 0, place.fingerprint))
+        size_.fetch_add(1, std::memory_order_relaxed);
+    }
   }
   void remove(const Endpoint& peer) {
     if (empty()) return;
     const Place place = place_of(peer);
     // A full bucket stays full, because it also stands for the endpoints that did not fit.
-    if (!replace(place.bucket, 0, 0)) return;
-    while (replace(place.bucket, place.fingerprint, 0))
+    if (!place.front && !replace(place.bucket, 0, 0)) return;
+    while (replace(place.bucket, place.fingerprint, place.front ? tombstone : 0))
       size_.fetch_sub(1, std::memory_order_relaxed);
   }
 
@@ -57,13 +66,24 @@ class SerfEndpoints {
   struct Place {
     Fingerprints& bucket;
     std::uint32_t fingerprint;
+    bool front = false;
   };
+  // Marks a removed front entry. Freeing it would hide the bucket's endpoints in the main table.
+  static constexpr std::uint32_t tombstone = 1;
+  static std::size_t front_count(std::uint32_t members_max) {
+    return members_max > compact_table_rows ? bucket_count(compact_table_rows) : 0;
+  }
   // With members_max endpoints, five buckets in a million are full.
   static std::size_t bucket_count(std::uint32_t members_max) { return members_max / 4 + 16; }
   Place place_of(const Endpoint& peer) const {
     const std::uint64_t hash = hash_bytes(unmapped(peer.address).bytes(), peer.port);
-    return {buckets_[static_cast<std::size_t>((hash >> 32) * buckets_.size() >> 32)],
-            std::max(static_cast<std::uint32_t>(hash), 1u)};
+    const std::uint32_t fingerprint = std::max(static_cast<std::uint32_t>(hash), tombstone + 1);
+    if (!front_.empty()) {
+      Fingerprints& bucket = front_[static_cast<std::size_t>((hash >> 32) * front_.size() >> 32)];
+      if (replace(bucket, 0, 0) || replace(bucket, fingerprint, fingerprint))
+        return {bucket, fingerprint, true};
+    }
+    return {buckets_[static_cast<std::size_t>((hash >> 32) * buckets_.size() >> 32)], fingerprint};
   }
   // Replaces the first entry that equals `from`. Returns false if there is none.
   static bool replace(Fingerprints& bucket, std::uint32_t from, std::uint32_t to) {
@@ -75,7 +95,7 @@ class SerfEndpoints {
     });
   }
 
-  std::span<Fingerprints> buckets_;
+  std::span<Fingerprints> front_, buckets_;
   std::atomic<std::uint32_t> size_{0};
 };
 

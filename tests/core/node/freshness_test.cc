@@ -121,5 +121,19 @@ TEST(SerfEndpoints, OverflowLosesNoEndpoint) {
     EXPECT_TRUE(endpoints.contains({address, port}));
 }
 
+TEST(SerfEndpoints, LargeSetAddsAndRemovesBeyondItsFrontTable) {
+  constexpr std::uint32_t count = 80'000;
+  std::vector<std::byte> memory(SerfEndpoints::footprint(131'072) + cache_line_bytes);
+  Arena arena(memory);
+  SerfEndpoints set(arena, 131'072);
+  const auto peer = [](std::uint32_t i) {
+    return Endpoint{IpAddress::v4(10, 0, 0, static_cast<std::uint8_t>(i)),
+                    static_cast<std::uint16_t>(i >> 8)};
+  };
+  for (std::uint32_t i = 0; i < count; ++i) set.add(peer(i));
+  for (std::uint32_t i = 0; i < count; i += 2) set.remove(peer(i));
+  for (std::uint32_t i = 0; i < count; ++i) ASSERT_EQ(set.contains(peer(i)), i % 2 == 1) << i;
+}
+
 }  // namespace
 }  // namespace starling::test
