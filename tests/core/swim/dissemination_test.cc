@@ -280,9 +280,13 @@ TEST(Dissemination, FullSlabEvictsOlderUpdates) {
   q.queue.enqueue(Subject{9}, as_bytes(std::string(60, 'y')), 9);
   EXPECT_EQ(q.finished(), Tickets{1});
   EXPECT_EQ(q.queue.size(), 4u);
-  // Evicting small messages frees no large block, so the new update is dropped and reported.
+  // A large block is available only after all small messages have been evicted.
   q.queue.enqueue(Subject{10}, as_bytes(std::string(200, 'z')), 10);
-  EXPECT_EQ(q.finished().back(), 10u);
+  EXPECT_EQ(q.finished().back(), 9u);
+  EXPECT_EQ(q.queue.size(), 1u);
+  // An update that exceeds the whole slab is dropped and reported.
+  q.queue.enqueue(Subject{9}, as_bytes(std::string(300, 'z')), 11);
+  EXPECT_EQ(q.finished().back(), 11u);
 }
 
 TEST(Dissemination, OversizedMessageIsDropped) {
