@@ -190,6 +190,7 @@ bool Agent::start_engine() {
   if (const std::string error = engine_->pin_error(); !error.empty()) {
     log_.warn("agent: Failed to pin shards to cores: {}", error);
   }
+  if (files_.policy) engine_->member().set_policy(*member::Policy::parse(*files_.policy));
   start_components(*options);
   return true;
 }
@@ -197,7 +198,7 @@ bool Agent::start_engine() {
 // Creates the components above the engine. No engine event is delivered until the loop runs.
 void Agent::start_components(const EngineOptions& options) {
   engine_->hooks().on_event = [this](const Event& event, MemberStatus before) {
-    router_->on_event(event, before);
+    router_->on_event(event, before, engine_->member().context().gate.signer());
     if (servers_) servers_->on_event(event);
   };
   engine_->hooks().on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); };

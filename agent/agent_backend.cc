@@ -99,6 +99,12 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
 }
 
 void AgentBackend::reload_keys() {
+  if (const auto text = read_policy_file(parts_.config); !text) {
+    parts_.log.err("agent: Policy reload failed, policy unchanged: {}", text.error());
+  } else if (*text) {
+    member_.set_policy(*member::Policy::parse(**text));
+    parts_.log.info("agent: Policy reloaded");
+  }
   member::KeyManager& keys = member_.keys();
   keys.allow_queries(*parts_.config.key_queries);
   if (parts_.config.keyring_file.empty()) return;
@@ -148,6 +154,10 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
   if (event.benchmark && parts_.config.disable_bench) {
     return {Status::finished, "benchmark events are disabled: the agent runs with -disable-bench"};
   }
+  if (member::Gate& gate = member_.context().gate; gate.enabled()) {
+    std::string denial = gate.check({member::CommandKind::event, event.name, {}, event.payload});
+    if (!denial.empty()) return {Status::finished, std::move(denial)};
+  }
   const auto rule = rule_for(event.name, event.gossip);
   if (!rule) return {Status::finished, rule.error()};
   const commands::UserEvent command{.name = event.name,
@@ -176,8 +186,8 @@ void AgentBackend::change_keys(KeyChange change, const std::string& base64_key, 
   member_.keys().change(change, base64_key, std::move(done));
 }
 
-void AgentBackend::list_keys(KeysDone done) {
-  member_.keys().list(std::move(done));
+void AgentBackend::list_keys(const std::string& base64_proof, KeysDone done) {
+  member_.keys().list(std::move(done), base64_proof);
 }
 
 QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks callbacks,
@@ -221,6 +231,7 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
   if (!parts_.config.sequencer.empty()) {
     tags.erase(order::sequencer_tag);
     tags.erase(order::since_tag);
+    tags.erase(member::sequencer_proof_tag);
   }
   // A check result is stale after a restart, so it is not stored. The only service tag stored is
   // that of a service that has no check and is down, because an operator set that state.
@@ -346,6 +357,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["key_fingerprints"] = member::key_fingerprints(member_.keys().keyring());
   own["key_queries"] = member_.keys().allows_queries() ? "true" : "false";
   own["key_queries_refused"] = text(member_.keys().queries_refused());
+  own["commands_denied"] = text(commands_denied());
   own["keys"] = text(member_.keys().keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);
   own["paths_degraded"] = text(engine.paths_degraded);

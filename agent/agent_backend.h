@@ -62,7 +62,7 @@ class AgentBackend : public Backend {
   // Applies a change of the configured tags from `before` to `now`, keeping tags set by clients. A
   // rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
-  // Applies `key_queries` and the keyring file, and logs the result. A bad file changes no key.
+  // Applies the policy, `key_queries` and the keyring, and logs the results. Ignores a bad file.
   void reload_keys();
   const Tags& tags() const { return tags_; }
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
@@ -95,7 +95,8 @@ class AgentBackend : public Backend {
   void leave(Done done) override;
   void force_leave(const ForceLeaveRequest& request, Done done) override;
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override;
-  void list_keys(KeysDone done) override;
+  std::uint64_t commands_denied() const override { return member_.context().gate.denied(); }
+  void list_keys(const std::string& base64_proof, KeysDone done) override;
 
   QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
   void forget_query(QueryTicket ticket) override { member_.queries().forget(ticket); }

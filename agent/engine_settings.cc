@@ -13,6 +13,7 @@
 #include "core/serf/event_limits.h"
 #include "io/environment.h"
 #include "member/mirror/tag_text.h"
+#include "member/services/order_policy.h"
 #include "order/host.h"
 
 namespace starling::agent {
@@ -48,6 +49,15 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
 
 }  // namespace
 
+std::expected<std::optional<std::string>, std::string> read_policy_file(const Config& config) {
+  if (config.policy_file.empty()) return std::nullopt;
+  const auto text = read_text_file(config.policy_file);
+  if (!text) return std::unexpected("policy_file: " + text.error());
+  const auto policy = member::Policy::parse(*text);
+  if (!policy) return std::unexpected("policy_file: " + policy.error());
+  return *text;
+}
+
 std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   NamedFiles files{.tags = own_tags(config), .keyring = {}, .hosted = {}};
   if (!config.tags_file.empty()) {
@@ -74,6 +84,9 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
     }
     files.map = std::move(*map);
   }
+  auto policy = read_policy_file(config);
+  if (!policy) return std::unexpected(policy.error());
+  files.policy = std::move(*policy);
   if (config.host_members.empty()) return files;
   auto hosted = read_hosted_members(config.host_members);
   if (!hosted) return std::unexpected("host_members: " + hosted.error());
@@ -166,6 +179,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     Tags later = in.files.tags;
     later[order::sequencer_tag] = in.config.sequencer;
     later[order::since_tag] = "1700000000000000";
+    if (!in.config.sequencer_key.empty())
+      later[member::sequencer_proof_tag] = std::string(member::sequencer_proof_bytes, 'x');
     const auto fits = metadata_of(later, options.versions.delegate_current);
     if (!fits) return std::unexpected(fits.error());
   }

@@ -17,10 +17,13 @@ namespace starling::agent {
 // Settings that are, or can be, loaded from files named in the configuration.
 struct NamedFiles {
   Tags tags;
-  Keyring keyring;                      // excludes the configured encrypt_key
-  std::vector<HostedSpec> hosted;       // excludes the local member
-  std::optional<kv::MapFile> map = {};  // the saved KV store, if any
+  Keyring keyring;                         // excludes the configured encrypt_key
+  std::vector<HostedSpec> hosted;          // excludes the local member
+  std::optional<kv::MapFile> map = {};     // the saved KV store, if any
+  std::optional<std::string> policy = {};  // valid text
 };
+// Returns the validated text of `policy_file`, nullopt if it is not set, or an error.
+std::expected<std::optional<std::string>, std::string> read_policy_file(const Config& config);
 // The error is a message for the user.
 std::expected<NamedFiles, std::string> read_named_files(const Config& config);
 

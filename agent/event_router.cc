@@ -131,7 +131,8 @@ EventHandlers::Options EventRouter::handler_options() {
   return options;
 }
 
-void EventRouter::on_event(const Event& event, MemberStatus before) {
+void EventRouter::on_event(const Event& event, MemberStatus before, std::string_view signer) {
+  if (user_event_.signer != signer) user_event_.signer = signer;
   parts_.history.apply(event);
   if (const auto* row = event.as<events::Member>()) {
     return on_member(*row, before == MemberStatus::failed);
@@ -267,6 +268,7 @@ void EventRouter::on_query(SeenQuery query) {
   event.time = query.time;
   event.payload = std::move(query.payload);
   event.query = query.number;
+  event.signer = std::move(query.signer);
   event.deadline = query.deadline;
   publish(event, false);  // queries are not coalesced
 }

@@ -55,7 +55,7 @@ class EventRouter {
   void listen(Listener listener) { listeners_.push_back(std::move(listener)); }
 
   // Handles an event from the member. See member::Host::on_member() for `before`.
-  void on_event(const Event& event, MemberStatus before);
+  void on_event(const Event& event, MemberStatus before, std::string_view signer = {});
   // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
   // Passes an ordered event to the clients and handlers of ordinary user events.

@@ -27,9 +27,6 @@ order::OrderOptions order_options(const Config& config, const EngineOptions& eng
   options.journal = journal;
   options.sequencer_topics = config.sequencer;
   options.journal_retention_bytes = static_cast<std::size_t>(config.journal_retention);
-  for (const std::string& key : config.order_public_keys) {
-    options.public_keys.push_back(sequencer_key_from(key));
-  }
   return options;
 }
 
@@ -61,10 +58,17 @@ void OrderedBroadcast::add_stats(Tags& numbers) const {
 }
 
 void OrderedBroadcast::advertise(std::string_view topics, std::uint64_t since) {
-  TagsRequest change{.tags = {}, .delete_tags = {order::sequencer_tag, order::since_tag}};
+  TagsRequest change{
+      .tags = {},
+      .delete_tags = {order::sequencer_tag, order::since_tag, member::sequencer_proof_tag}};
   if (!topics.empty()) {
     change.tags[order::sequencer_tag] = topics;
-    if (since != 0) change.tags[order::since_tag] = std::to_string(since);
+    const std::string since_text = since == 0 ? "" : std::to_string(since);
+    if (since != 0) change.tags[order::since_tag] = since_text;
+    if (const auto key = Ed25519Key::from_secret(sequencer_key_from(parts_.config.sequencer_key))) {
+      change.tags[member::sequencer_proof_tag] =
+          member::sequencer_proof(*key, {parts_.config.node_name, topics, since_text});
+    }
   }
   change_tags_(change);
 }

@@ -177,6 +177,7 @@ void Servers::add_metrics() {
                        order_metrics(parts_.backend.ordering().status(EventLoop::now()),
                                      handlers.lags) +
                        propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
+                       policy_metrics(parts_.backend.commands_denied()) +
                        transport_metrics(parts_.transport_stats()) + limits_.metrics() +
                        process_metrics(),
                .type = metrics_type});

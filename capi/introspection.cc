@@ -77,6 +77,7 @@ OwnedEvent counters_event(Node& node, const Stats& stats) {
   for (std::size_t i = 0; i < counter_count; ++i) add(counter_texts[i].name, values[i]);
   add("broadcasts_dropped", stats.broadcasts_dropped);
   add("direct_messages_dropped", node.member().commands().best_effort_dropped());
+  add("commands_denied", node.member().context().gate.denied());
   add("event_queue_dropped", node.pending.dropped());
   return event;
 }

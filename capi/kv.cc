@@ -19,7 +19,7 @@ kv::KvReplica::Options replica_options(Node& node) {
 void report_change(Node* node, const kv::MapEntry& entry) {
   node->report({.fields = {.kind = entry.deleted ? STARLING_KV_DELETED : STARLING_KV_SET},
                 .name = std::string(entry.key),
-                .sender = std::string(entry.writer),
+                .sender = member::writer_text(entry.writer),
                 .payload = std::string(entry.value)});
 }
 
@@ -41,6 +41,7 @@ int fail_with(const kv::Error& error) {
     case kv::Error::Kind::busy:
       return fail(STARLING_EBUSY, error.text);
     case kv::Error::Kind::full:
+    case kv::Error::Kind::denied:
       break;
   }
   return fail(STARLING_EFAILED, error.text);
@@ -53,9 +54,16 @@ int call_store(starling_node* node, Body<member::KvService&> body) {
   });
 }
 
-int write_store(starling_node* node, const kv::LwwMap::Write& write) {
+int write_store(starling_node* node, kv::LwwMap::Write write) {
   return call_store(node, [&](member::KvService& store) -> int {
     if (node->leaving()) return fail(STARLING_ESTOPPED);
+    std::string signed_value;
+    if (const auto signer = node->signer()) {
+      const auto kind =
+          write.deletes ? member::CommandKind::kv_delete : member::CommandKind::kv_set;
+      const auto ttl_us = static_cast<std::uint64_t>(write.ttl / std::chrono::microseconds(1));
+      write.value = signed_value = signer->sign_kv({kind, write.key, {}, write.value}, ttl_us);
+    }
     const auto written = store.write(write);
     return written ? STARLING_OK : fail_with(written.error());
   });

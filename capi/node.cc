@@ -108,9 +108,16 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   member_.emplace(
       *engine_, options, members_->mirror(), *this,
       member::MemberOptions{.resolve_name_conflicts = votes, .key_queries = settings_.key_queries});
+  if (settings_.policy) member_->set_policy(*member::Policy::parse(*settings_.policy));
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};
+}
+
+std::optional<member::CommandSigner> Node::signer() {
+  if (!settings_.sign_key) return std::nullopt;
+  signed_us_ = std::max(wall_us(), signed_us_ + 1);  // a KV write needs a higher timestamp
+  return member::CommandSigner{*settings_.sign_key, settings_.sign_domain, signed_us_, random()};
 }
 
 std::uint64_t Node::random() {
@@ -192,8 +199,14 @@ void Node::leave_when_sent() {
 
 // ---- requests -----------------------------------------------------------------------------------
 
-int Node::broadcast(starling_request id, const commands::UserEvent& event) {
+int Node::broadcast(starling_request id, commands::UserEvent event) {
   if (leaving_) return fail(STARLING_ESTOPPED);
+  member::CommandParts parts{member::CommandKind::event, event.name, {}, as_text(event.payload)};
+  std::string signed_payload;
+  if (const auto own = signer()) parts.payload = signed_payload = own->sign(parts);
+  event.payload = as_bytes(parts.payload);
+  const std::string denial = member_->context().gate.check(parts);
+  if (!denial.empty()) return fail(STARLING_EFAILED, denial);
   if (!member_->user_events().submit(event, broadcasts_)) return fail(STARLING_EBUSY);
   broadcasts_->ids.push_back(id);
   ++unsent_events;

@@ -57,7 +57,7 @@ class Node : public member::Host {
   // Returns true if the node is leaving, has left or has lost its name.
   bool leaving() const { return leaving_ || stopped_; }
   // Return a code. With STARLING_OK, the engine's result completes the request.
-  int broadcast(starling_request id, const commands::UserEvent& event);
+  int broadcast(starling_request id, commands::UserEvent event);
   int send(starling_request id, const commands::Any& command);
   // Like send(), for a command that borrows a copy of `payload` until it completes.
   int send_borrowing(starling_request id, Bytes payload,
@@ -68,6 +68,8 @@ class Node : public member::Host {
   // Returns the counters of the node's own sockets, if it has any.
   virtual Pairs transport_counters() const { return {}; }
   std::uint64_t random();
+  // Returns the signer for one command, or nullopt without "sign_key".
+  std::optional<member::CommandSigner> signer();
 
   member::Member& member() { return *member_; }
   MemberList& members() { return *members_; }
@@ -118,6 +120,7 @@ class Node : public member::Host {
   void leave_when_sent();
 
   Settings settings_;
+  std::uint64_t signed_us_ = 0;  // the last issue time
   Callbacks callbacks_;
   const unsigned generation_ = fork_generation();
   std::optional<Keystream> random_;

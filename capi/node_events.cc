@@ -123,6 +123,7 @@ void Node::on_user_event(const events::User& user) {
                    .name = std::string(user.name),
                    .sender = members_->name_of(user.sender),
                    .payload = std::string(as_text(user.payload))};
+  event.set_signer(member_->context().gate.signer());
   if (user.coalesce) event.fields.flags |= STARLING_EVENT_COALESCE;
   if (const auto stamp = decode_stamp(user.stamp); stamp && stamp->kind <= StampKind::time) {
     event.fields.flags |= STARLING_EVENT_UNORDERED;
@@ -159,13 +160,16 @@ void Node::report_batch(const events::User& user) {
 
 void Node::on_query(member::SeenQuery query) {
   const auto left_ms = (query.deadline - now()) / std::chrono::milliseconds(1);
-  report({.fields = {.kind = STARLING_QUERY,
-                     .count = static_cast<std::uint64_t>(std::max<std::int64_t>(left_ms, 0)),
-                     .query_id = query.number,
-                     .lamport_time = to_number(query.time)},
-          .name = std::move(query.name),
-          .sender = std::move(query.from),
-          .payload = std::move(query.payload)});
+  OwnedEvent event{
+      .fields = {.kind = STARLING_QUERY,
+                 .count = static_cast<std::uint64_t>(std::max<std::int64_t>(left_ms, 0)),
+                 .query_id = query.number,
+                 .lamport_time = to_number(query.time)},
+      .name = std::move(query.name),
+      .sender = std::move(query.from),
+      .payload = std::move(query.payload)};
+  event.set_signer(query.signer);
+  report(std::move(event));
 }
 
 std::expected<void, std::string> Node::on_keyring(const Keyring& keyring) {

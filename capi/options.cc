@@ -93,10 +93,16 @@ Error add_key(Settings& settings, std::string_view text) {
   return Error(added ? "" : to_text(added.error()));
 }
 
-Error add_public_key(Settings& settings, std::string_view text) {
-  const auto key = member::base64_decode(text);
-  if (!key || key->size() != 32) return "expected 32 bytes in base64";
-  settings.order_public_keys.emplace_back(as_bytes(*key).begin(), as_bytes(*key).end());
+Error set_sign_key(Settings& settings, std::string_view text) {
+  auto key = Ed25519Key::from_secret(as_bytes(member::base64_decode(text).value_or("")));
+  if (!key) return "expected 32 bytes in base64";
+  settings.sign_key = std::make_shared<Ed25519Key>(std::move(*key));
+  return {};
+}
+
+Error set_policy(Settings& settings, std::string_view text) {
+  if (const auto policy = member::Policy::parse(text); !policy) return policy.error();
+  settings.policy = text;
   return {};
 }
 
@@ -175,7 +181,9 @@ constexpr Option table[] = {
      [](auto& s, auto v) { return set(s.engine.memberlist.delegate_max, v); }},
     {"delegate_protocol_version",
      [](auto& s, auto v) { return set(s.engine.memberlist.delegate_current, v); }},
-    {"order_public_keys", add_public_key},
+    {"policy", set_policy},
+    {"sign_key", set_sign_key},
+    {"sign_domain", [](auto& s, auto v) { return set(s.sign_domain, v); }},
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "kv/lww_map.h"
 #include "member/log/level.h"
 #include "member/mirror/info.h"
+#include "member/policy/policy.h"
 
 namespace starling::capi {
 
@@ -26,13 +27,15 @@ struct Settings {
   bool auto_rejoin = true;
   bool resolve_name_conflicts = true;
   bool key_queries = true;
+  std::optional<std::string> policy;  // valid text
+  std::shared_ptr<const Ed25519Key> sign_key;
+  std::string sign_domain;
 
   member::LogLevel log_level = member::LogLevel::warn;
   std::size_t event_queue_bytes = 32u << 20;
 
   kv::LwwMap::Limits kv;
   std::vector<std::string> order_verified;
-  std::vector<std::vector<std::byte>> order_public_keys;
   Duration order_gap_time = std::chrono::seconds(30);
   std::size_t order_retention = 16u << 20;
 };

@@ -25,6 +25,7 @@ OwnedEvent event_of(const order::Delivery& delivery, starling_event_kind kind) {
                    .payload = std::string(as_text(delivery.payload)),
                    .topic = std::string(delivery.topic)};
   order::append_id(delivery, event.id);
+  event.set_signer(delivery.signer);
   if (delivery.late) event.fields.flags |= STARLING_EVENT_LATE;
   if (delivery.kind == Kind::tentative) event.fields.flags |= STARLING_EVENT_TENTATIVE;
   if (delivery.kind == Kind::voided) event.fields.flags |= STARLING_EVENT_VOID;
@@ -44,7 +45,6 @@ order::OrderOptions order_options(Node& node) {
   const Settings& settings = node.settings();
   order::OrderOptions options = member::default_order_options(settings.engine, node.random());
   options.verified_topics = settings.order_verified;
-  options.public_keys = settings.order_public_keys;
   options.gap_time = settings.order_gap_time;
   options.retention_bytes = settings.order_retention;
   return options;
@@ -84,8 +84,14 @@ class OrderedEvents final : public OptionalService {
         service_(node.member(), order_options(node),
                  {.deliver = std::bind_front(report_as_user_event, &node)}) {}
 
-  int publish(starling_request id, const order::Publication& publication) {
+  int publish(starling_request id, order::Publication publication) {
     if (const int code = check_space()) return code;
+    member::SignedPublication signed_event;
+    if (const auto signer = node_.signer()) {
+      signed_event = member::sign_publication(*signer, publication);
+      publication.client_id = signed_event.client_id;
+      publication.payload = as_bytes(signed_event.payload);
+    }
     return accepted(service_.ordering().publish(service_.now(), publication, outcomes_,
                                                 static_cast<std::uint64_t>(id)));
   }

@@ -12,6 +12,10 @@ bool is_exempt(starling_event_kind kind) {
 
 }  // namespace
 
+void OwnedEvent::set_signer(std::string_view signer) {
+  if (!signer.empty()) pairs.emplace_back("signer", signer);
+}
+
 std::size_t OwnedEvent::bytes() const {
   std::size_t sum = sizeof *this + name.size() + sender.size() + payload.size() + cursor.size();
   for (const auto& pair : pairs) sum += sizeof pair + pair.first.size() + pair.second.size();

@@ -15,6 +15,8 @@ struct OwnedEvent {
   Pairs pairs;
   std::function<void()> on_read;  // may be empty, and may add events
 
+  // Adds the pair "signer", unless `signer` is empty.
+  void set_signer(std::string_view signer);
   std::size_t bytes() const;
 };
 

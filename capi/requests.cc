@@ -55,6 +55,14 @@ member::KeyManager::Done key_completion(Node* node, starling_request id) {
   };
 }
 
+// Returns the key in base64, signed if the node signs its commands.
+std::string key_argument(Node* node, std::string_view operation, Bytes key) {
+  const auto signer = node->signer();
+  if (!signer) return member::base64_encode(as_text(key));
+  return member::base64_encode(
+      signer->sign({member::CommandKind::keys, operation, {}, as_text(key)}));
+}
+
 void list_local_keys(const Keyring& keyring, const member::KeyManager::Done& done) {
   member::KeyOutcome outcome{.num_resp = 1};
   auto& listed = outcome.keys.emplace();
@@ -155,6 +163,7 @@ starling_request starling_query(starling_node* node, const char* name, const voi
     params.nodes.assign(given.members, given.members + given.member_count);
     const std::string reserved = member::validate_query_name(params);
     if (!reserved.empty()) return fail(STARLING_EINVAL, reserved);
+    if (const auto signer = node->signer()) member::sign_query(*signer, params);
     member::QueryManager& queries = node->member().queries();
     // The last query is kept free for a name vote.
     if (queries.open() + 1 >= node->settings().engine.capacity.open_queries_max) {
@@ -187,7 +196,8 @@ starling_request starling_keys(starling_node* node, int operation, const char* k
     member::KeyManager& keys = node->member().keys();
     const member::KeyManager::Done done = key_completion(node, id);
     if (number == STARLING_KEYS_LIST) {
-      local ? list_local_keys(keys.keyring(), done) : keys.list(done);
+      local ? list_local_keys(keys.keyring(), done)
+            : keys.list(done, key_argument(node, "list-keys", {}));
       return STARLING_OK;
     }
     const auto decoded = member::decode_key(text_or_empty(key));
@@ -196,7 +206,7 @@ starling_request starling_keys(starling_node* node, int operation, const char* k
     if (local) {
       keys.change_local(change, *decoded, [=](const auto& error) { done({.num_resp = 1}, error); });
     } else {
-      keys.change(change, key, done);
+      keys.change(change, key_argument(node, to_text(change), decoded->bytes()), done);
     }
     return STARLING_OK;
   };

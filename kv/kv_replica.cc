@@ -156,11 +156,12 @@ void KvReplica::advance(Instant now) {
   map_.advance(now, [this](const MapEntry& entry) { changed(entry); });
 }
 
-bool KvReplica::merge(const MapEntry& entry, Timestamp clock) {
+bool KvReplica::merge(MapEntry entry, Timestamp clock) {
   if (entry.timestamp > timestamp_limit(clock)) {
     ++counters_.timestamps_rejected;
     return false;
   }
+  if (options_.admit && (map_.find(entry.key) == entry || !options_.admit(entry))) return false;
   const LwwMap::Merged merged = map_.merge(entry);
   if (merged == LwwMap::Merged::refused) ++counters_.entries_refused;
   if (merged != LwwMap::Merged::stored) return false;
@@ -240,7 +241,7 @@ std::string KvReplica::snapshot(Time time) {
 std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) {
   advance(time.now);
   if (unsent_.size() == unsent_keys_max && can_broadcast()) broadcast_writes();
-  write.writer = options_.name;
+  if (write.timestamp == Timestamp{}) write.writer = options_.name;
   const auto entry = [&]() -> std::expected<MapEntry, Error> {
     if (!ready_ && (write.deletes || file_)) return std::unexpected(not_ready());
     if (unsent_.size() < unsent_keys_max) return map_.write(write, time.clock);

@@ -57,6 +57,9 @@ class KvReplica {
     LwwMap::Limits limits = {};
     bool expects_join = true;  // false: the member is a cluster by itself until a peer joins it
     std::uint64_t seed = 0;
+    // If set, decides on each new entry from a peer or the file, and may adjust it. The
+    // constructor also calls it.
+    std::function<bool(MapEntry&)> admit = {};
   };
   struct Time {
     Instant now;
@@ -83,8 +86,9 @@ class KvReplica {
   Instant poll(Time time);
   Instant next_deadline() const;
 
-  // Writes locally; `write.writer` is ignored. A replica that is not ready accepts no delete, and
-  // no write at all while it holds a stale file, because it could not save the write.
+  // Writes locally; `write.writer` is ignored unless the write is signed. A replica that is not
+  // ready accepts no delete, and no write at all while it holds a stale file, because it could not
+  // save the write.
   std::expected<MapEntry, Error> write(LwwMap::Write write, Time time);
   // Expires keys, and returns an error if the replica is not ready. Call it before reading map().
   std::expected<void, Error> prepare_read(Instant now);
@@ -114,7 +118,7 @@ class KvReplica {
   class ResponseWriter;
 
   void advance(Instant now);
-  bool merge(const MapEntry& entry, Timestamp clock);
+  bool merge(MapEntry entry, Timestamp clock);
   void changed(const MapEntry& entry);
   void merge_file(Timestamp clock, bool only_unconfirmed);
   void become_ready(Timestamp clock);

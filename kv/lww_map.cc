@@ -89,13 +89,20 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
     return std::unexpected(key_not_found(write.key));
   }
   std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
+  const bool is_signed = write.timestamp != Timestamp{};
+  if (is_signed && to_number(write.timestamp) <= known) {
+    return std::unexpected(
+        Error{Error::Kind::denied, "the signed write is not newer than the entry of " +
+                                       quoted(write.key) + "; check the client's clock"});
+  }
   if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));
-  const MapEntry entry{.key = write.key,
-                       .value = write.deletes ? std::string_view() : write.value,
-                       .writer = write.writer,
-                       .timestamp = Timestamp{std::max(to_number(clock), known + 1)},
-                       .deleted = write.deletes,
-                       .lifetime = write.deletes ? Duration{} : write.ttl};
+  const MapEntry entry{
+      .key = write.key,
+      .value = write.deletes ? std::string_view() : write.value,
+      .writer = write.writer,
+      .timestamp = is_signed ? write.timestamp : Timestamp{std::max(to_number(clock), known + 1)},
+      .deleted = write.deletes,
+      .lifetime = write.deletes && !is_signed ? Duration{} : write.ttl};
   if (entry.timestamp > key_versions_max) {
     return std::unexpected(
         Error{Error::Kind::invalid, "timestamp overflow for key " + quoted(write.key)});

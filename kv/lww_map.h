@@ -51,7 +51,7 @@ inline constexpr Duration lifetime_max = std::chrono::hours(87'600);
 
 // A failed request. `text` is meant for the user.
 struct Error {
-  enum class Kind : std::uint8_t { invalid, not_found, not_ready, full, busy };
+  enum class Kind : std::uint8_t { invalid, not_found, not_ready, full, busy, denied };
   Kind kind = Kind::invalid;
   std::string text;
 };
@@ -123,6 +123,9 @@ class LwwMap {
     std::string_view writer;
     bool deletes = false;  // the value and the TTL are then ignored
     Duration ttl{};        // zero: the key does not expire
+    // If not zero, the client has signed this timestamp. It must exceed the key's current one, and
+    // a delete's `ttl` is the lifetime of its tombstone.
+    Timestamp timestamp{};
   };
   // Applies a local write at wall clock time `clock`, and returns the new entry.
   std::expected<MapEntry, Error> write(const Write& write, Timestamp clock);

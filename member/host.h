@@ -30,6 +30,7 @@ struct SeenQuery {
   std::string from = {};    // the originating member
   Endpoint requester = {};  // the destination of responses
   bool relayed = false;     // other members also forward the responses
+  std::string signer = {};  // the name of the signing key in the policy; empty if unsigned
 };
 
 // A request to resolve a join target.
@@ -49,7 +50,7 @@ class Host {
 
   // Returns the time on the clock that the shards are polled with.
   virtual Instant now() = 0;
-  // Returns microseconds since 1970. Only the KV store and ordering call it.
+  // Returns microseconds since 1970. Only the KV store, ordering and a policy call it.
   virtual std::uint64_t wall_us() = 0;
   // Requests a poll of shard 0, which has new commands.
   virtual void wake_shard() = 0;

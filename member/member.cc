@@ -63,7 +63,12 @@ void Member::route(const Event& event) {
         if (service->take(*user)) return;
       }
     }
+    if (context_.gate.enabled()) return route_with_policy(event.at, *user);
     return context_.host.on_event(event);
+  }
+  if (const auto* query = event.as<events::Query>(); query != nullptr && context_.gate.enabled()) {
+    // KeyManager applies the policy to key queries. Other internal queries belong to membership.
+    if (!query->name.starts_with(internal_query_prefix)) return route_with_policy(event.at, *query);
   }
   if (context_.commands.take(event)) return;
   if (const auto* row = event.as<events::Member>()) return apply(event, *row);
@@ -78,6 +83,35 @@ void Member::route(const Event& event) {
   if (const auto* response = event.as<events::QueryResponse>()) queries_.on_event(*response);
   if (const auto* done = event.as<events::QueryDone>()) queries_.on_event(*done);
   if (const auto* claim = event.as<events::Conflict>()) conflicts_.on_conflict(event.at, *claim);
+}
+
+void Member::set_policy(Policy policy) {
+  context_.gate.set_policy(std::move(policy));
+  for (Service* service : services_) service->on_policy();
+}
+
+void Member::route_with_policy(Instant at, events::User user) {
+  // Only its service can verify a stamped event. Auxiliary ones include periodic heartbeats.
+  if (!user.stamp.empty()) {
+    if (!user.auxiliary)
+      context_.gate.deny({CommandKind::event, user.name}, Denial::unsupported_delivery);
+    return;
+  }
+  const auto payload =
+      context_.gate.admit({CommandKind::event, user.name, {}, as_text(user.payload)});
+  if (!payload) return;
+  user.payload = as_bytes(*payload);
+  context_.host.on_event({at, user});
+}
+
+void Member::route_with_policy(Instant at, events::Query query) {
+  const std::string_view filters = query.filter_count == 0 ? "" : as_text(query.filters);
+  const auto payload =
+      context_.gate.admit({CommandKind::query, query.name, filters, as_text(query.payload)});
+  if (!payload) return;
+  query.payload = as_bytes(*payload);
+  context_.host.on_event({at, query});
+  queries_.on_event(query, context_.gate.signer());
 }
 
 void Member::apply(const Event& event, const events::Member& row) {

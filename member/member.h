@@ -37,6 +37,8 @@ class Service {
   // Called when a join of the Joiner has succeeded.
   virtual void on_joined() {}
   virtual void on_keyring(const Keyring&) {}
+  // Called after the policy has changed.
+  virtual void on_policy() {}
 };
 
 struct MemberOptions {
@@ -77,6 +79,10 @@ class Member {
   // Stops auto-rejoin and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
 
+  // Sets or replaces the policy of signed commands. The first call must precede the creation of
+  // services and the first poll().
+  void set_policy(Policy policy);
+
   // A service calls these from its constructor and destructor, and not during poll().
   void attach(Service& service) { services_.push_back(&service); }
   void detach(Service& service) { std::erase(services_, &service); }
@@ -95,6 +101,8 @@ class Member {
 
  private:
   void apply(const Event& event, const events::Member& row);
+  void route_with_policy(Instant at, events::User user);
+  void route_with_policy(Instant at, events::Query query);
   void schedule_rejoin_tick();
 
   const std::string name_;

@@ -8,6 +8,7 @@ member_sources = files(
   'commands/command_error.cc',
   'commands/command_queue.cc',
   'commands/event_queue.cc',
+  'commands/gate.cc',
   'commands/timers.cc',
   'conflict/name_conflict.cc',
   'direct/direct_dispatcher.cc',
@@ -27,6 +28,7 @@ member_sources = files(
   'mirror/tag_text.cc',
   'policy/policy.cc',
   'policy/signed_command.cc',
+  'policy/signed_entry.cc',
   'policy/verifier.cc',
   'query/pending_responses.cc',
   'query/query_filters.cc',
@@ -39,6 +41,6 @@ member = declare_dependency(link_with: member_lib, include_directories: root, de
 
 # Not a unity build, so that a static link of one service omits the other.
 member_services_lib = static_library('starling_member_services',
-  files('services/kv_service.cc', 'services/order_service.cc'),
+  files('services/kv_service.cc', 'services/order_policy.cc', 'services/order_service.cc'),
   dependencies: [member, kv, order], cpp_args: engine_arguments, override_options: ['unity=off'])
 member_services = declare_dependency(link_with: member_services_lib, dependencies: [member, kv, order])

@@ -92,6 +92,7 @@ struct Delivery {
       0;              // the id of the event's tentative or FIFO copy, if it may have one
   bool late = false;  // an event that should follow this one has been delivered first
   bool already_delivered = false;  // this member has delivered a copy as an ordinary user event
+  std::string_view signer = {};    // set by OrderOptions::authorize; valid as long as the Ordering
 
   bool sequenced() const {
     return order == Order::total && (kind == Kind::event || kind == Kind::gap);
@@ -99,6 +100,21 @@ struct Delivery {
 };
 // Appends the id of an event, or of the end of a total order gap, to `out`.
 void append_id(const Delivery& delivery, std::string& out);
+
+// The circumstances in which OrderOptions::authorize decides on an event.
+struct Authorization {
+  enum class Stage : std::uint8_t {
+    publish,   // a local client submits the event
+    receive,   // the event enters the local log; once per received event
+    sequence,  // the leader is about to assign a position
+    read,      // a consumer reads a sequenced event, possibly long afterwards
+  };
+  Stage stage{};
+  std::string_view client_id = {};
+  bool has_copy = false;  // the event is optimistic, or may fall back to FIFO order
+  // For `sequence`: the journal has dropped events up to this time since 1970, or 0.
+  std::uint64_t dropped_us = 0;
+};
 
 inline constexpr std::size_t consumer_name_bytes_max = 128;
 

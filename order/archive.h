@@ -29,6 +29,10 @@ class Archive {
   Position head() const { return records_.empty() ? start_ : records_.back().stored.batch.end(); }
   std::uint64_t next_number() const { return first_number_ + records_.size(); }
   std::size_t bytes() const { return bytes_; }
+  // Returns a time that no dropped event follows, in microseconds since 1970; 0 if there is none.
+  std::uint64_t dropped_us() const {
+    return start_.counter == 0 || records_.empty() ? 0 : records_.front().stored.batch.timestamp;
+  }
   // Returns the newest batch that has events, or nullptr.
   const StoredBatch* last_events() const;
 

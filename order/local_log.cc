@@ -28,7 +28,12 @@ void LocalLog::append(LocalEventPtr event) {
                          "not sequenced");
   }
   const bool tentative = delivery.kind == Delivery::Kind::tentative;
-  if (tentative || delivery.tentative_id != 0) {
+  const bool is_copy = tentative || delivery.tentative_id != 0;
+  if (state_.options.authorize && delivery.kind != Delivery::Kind::gap) {
+    const Authorization received{.stage = Authorization::Stage::receive, .has_copy = is_copy};
+    if (!state_.options.authorize(received, event->delivery).empty()) return;
+  }
+  if (is_copy) {
     Copy& copy = copy_for({event->run, delivery.timestamp});
     if (copy.sequenced) return;
     take_tentative(copy);

@@ -37,7 +37,8 @@ class LocalLog {
   // `state` must outlive this object.
   explicit LocalLog(OrderState& state) : state_(state) {}
 
-  // Appends an event, unless it is a needless copy or its topic accepts only sequenced events.
+  // Appends an event, unless it is denied or a needless copy, or its topic accepts only sequenced
+  // events.
   void append(LocalEventPtr event);
   // Voids the tentative event with this run and timestamp.
   void withdraw(std::uint64_t run, std::uint64_t timestamp);

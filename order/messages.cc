@@ -151,11 +151,11 @@ void encode_response(const Response& response, Writer& out) {
 
 Decoded<Response> decode_response(Bytes message) {
   Reader in(message, "response");
-  return decoded_if_ok(in, Response{.number = read_varint(in),
-                                    .status = read_enum(in, Response::Status::ok,
-                                                        Response::Status::too_many_consumers),
-                                    .position = read_position(in),
-                                    .body = in.rest()});
+  return decoded_if_ok(
+      in, Response{.number = read_varint(in),
+                   .status = read_enum(in, Response::Status::ok, Response::Status::denied),
+                   .position = read_position(in),
+                   .body = in.rest()});
 }
 
 void append_commit(const Commit& commit, Buffer& buffer) {

@@ -86,6 +86,7 @@ struct Response {
     elsewhere,  // another group owns the topic
     expired,    // a retry is too old for the sequencer to know whether it has sequenced the event
     too_many_consumers,
+    denied,  // by OrderOptions::authorize
   };
   std::uint64_t number = 0;
   Status status = Status::ok;

@@ -103,7 +103,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
     state.reject("sequencer=" + in_quotes(stamp->leader) + " topics=" + in_quotes(stamp->topics),
                  why);
   };
-  if (!state.keys.check(TokenKeys::Purpose::broadcast, *stamp, event.payload)) {
+  if (!state.has_valid_token(TokenKeys::Purpose::broadcast, *stamp, event.payload)) {
     return reject("invalid token");
   }
   const auto storage = std::make_shared<const Buffer>(event.payload.begin(), event.payload.end());

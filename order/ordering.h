@@ -15,6 +15,7 @@
 #include "core/api/events.h"
 #include "order/host.h"
 #include "order/journal.h"
+#include "order/token.h"
 
 namespace starling::order {
 
@@ -23,9 +24,11 @@ struct OrderOptions {
   std::uint64_t seed = 0;  // random, and different at each start
   // Topics that accept only sequenced events.
   std::vector<std::string> verified_topics = {};
-  // Ed25519 keys of 32 bytes. If `public_keys` is not empty, batches need a signature of one of
-  // them instead of an HMAC. A sequencer signs with `signing_key`, if it is set.
-  std::vector<std::vector<std::byte>> public_keys = {};
+  // If set, returns the tokens to accept for a comma-separated topic list; by default, HMACs.
+  std::function<SequencerTrust(std::string_view topics)> sequencer_trust = {};
+  // If set, returns why an event is denied, or "". It may set the signer and shorten the payload.
+  std::function<std::string(const Authorization&, Delivery&)> authorize = {};
+  // An Ed25519 key of 32 bytes. If it is set, a sequencer signs its batches.
   std::vector<std::byte> signing_key = {};
   std::size_t serf_event_bytes_max = 512;                 // SerfOptions::user_event_bytes_max
   Duration gap_time = std::chrono::seconds(30);           // wait for a causal dependency

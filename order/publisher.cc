@@ -64,7 +64,12 @@ std::string Publisher::check(const Publication& event) const {
   if (total && event.optimistic && event.timeout > optimistic_time_max) {
     return "the timeout of an optimistic event must be at most 1m";
   }
-  return {};
+  if (!state_.options.authorize) return {};
+  Delivery delivery{
+      .order = event.order, .topic = event.topic, .name = event.name, .payload = event.payload};
+  return state_.options.authorize(
+      {Authorization::Stage::publish, event.client_id, event.optimistic || event.fallback},
+      delivery);
 }
 
 std::expected<void, std::string> Publisher::publish(Publication event,
@@ -233,6 +238,8 @@ std::string Publisher::error_of(GroupId id, const Response* response) const {
       return "the topic has moved to another sequencer; publish the event again";
     case Response::Status::expired:
       return "the sequencer no longer retains the time of the first attempt";
+    case Response::Status::denied:
+      return "Command denied by policy: see the log of the sequencer";
     case Response::Status::too_many_consumers:
       return "the sequencer has too many durable consumers; delete unused ones";
   }
@@ -256,7 +263,8 @@ void Publisher::on_end(GroupId group, Client::Call& call, const Response* respon
   if (is_commit) return call.listener->on_outcome(call.tag, outcome);
 
   const bool too_large = response != nullptr && response->status == Response::Status::too_large;
-  if (!error.empty() && call.fallback && !too_large) {
+  const bool denied = response != nullptr && response->status == Response::Status::denied;
+  if (!error.empty() && call.fallback && !too_large && !denied) {
     ++state_.counters.fallbacks;
     const BatchEntry entry = entry_of(call);
     return broadcast_copy(StampKind::fifo, entry,

@@ -346,6 +346,14 @@ Response Sequencer::submit(const Request& request, const BatchEntry& entry) {
   if (!state_.directory.may_order(topics_, entry.topic, state_.now.at)) {
     return {.status = Response::Status::elsewhere};
   }
+  if (state_.options.authorize) {
+    Delivery event{
+        .order = Order::total, .topic = entry.topic, .name = entry.name, .payload = entry.payload};
+    const Authorization submitted{Authorization::Stage::sequence, entry.client_id,
+                                  entry.copy_timestamp != 0, archive_->dropped_us()};
+    if (!state_.options.authorize(submitted, event).empty())
+      return {.status = Response::Status::denied};
+  }
   Pending& pending = pending_with_space(request.body.size());
   pending.record.insert(pending.record.end(), request.body.begin(), request.body.end());
   pending.batch.has_copies |= entry.copy_timestamp != 0;

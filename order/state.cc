@@ -21,7 +21,6 @@ OrderState::OrderState(OrderOptions given, const Keyring& keyring, Host& given_h
   CHECK(options.self.size() <= sender_bytes_max &&
         options.sequencer_topics.size() <= topic_list_bytes_max);
   CHECK(options.signing_key.empty() || keys.sign_with(options.signing_key));
-  CHECK(keys.trust(std::vector<Bytes>(options.public_keys.begin(), options.public_keys.end())));
 }
 
 void OrderState::send(std::string_view member, Bytes message) {
@@ -46,6 +45,13 @@ void OrderState::broadcast(commands::UserEvent event, Broadcast pending) {
 void OrderState::request_poll() {
   poll_requested = true;
   if (!polling) host.request_poll();
+}
+
+bool OrderState::has_valid_token(TokenKeys::Purpose purpose, const BatchStamp& stamp,
+                                 Bytes content) {
+  return keys.check(
+      purpose, stamp, content,
+      options.sequencer_trust ? options.sequencer_trust(stamp.topics) : SequencerTrust{});
 }
 
 bool OrderState::is_verified(std::string_view topic) const {

@@ -54,6 +54,7 @@ struct OrderState {
   // Requests a poll from the host, or a further round of the current poll.
   void request_poll();
 
+  bool has_valid_token(TokenKeys::Purpose purpose, const BatchStamp& stamp, Bytes content);
   bool is_verified(std::string_view topic) const;
   const Group* find_group(GroupId id) const;
   // Counts and logs input that is malformed or not authentic.

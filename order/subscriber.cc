@@ -33,7 +33,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   Reader in(response.body);
   const Decoded<BatchStamp> stamp = decode_batch_stamp(read_sized(in, stamp_bytes_max));
   if (!stamp || group_of(stamp->topics) != group ||
-      !state_.keys.check(TokenKeys::Purpose::fetch, *stamp, in.rest())) {
+      !state_.has_valid_token(TokenKeys::Purpose::fetch, *stamp, in.rest())) {
     return state_.reject("response", "invalid token");
   }
   const auto storage = std::make_shared<const Buffer>(in.rest().begin(), in.rest().end());
@@ -262,7 +262,7 @@ bool Subscriber::prepare(GroupId id, Place& place) {
   return true;
 }
 
-// Returns nullptr for an event of another topic, as does read_local().
+// Returns nullptr for a denied event or one of another topic, as does read_local().
 const Delivery* Subscriber::read_place(GroupId id, Place& place) {
   if (place.gap) {
     delivery_ = *std::exchange(place.gap, std::nullopt);
@@ -284,6 +284,10 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
                .position = place.position,
                .timestamp = batch.timestamp,
                .tentative_id = entry.copy_timestamp};
+  if (const auto& authorize = state_.options.authorize) {
+    if (!authorize({Authorization::Stage::read, entry.client_id}, delivery_).empty())
+      return nullptr;
+  }
   unresolved_.erase({entry.run, entry.copy_timestamp});
   if (role_ == Role::member && entry.copy_timestamp != 0) {
     delivery_.already_delivered = owner_.log_.settle(entry);

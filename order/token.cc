@@ -131,17 +131,6 @@ bool TokenKeys::sign_with(Bytes secret) {
   return true;
 }
 
-bool TokenKeys::trust(std::span<const Bytes> open_keys) {
-  std::vector<Signer> trusted;
-  for (const Bytes open : open_keys) {
-    auto key = Ed25519Key::from_public(open);
-    if (!key) return false;
-    trusted.push_back({.name = name_of(open), .key = std::move(*key)});
-  }
-  trusted_ = std::move(trusted);
-  return true;
-}
-
 Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
   const TokenDigest message = digest_of(purpose, stamp, content);
   Token token;
@@ -158,15 +147,15 @@ Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
   return token;
 }
 
-bool TokenKeys::check(Purpose purpose, const BatchStamp& stamp, Bytes content) {
+bool TokenKeys::check(Purpose purpose, const BatchStamp& stamp, Bytes content,
+                      const SequencerTrust& trust) {
   const TokenDigest message = digest_of(purpose, stamp, content);
-  if (!trusted_.empty()) {
-    return stamp.token.size() == signature_bytes &&
-           std::ranges::any_of(trusted_, [&](const Signer& signer) {
-             return signer.name == stamp.key && signer.key.verifies(message, stamp.token);
-           });
+  if (stamp.token.size() == signature_bytes) {
+    return std::ranges::any_of(trust.keys, [&](const Ed25519Key* key) {
+      return name_of(key->public_key()) == stamp.key && key->verifies(message, stamp.token);
+    });
   }
-  return stamp.token.size() == token_bytes &&
+  return trust.hmac && stamp.token.size() == token_bytes &&
          std::ranges::any_of(secrets_, [&](const Secret& secret) {
            if (secret.name != stamp.key) return false;
            const TokenDigest digest = hmac_of(secret.mac.get(), message);

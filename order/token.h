@@ -4,8 +4,7 @@
 // content. By default it is an HMAC-SHA256, truncated to 16 bytes. Its key is derived from a gossip
 // key, so it needs no configuration and follows key rotation. Without encryption the key is fixed,
 // and a token is only a checksum. Any holder of a gossip key can create tokens. Clusters that do
-// not trust all members use Ed25519 signatures instead, with the public key on every member; HMAC
-// tokens are then rejected.
+// not trust all members use Ed25519 signatures instead, with the public key in each policy.
 //
 // A TokenKeys is single-threaded.
 #pragma once
@@ -43,6 +42,12 @@ struct SigningKey {
   ~SigningKey() { wipe(secret); }
 };
 
+// The tokens that a member accepts for one group.
+struct SequencerTrust {
+  bool hmac = true;
+  std::vector<const Ed25519Key*> keys = {};  // borrowed
+};
+
 class TokenKeys {
  public:
   // An empty keyring selects the fixed key.
@@ -56,15 +61,13 @@ class TokenKeys {
   void rekey(const Keyring& keyring);
   // Switches make() to signatures. Returns false if the key is invalid.
   bool sign_with(Bytes secret);
-  // Accepts only signatures of these public keys, or HMAC tokens if there are none. Returns false,
-  // without changes, if a key is invalid.
-  bool trust(std::span<const Bytes> open_keys);
 
   enum class Purpose : std::uint8_t { broadcast = 1, fetch = 2 };
   // Uses the stamp's leader and topics.
   Token make(Purpose purpose, const BatchStamp& stamp, Bytes content);
   // Returns true if the stamp's token is valid.
-  bool check(Purpose purpose, const BatchStamp& stamp, Bytes content);
+  bool check(Purpose purpose, const BatchStamp& stamp, Bytes content,
+             const SequencerTrust& trust = {});
 
  private:
   struct FreeMac {
@@ -81,7 +84,6 @@ class TokenKeys {
 
   std::vector<Secret> secrets_;  // the first creates tokens
   std::optional<Signer> signer_;
-  std::vector<Signer> trusted_;
 };
 
 }  // namespace starling::order

@@ -88,7 +88,11 @@ OrderWorkload::OrderWorkload(World& world, Random random)
   if (random_.chance(0.4)) options_.retention_bytes = std::size_t{1'024} << random_.below(8);
   if (random_.chance(0.2)) {
     options_.signing_key = order_key_bytes(order_secret_key);
-    options_.public_keys = {order_key_bytes(order_public_key)};
+    const auto key =
+        std::make_shared<Ed25519Key>(*Ed25519Key::from_public(order_key_bytes(order_public_key)));
+    options_.sequencer_trust = [key](std::string_view) {
+      return order::SequencerTrust{.hmac = false, .keys = {key.get()}};
+    };
   }
 
   const bool two_lists = random_.chance(0.25) && starlings_.size() >= 4;
@@ -121,7 +125,7 @@ std::string OrderWorkload::describe() const {
   std::string text = shared_ ? "shared journal" : "file journals";
   if (groups_.size() > 1) text += ", 2 lists";
   if (wrong_clocks_) text += ", wrong clocks";
-  if (!options_.public_keys.empty()) text += ", signed";
+  if (options_.sequencer_trust) text += ", signed";
   return text + ", retention " + std::to_string(options_.journal_retention_bytes >> 10) + " and " +
          std::to_string(options_.retention_bytes >> 10) + " KiB";
 }

@@ -37,6 +37,7 @@ constexpr auto privilege_table = std::to_array<PrivilegeRow>({
     // The log contains the commands and the output of handlers.
     {"rpc", "monitor", Privilege::admin},
     {"rpc", "list-keys", Privilege::admin},
+    {"rpc", "list-keys-signed", Privilege::admin},
     {"rpc", "install-key", Privilege::admin},
     {"rpc", "use-key", Privilege::admin},
     {"rpc", "remove-key", Privilege::admin},

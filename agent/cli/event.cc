@@ -1,14 +1,17 @@
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
+#include "agent/cli/sign_flags.h"
 #include "agent/config/event_rules.h"
 #include "member/base/durations.h"
 #include "member/base/go_text.h"
+#include "member/services/order_policy.h"
 
 namespace starling::agent::cli {
 namespace {
 
 struct EventFlags {
   RpcFlags rpc;
+  SignFlags signing;
   FormatFlag format;
   bool coalesce = true;
   std::string gossip, file;
@@ -47,6 +50,7 @@ struct EventFlags {
                  "Serf members, which then do not receive it."},
                 starling_only);
     format.define(set);
+    signing.define(set);
     rpc.define(set);
     return set;
   }
@@ -104,6 +108,22 @@ int publish(RpcClient& client, const EventRequest& event, const EventFlags& opti
   return 0;
 }
 
+void sign_event(const member::CommandSigner& signer, EventFlags& options, EventRequest& request) {
+  const std::string_view payload = view_of(request).payload;
+  for (const Order order : {Order::fifo, Order::causal, Order::time, Order::total}) {
+    if (options.order != to_text(order)) continue;
+    auto event = member::sign_publication(signer, {.order = order,
+                                                   .topic = options.topic,
+                                                   .name = request.name,
+                                                   .payload = as_bytes(payload),
+                                                   .client_id = options.id});
+    options.id = std::move(event.client_id);
+    request.payload = std::move(event.payload);
+    return;
+  }
+  request.payload = signer.sign({member::CommandKind::event, request.name, {}, payload});
+}
+
 // Warns if the payload looks like an option. The event is still sent, as in Serf.
 void warn_if_option(std::string_view payload, const FlagSet& flags, Console& console) {
   const std::size_t dashes = payload.find_first_not_of('-');
@@ -153,6 +173,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
     if (!payload) return console.fail("Error reading payload: " + payload.error());
     request.payload = std::move(*payload);
   }
+  if (const auto error = options.signing.load()) return console.fail(*error);
+  if (const auto signer = options.signing.signer()) sign_event(*signer, options, request);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (!options.order.empty()) return publish(*client, request, options, console);

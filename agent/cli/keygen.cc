@@ -15,11 +15,10 @@ int print_pair(const FormatFlag& format, Console& console) {
   const order::SigningKey pair = order::SigningKey::generate();
   const auto text = [](Bytes half) { return base64_encode(as_text(half)); };
   if (format.json()) {
-    print_json(console.out,
-               {{"sequencer_key", text(pair.secret)}, {"order_public_key", text(pair.open)}});
+    print_json(console.out, {{"private_key", text(pair.secret)}, {"public_key", text(pair.open)}});
   } else {
-    console.out << "sequencer_key:    " << text(pair.secret) << "\n"
-                << "order_public_key: " << text(pair.open) << "\n";
+    console.out << "private_key: " << text(pair.secret) << "\n"
+                << "public_key:  " << text(pair.open) << "\n";
   }
   return 0;
 }
@@ -29,9 +28,8 @@ int print_pair(const FormatFlag& format, Console& console) {
 Command keygen_command() {
   const auto define = [](FlagSet& flags, FormatFlag& format, bool& sign) {
     flags.boolean({"sign", "",
-                   "Generate a signing key pair for a sequencer instead: the\n"
-                   "private key for sequencer_key and the public key for\n"
-                   "order_public_keys."},
+                   "Generate a signing key pair instead: the private key for\n"
+                   "-sign-key or sequencer_key, and the public key for a policy."},
                   sign);
     format.define(flags);
   };

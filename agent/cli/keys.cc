@@ -5,12 +5,14 @@
 
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
+#include "agent/cli/sign_flags.h"
 
 namespace starling::agent::cli {
 namespace {
 
 struct KeysFlags {
   RpcFlags rpc;
+  SignFlags signing;
   FormatFlag format;
   std::string install, use, remove;
   bool list = false;
@@ -27,6 +29,7 @@ struct KeysFlags {
              remove);
     set.boolean({"list", "", "List all keys and the number of members that have each."}, list);
     format.define(set);
+    signing.define(set);
     rpc.define(set);
     return set;
   }
@@ -93,7 +96,9 @@ int print_keys_json(const RpcClient::KeysResponse& response, Console& console) {
 int list(RpcClient& client, const KeysFlags& options, Console& console) {
   const bool json = options.format.json();
   if (!json) console.out << "==> Asking all members for installed keys...\n" << std::flush;
-  auto response = client.list_keys();
+  const auto signer = options.signing.signer();
+  auto response = client.list_keys(
+      signer ? base64_encode(signer->sign({member::CommandKind::keys, "list-keys"})) : "");
   if (!response) response = RpcClient::KeysResponse{{}, response.error()};
   if (json) return print_keys_json(*response, console);
   if (!response->error.empty()) {
@@ -154,6 +159,14 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
   }
   if (const auto error = options.format.validate()) {
     return console.fail(*error);
+  }
+  if (const auto error = options.signing.load()) return console.fail(*error);
+  const auto signer = options.signing.signer();
+  for (const auto& [kind, key] : changes) {
+    if (key->empty() || !signer) continue;
+    const auto raw = base64_decode(*key);
+    if (!raw) return console.fail(raw.error());
+    *key = base64_encode(signer->sign({member::CommandKind::keys, to_text(kind), {}, *raw}));
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;

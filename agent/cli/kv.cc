@@ -6,6 +6,7 @@
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "agent/cli/sign_flags.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -14,6 +15,7 @@ namespace {
 struct KvFlags : RequestFlags {
   Duration ttl{};
   bool stale = false;
+  SignFlags signing;
 
   FlagSet flags() {
     FlagSet all = RequestFlags::flags();
@@ -22,6 +24,7 @@ struct KvFlags : RequestFlags {
     all.boolean(
         {"stale", "", "For get, list and sum: read even if the agent's replica\nis not ready."},
         stale);
+    signing.define(all);
     return all;
   }
 };
@@ -163,11 +166,20 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   if (options.ttl != Duration{} && operation->name != "set") {
     return refuse("-ttl applies only to set.", kv_help(), console);
   }
-  const KvRequest request{.operation = words->front(),
-                          .key = given > 0 ? rest->at(0) : "",
-                          .value = given > 1 ? rest->at(1) : "",
-                          .ttl_ns = options.ttl.count(),
-                          .stale = options.stale};
+  KvRequest request{.operation = words->front(),
+                    .key = given > 0 ? rest->at(0) : "",
+                    .value = given > 1 ? rest->at(1) : "",
+                    .ttl_ns = options.ttl.count(),
+                    .stale = options.stale};
+  if (const bool sets = request.operation == "set"; sets || request.operation == "delete") {
+    if (const auto error = options.signing.load()) return console.fail(*error);
+    if (const auto signer = options.signing.signer()) {
+      if (request.ttl_ns < 0) return console.fail("-ttl must not be negative");
+      const auto kind = sets ? member::CommandKind::kv_set : member::CommandKind::kv_delete;
+      request.value = signer->sign_kv({kind, request.key, {}, request.value},
+                                      (static_cast<std::uint64_t>(request.ttl_ns) + 999) / 1000);
+    }
+  }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (request.operation == "watch") {

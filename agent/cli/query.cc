@@ -3,14 +3,17 @@
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
+#include "agent/cli/sign_flags.h"
 #include "member/base/durations.h"
 #include "member/base/go_text.h"
+#include "member/query/query_manager.h"
 
 namespace starling::agent::cli {
 namespace {
 
 struct QueryFlags {
   RpcFlags rpc;
+  SignFlags signing;
   std::string format = "text";
   std::vector<std::string> nodes;
   std::vector<std::string> tag_pairs;
@@ -32,6 +35,7 @@ struct QueryFlags {
     set.boolean({"no-ack", "", "Do not request acks from members."}, no_ack);
     set.integer({"relay-factor", "0", "Also relay each response through this many other members."},
                 relay_factor);
+    signing.define(set);
     rpc.define(set);
     return set;
   }
@@ -105,6 +109,16 @@ int run_query(std::span<const std::string> arguments, Console& console) {
                        .want_acks = !options.no_ack};
   if (positional->size() == 2) request.payload = positional->back();
 
+  if (const auto error = options.signing.load()) return console.fail(*error);
+  if (const auto signer = options.signing.signer()) {
+    member::QueryParams params{.name = request.name,
+                               .payload = request.payload.value_or(""),
+                               .nodes = request.nodes,
+                               .tags = *tags};
+    member::sign_query(*signer, params);
+    request.payload = std::move(params.payload);
+    request.tags = std::move(params.tags);
+  }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (options.format != "text" && options.format != "json") {

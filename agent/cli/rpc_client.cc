@@ -346,7 +346,9 @@ std::expected<RpcClient::KeysResponse, std::string> RpcClient::change_keys(KeyCh
   return call_keys(to_text(change), KeyRequestBody{key});
 }
 
-std::expected<RpcClient::KeysResponse, std::string> RpcClient::list_keys() {
+std::expected<RpcClient::KeysResponse, std::string> RpcClient::list_keys(
+    const std::string& base64_proof) {
+  if (!base64_proof.empty()) return call_keys("list-keys-signed", KeyRequestBody{base64_proof});
   return call_keys("list-keys", NoRequest{});
 }
 

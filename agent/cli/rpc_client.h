@@ -73,7 +73,7 @@ class RpcClient {
     std::string error;
   };
   std::expected<KeysResponse, std::string> change_keys(KeyChange change, const std::string& key);
-  std::expected<KeysResponse, std::string> list_keys();
+  std::expected<KeysResponse, std::string> list_keys(const std::string& base64_proof = {});
   // Returns the subscription's sequence number. Read its records with next_record().
   std::expected<std::uint64_t, std::string> stream(const StreamRequest& request);
   // The subscription delivers the records of order_messages.h.

@@ -73,7 +73,10 @@ class Backend {
   virtual void leave(Done done) = 0;  // the agent exits after `done` returns
   virtual void force_leave(const ForceLeaveRequest& request, Done done) = 0;
   virtual void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) = 0;
-  virtual void list_keys(KeysDone done) = 0;
+  // Returns the number of commands that the policy has denied.
+  virtual std::uint64_t commands_denied() const { return 0; }
+  // `base64_proof` is the signed empty payload, or "".
+  virtual void list_keys(const std::string& base64_proof, KeysDone done) = 0;
 
   // Queries. `callbacks` are called only after `done` has reported success.
   virtual QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,

@@ -9,7 +9,7 @@ namespace {
 KvEntry entry_of(const kv::MapEntry& entry) {
   return {.key = std::string(entry.key),
           .value = std::string(entry.value),
-          .writer = std::string(entry.writer),
+          .writer = member::writer_text(entry.writer),
           .id = to_number(entry.timestamp),
           .ttl_ns = entry.deleted ? 0 : entry.lifetime.count()};
 }
@@ -55,7 +55,7 @@ std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request)
   if (what == "set" || what == "delete") {
     const bool deletes = what == "delete";
     const auto entry = service_.write({.key = request.key,
-                                       .value = deletes ? std::string_view() : request.value,
+                                       .value = request.value,
                                        .deletes = deletes,
                                        .ttl = Duration(request.ttl_ns)});
     if (!entry) return std::unexpected(entry.error());

@@ -192,10 +192,8 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
   if (auto error = check_journal_options(config, warnings)) return error;
-  std::vector<std::string> keys = config.order_public_keys;
-  if (!config.sequencer_key.empty()) keys.push_back(config.sequencer_key);
-  for (const std::string& key : keys) {
-    const auto raw = base64_decode(key);
+  if (!config.sequencer_key.empty()) {
+    const auto raw = base64_decode(config.sequencer_key);
     if (!raw || raw->size() != 32) return "A sequencer key must be 32 bytes, base64-encoded";
   }
   normalize_and_warn(config, warnings);

@@ -62,6 +62,7 @@ struct Config {
   int dpdk_vlan = 0;
   std::string encrypt_key;
   std::string keyring_file;
+  std::string policy_file;
   // Empty only in a configuration layer that does not set them.
   std::optional<bool> key_queries = true;
   std::optional<bool> encrypt_verify_incoming = true;
@@ -122,10 +123,9 @@ struct Config {
   std::string etcd_prefix = "/starling";
   std::string etcd_ca_file, etcd_cert_file, etcd_key_file;
   std::string etcd_user, etcd_password_file;
-  std::string etcd_password;                   // secret
-  Duration etcd_compaction{};                  // zero: off
-  std::string sequencer_key;                   // secret
-  std::vector<std::string> order_public_keys;  // verify sequencer signatures
+  std::string etcd_password;   // secret
+  Duration etcd_compaction{};  // zero: off
+  std::string sequencer_key;   // secret
   std::string log_level = "INFO";
   bool enable_syslog = false;
   std::string syslog_facility = "LOCAL0";
@@ -404,6 +404,11 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"keyring-file", "path",
       "File with a JSON array of base64 encryption keys. The\n"
       "first is the primary key. SIGHUP rereads the file."}},
+    {"policy_file",
+     &Config::policy_file,
+     {"", "",
+      "File that lists the public keys that may send commands\n"
+      "and act as sequencers. SIGHUP rereads the file."}},
     {"key_queries",
      &Config::key_queries,
      {"", "",
@@ -766,11 +771,6 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Private key with which this sequencer signs events, from\n"
       "'starling keygen -sign'."},
      {.secret = true}},
-    {"order_public_keys",
-     &Config::order_public_keys,
-     {"order-public-key", "key",
-      "Public key of a sequencer. If set, totally ordered events\n"
-      "are accepted only with a valid signature. May be repeated."}},
     {"log_level",
      &Config::log_level,
      {"log-level", "info",

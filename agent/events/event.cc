@@ -97,6 +97,7 @@ void assign(const order::Delivery& delivery, const order::Consumer* consumer, Ha
   out.name = delivery.name;
   out.time = delivery.time;
   out.payload = as_text(delivery.payload);
+  out.signer = delivery.signer;
   out.missed = 0;
   EventPosition& position = out.position ? *out.position : out.position.emplace();
   position.topic = delivery.topic;
@@ -153,6 +154,7 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("SERF_QUERY_NAME=" + event.name);
     variables.push_back("SERF_QUERY_LTIME=" + time);
   }
+  if (!event.signer.empty()) variables.push_back("STARLING_SIGNER=" + event.signer);
   if (event.missed > 0) {
     variables.push_back("STARLING_SENDER=" + event.name);
     variables.push_back("STARLING_MISSED=" + std::to_string(event.missed));

@@ -61,6 +61,7 @@ struct HandlerEvent {
   std::string name;
   LamportTime time{};
   std::string payload;
+  std::string signer = {};  // the name of the signing key in the policy; empty if unsigned
 
   // A gap without a position: the number of missing user events. `name` is their sender, if known.
   std::uint64_t missed = 0;

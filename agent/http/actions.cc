@@ -38,6 +38,13 @@ class Fields {
     if (value && !value->is_string()) fail(fmt::format("'{}' is not a string", key));
     return value && value->is_string() ? value->get<std::string>() : std::string();
   }
+  std::string payload() {
+    if (!json_.contains("payload_base64")) return text("payload");
+    if (json_.contains("payload")) fail("'payload' and 'payload_base64' exclude each other");
+    auto bytes = base64_decode(text("payload_base64"));
+    if (!bytes) fail("'payload_base64' is not base64");
+    return std::move(bytes).value_or("");
+  }
   bool boolean(const char* key) {
     const std::optional<Value> value = take(key);
     if (value && !value->is_boolean()) fail(fmt::format("'{}' is not a boolean", key));
@@ -222,7 +229,7 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
   };
   add("/v1/event", "Sends a user event.", [&backend](Fields& fields, const HttpDone& done) {
     EventRequest event{.name = fields.text("name", true),
-                       .payload = fields.text("payload"),
+                       .payload = fields.payload(),
                        .coalesce = fields.boolean("coalesce"),
                        .gossip = fields.text("gossip"),
                        .starling_only = fields.boolean("starling_only")};
@@ -237,7 +244,7 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
       [parts = QueryBody::Parts{backend, loop, keepalive_interval}](Fields& fields,
                                                                     const HttpDone& done) {
         const QueryRequest query{.name = fields.text("name", true),
-                                 .payload = fields.text("payload"),
+                                 .payload = fields.payload(),
                                  .nodes = fields.list("nodes"),
                                  .tags = fields.tags("tags"),
                                  .timeout_ns = fields.duration("timeout").count(),

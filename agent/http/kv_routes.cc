@@ -26,6 +26,7 @@ std::string kv_entry_json(const KvEntry& entry) {
 HttpResponse kv_failure(const kv::Error& error) {
   using enum kv::Error::Kind;
   if (error.kind == not_ready || error.kind == busy) return http_busy(error.text);
+  if (error.kind == denied) return http_error(403, error.text);
   return http_error(error.kind == not_found ? 404 : error.kind == full ? 507 : 400, error.text);
 }
 

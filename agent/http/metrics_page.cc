@@ -323,4 +323,11 @@ std::string serf_metrics_page(const Metrics& metrics) {
   return page;
 }
 
+std::string policy_metrics(std::uint64_t denied) {
+  std::string page;
+  append_series(page, "starling_commands_denied_total", "counter",
+                "Commands, KV entries and sequencer tags that the policy has denied.");
+  return page + fmt::format("starling_commands_denied_total {}\n", denied);
+}
+
 }  // namespace starling::agent

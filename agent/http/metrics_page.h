@@ -60,4 +60,7 @@ std::string label_value(std::string_view text);
 // Also escapes bytes that are not valid UTF-8, for which Prometheus would reject the whole page.
 std::string untrusted_label_value(std::string_view text);
 
+// Returns the series of the policy of signed commands.
+std::string policy_metrics(std::uint64_t denied);
+
 }  // namespace starling::agent

@@ -85,7 +85,7 @@ struct RpcSession::Command {
 };
 
 std::span<const RpcSession::Command> RpcSession::all_commands() {
-  static constexpr std::array<Command, 32> commands{{
+  static constexpr std::array<Command, 33> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
@@ -112,6 +112,7 @@ std::span<const RpcSession::Command> RpcSession::all_commands() {
       Command::with_body<&RpcSession::change_keys>("use-key").answered(),
       Command::with_body<&RpcSession::change_keys>("remove-key").answered(),
       Command::bare<&RpcSession::list_keys>("list-keys").answered(),
+      Command::with_body<&RpcSession::list_keys_signed>("list-keys-signed").answered(),
       Command::bare<&RpcSession::stats>("stats").answered(),
       Command::with_body<&RpcSession::coordinate>("get-coordinate").answered(),
       Command::with_answer<&Backend::explain>("explain"),
@@ -343,7 +344,11 @@ void RpcSession::change_keys(const KeyRequestBody& request) {
 }
 
 void RpcSession::list_keys() {
-  backend_.list_keys(answer());
+  backend_.list_keys({}, answer());
+}
+
+void RpcSession::list_keys_signed(const KeyRequestBody& request) {
+  backend_.list_keys(request.key, answer());
 }
 
 void RpcSession::stats() {

@@ -234,6 +234,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void coordinate(const CoordinateRequest& request);
   void change_keys(const KeyRequestBody& request);
   void list_keys();
+  void list_keys_signed(const KeyRequestBody& request);
 
   Backend& backend_;
   const RpcAccess& access_;

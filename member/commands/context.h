@@ -2,6 +2,7 @@
 #pragma once
 
 #include "member/commands/command_queue.h"
+#include "member/commands/gate.h"
 #include "member/commands/logger.h"
 
 namespace starling::member {
@@ -17,6 +18,7 @@ struct Context {
   const Logger log;
   Timers timers;
   CommandQueue commands;
+  Gate gate{host};
 };
 
 }  // namespace starling::member

@@ -117,10 +117,12 @@ void KeyManager::on_change_query(KeyChange change, const SeenQuery& query,
     return respond.for_all_members(encoded({}));  // Serf's response has no message either
   }
   if (!admit_query(to_text(change), query, respond)) return;
+  const auto key = context_.gate.admit({CommandKind::keys, to_text(change), {}, *raw});
+  if (!key) return respond.for_all_members(encoded({.message = key.error()}));
   const auto done = [respond](const std::string& error) {
     respond.for_all_members(encoded({.message = error, .result = error.empty()}));
   };
-  add_change({change, std::move(*raw), done, true});
+  add_change({change, std::string(*key), done, true});
 }
 
 void KeyManager::change_local(KeyChange change, const AesKey& key, Applied done) {
@@ -203,6 +205,11 @@ void KeyManager::end_change(const std::string& error) {
 
 void KeyManager::respond_with_keys(const SeenQuery& query, const QueryManager::Responder& respond) {
   if (!admit_query("list-keys", query, respond)) return;
+  const std::string proof = key_in(query.payload).value_or("");
+  if (const auto allowed = context_.gate.admit({CommandKind::keys, "list-keys", {}, proof});
+      !allowed) {
+    return respond.for_all_members(encoded({.message = allowed.error()}));
+  }
   if (options_.keyring.empty()) {
     return respond.for_all_members(
         encoded({.message = "Keyring is empty (encryption not enabled)"}));
@@ -237,6 +244,8 @@ void KeyManager::change(KeyChange change, const std::string& base64_key, Done do
   if (!allows_queries()) return done({}, std::string(refusal()));
   const auto raw = base64_decode(base64_key);
   if (!raw) return done({}, raw.error());
+  const std::string denial = context_.gate.check({CommandKind::keys, to_text(change), {}, *raw});
+  if (!denial.empty()) return done({}, denial);
   std::vector<std::byte> buffer(64 + raw->size());
   Writer out{MutableBytes(buffer)};
   encode(KeyRequest{as_bytes(*raw)}, out);
@@ -246,10 +255,14 @@ void KeyManager::change(KeyChange change, const std::string& base64_key, Done do
                  .done = std::move(done)});
 }
 
-void KeyManager::list(Done done) {
-  std::array<std::byte, 16> buffer;
+void KeyManager::list(Done done, const std::string& base64_proof) {
+  const auto proof = base64_decode(base64_proof);
+  if (!proof) return done({}, proof.error());
+  const std::string denial = context_.gate.check({CommandKind::keys, "list-keys", {}, *proof});
+  if (!denial.empty()) return done({}, denial);
+  std::vector<std::byte> buffer(64 + proof->size());
   Writer out{MutableBytes(buffer)};
-  encode(KeyRequest{}, out);
+  encode(proof->empty() ? KeyRequest{} : KeyRequest{as_bytes(*proof)}, out);
   requests_.add({.name = query_name("list-keys"),
                  .payload = std::string(as_text(out.written())),
                  .lists = true,

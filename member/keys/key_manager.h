@@ -52,7 +52,8 @@ class KeyManager {
   // Client operations: change or list the keys of every member. `done` may be called during the
   // call.
   void change(KeyChange change, const std::string& base64_key, Done done);
-  void list(Done done);
+  // `base64_proof` is the signed empty payload, or "".
+  void list(Done done, const std::string& base64_proof = {});
   // Changes only the local keyring. `done` may be called during the call.
   void change_local(KeyChange change, const AesKey& key, Applied done);
   // Replaces the local keyring in one step, without calling Host::on_keyring(). Fails if the old or

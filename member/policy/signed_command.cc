@@ -1,5 +1,9 @@
 #include "member/policy/signed_command.h"
 
+#include <openssl/sha.h>
+
+#include "wire/base/check.h"
+
 namespace starling::member {
 namespace {
 
@@ -56,6 +60,30 @@ std::optional<SignedPayload> decode_signed_payload(std::string_view bytes) {
                                     .id = big_endian_at(bytes, 24)},
                        .signature = bytes.substr(32, sizeof(Ed25519Key::Signature)),
                        .payload = bytes.substr(SignedPayload::header_bytes)};
+}
+
+std::string ordered_attributes(std::uint8_t order, std::string_view client_id,
+                               std::string_view name) {
+  std::string out(1, static_cast<char>(order));
+  append_big_endian(client_id.size(), out);
+  return out.append(client_id).append(name);
+}
+
+std::string kv_value_hash(std::string_view value) {
+  std::string hash(SHA256_DIGEST_LENGTH, '\0');
+  CHECK(SHA256(reinterpret_cast<const unsigned char*>(value.data()), value.size(),
+               reinterpret_cast<unsigned char*>(hash.data())) != nullptr);
+  return hash;
+}
+
+std::string CommandSigner::sign(const CommandParts& command) const {
+  return sign_command(key, domain, command, {now_us, now_us + lifetime_us, id});
+}
+
+std::string CommandSigner::sign_kv(const CommandParts& command, std::uint64_t ttl_us) const {
+  return sign_command(key, domain, {command.kind, command.name, {}, kv_value_hash(command.payload)},
+                      {now_us, ttl_us == 0 ? 0 : now_us + ttl_us, id})
+      .append(command.payload);
 }
 
 }  // namespace starling::member

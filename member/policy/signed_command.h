@@ -17,14 +17,15 @@ enum class CommandKind : std::uint8_t {
   topic = 3,
   kv_set = 4,
   kv_delete = 5,
-  keys = 6
+  keys = 6,
+  sequencer = 7
 };
 
 // The parts of a command that a signature covers.
 struct CommandParts {
   CommandKind kind{};
   std::string_view name = {};     // event or query name, topic, KV key, or key operation
-  std::string_view filters = {};  // a query's encoded filters
+  std::string_view filters = {};  // a query's encoded filters, or ordered_attributes()
   std::string_view payload = {};
 };
 
@@ -52,5 +53,27 @@ std::optional<SignedPayload> decode_signed_payload(std::string_view bytes);
 // Returns the message that the signature covers. `command.payload` has no header.
 std::string signed_message(std::string_view domain, const CommandParts& command,
                            const CommandValidity& validity);
+
+// Returns the CommandParts::filters of an ordered event. `order` is the value of its Order.
+std::string ordered_attributes(std::uint8_t order, std::string_view client_id,
+                               std::string_view name);
+// Returns the SHA-256 hash of a KV value. The signature covers the hash, so that the tombstone of
+// an expired value remains verifiable.
+std::string kv_value_hash(std::string_view value);
+inline constexpr std::size_t kv_proof_bytes = SignedPayload::header_bytes + 32;
+
+// Signs one command on behalf of a client.
+struct CommandSigner {
+  static constexpr std::uint64_t lifetime_us = 300'000'000;
+  const Ed25519Key& key;
+  std::string_view domain;
+  std::uint64_t now_us = 0;  // since 1970
+  std::uint64_t id = 0;      // random
+
+  // Returns the signed payload, which is valid for lifetime_us.
+  std::string sign(const CommandParts& command) const;
+  // Returns the value of a signed kv_set or kv_delete request. A `ttl_us` of 0 means no expiry.
+  std::string sign_kv(const CommandParts& command, std::uint64_t ttl_us) const;
+};
 
 }  // namespace starling::member

@@ -1,7 +1,5 @@
 #include "member/policy/verifier.h"
 
-#include <algorithm>
-
 namespace starling::member {
 namespace {
 
@@ -16,6 +14,8 @@ Right required_right(CommandKind kind) {
     case CommandKind::kv_set:
     case CommandKind::kv_delete:
       return Right::kv;
+    case CommandKind::sequencer:
+      return Right::sequencer;
     case CommandKind::keys:
       break;
   }
@@ -47,21 +47,29 @@ Verifier::Result Verifier::authorize(const CommandParts& command) const {
   return std::unexpected(denial);
 }
 
+std::optional<Denial> Verifier::check_times(std::uint64_t now_us, const CommandValidity& validity,
+                                            std::uint64_t skew_us) {
+  if (validity.expires_us <= validity.issued_us ||
+      validity.expires_us - validity.issued_us > lifetime_us_max)
+    return Denial::invalid_lifetime;
+  if (validity.issued_us > now_us + skew_us) return Denial::issued_in_future;
+  if (validity.expires_us <= now_us) return Denial::expired;
+  return std::nullopt;
+}
+
 Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& command) {
   const Result result = authorize(command);
   if (!result || result->signer == nullptr) return result;
   const auto [issued_us, expires_us, id] = result->validity;
-  if (expires_us <= issued_us || expires_us - issued_us > lifetime_us_max) {
-    return std::unexpected(Denial::invalid_lifetime);
-  }
-  if (issued_us > now_us + skew_us_max) return std::unexpected(Denial::issued_in_future);
+  if (const auto denial = check_times(now_us, result->validity, skew_us_max))
+    return std::unexpected(*denial);
   if (issued_us < options_.started_us) return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];
   while (!seen.ids.empty() && seen.ids.begin()->first <= now_us) {
     seen.erased_us = seen.ids.begin()->first;
     seen.ids.erase(seen.ids.begin());
   }
-  if (expires_us <= std::max(now_us, seen.erased_us)) return std::unexpected(Denial::expired);
+  if (expires_us <= seen.erased_us) return std::unexpected(Denial::expired);
   if (seen.ids.contains({expires_us, id})) return std::unexpected(Denial::replayed);
   if (seen.ids.size() >= options_.ids_max) return std::unexpected(Denial::too_many_ids);
   return result;

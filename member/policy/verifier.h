@@ -21,6 +21,8 @@ enum class Denial : std::uint8_t {
   expired,
   replayed,
   too_many_ids,
+  older_than_journal,
+  unsupported_delivery,
 };
 
 struct VerifiedCommand {
@@ -45,7 +47,11 @@ class Verifier {
   Verifier(Policy policy, Options options) : policy_(std::move(policy)), options_(options) {}
   // Keeps the ids, also those of removed keys, which a later policy may restore.
   void set_policy(Policy policy) { policy_ = std::move(policy); }
+  const Policy& policy() const { return policy_; }
 
+  // Checks the lifetime, the expiry, and that the issue time is at most `skew_us` ahead.
+  static std::optional<Denial> check_times(std::uint64_t now_us, const CommandValidity& validity,
+                                           std::uint64_t skew_us);
   // Checks only the signature and the rights, so the result depends only on the policy.
   Result authorize(const CommandParts& command) const;
   // Also checks the times and the id, but does not record the id.

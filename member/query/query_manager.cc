@@ -38,6 +38,14 @@ std::optional<std::pair<std::string, std::uint32_t>> encode_filters(const QueryP
 
 }  // namespace
 
+void sign_query(const CommandSigner& signer, QueryParams& params) {
+  if (!params.nodes.empty() && params.tags.empty()) params.tags["role"] = "";
+  // send_query() rejects filters that cannot be encoded.
+  if (const auto filters = encode_filters(params)) {
+    params.payload = signer.sign({CommandKind::query, params.name, filters->first, params.payload});
+  }
+}
+
 std::string validate_query_name(const QueryParams& params) {
   if (!params.name.starts_with(internal_query_prefix)) return "";
   const bool is_ping = params.name == std::string(internal_query_prefix) + "ping";
@@ -89,6 +97,13 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
   auto filters = encode_filters(params);
   if (!filters || params.name.size() + params.payload.size() > parts_bytes_max) {
     return refuse("query exceeds limit of " + std::to_string(options_.query_bytes_max) + " bytes");
+  }
+  if (!params.name.starts_with(internal_query_prefix)) {
+    // The engine reports the filters to the receivers only if they include a tag filter.
+    const std::string_view reported = params.tags.empty() ? std::string_view() : filters->first;
+    const std::string denial =
+        context_.gate.check({CommandKind::query, params.name, reported, params.payload});
+    if (!denial.empty()) return refuse(denial);
   }
   PendingResponses awaited = awaited_by(params);
   const commands::Query query{.name = params.name,
@@ -261,7 +276,7 @@ void QueryManager::filter_next_member() {
   if (matching) dispatch(std::move(*matching));
 }
 
-void QueryManager::on_event(const events::Query& event) {
+void QueryManager::on_event(const events::Query& event, std::string_view signer) {
   SeenQuery query{.number = event.number,
                   .time = event.time,
                   .id = event.id,
@@ -271,7 +286,8 @@ void QueryManager::on_event(const events::Query& event) {
                   .flags = event.flags,
                   .from = std::string(event.from),
                   .requester = event.requester,
-                  .relayed = event.relayed};
+                  .relayed = event.relayed,
+                  .signer = std::string(signer)};
   if (event.filter_count == 0) return dispatch(std::move(query));
   if (pending_.size() == pending_queries_max) {
     return context_.log.refused("limit:query_filters")

@@ -119,7 +119,7 @@ class QueryManager {
   void on_internal(std::string name, InternalResponder responder);
 
   // Engine events: an incoming query, and the results of outgoing queries.
-  void on_event(const events::Query& event);
+  void on_event(const events::Query& event, std::string_view signer = {});
   void on_event(const events::QueryAck& event);
   void on_event(const events::QueryResponse& event);
   void on_event(const events::QueryDone& event);
@@ -161,6 +161,10 @@ class QueryManager {
   Timers::Id filter_timer_ = 0;  // resumes in the next poll
   std::map<std::string, InternalResponder, std::less<>> internal_;
 };
+
+// Replaces the payload with the signed one. Receivers can verify a name filter only beside a tag
+// filter, so this may add a tag filter that matches all members.
+void sign_query(const CommandSigner& signer, QueryParams& params);
 
 // Validates a client's query. Returns "Queries cannot contain the '_serf_' prefix" for an internal
 // name, otherwise an empty string. The only internal query allowed is `_serf_ping` without a

@@ -12,6 +12,16 @@ void read_kv_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Read
                   reader);
 }
 
+kv::KvReplica::Options with_kv_policy(kv::KvReplica::Options options, Context& context) {
+  if (!context.gate.enabled()) return options;
+  options.admit = [&context](kv::MapEntry& entry) {
+    const auto denial = verify_entry(context.gate.verifier(), context.host.wall_us(), entry);
+    if (denial) context.gate.deny({CommandKind::kv_set, entry.key}, *denial);
+    return !denial;
+  };
+  return options;
+}
+
 }  // namespace
 
 KvService::KvService(Member& member, kv::KvReplica::Options options, Callbacks callbacks,
@@ -19,7 +29,8 @@ KvService::KvService(Member& member, kv::KvReplica::Options options, Callbacks c
     : member_(member),
       context_(member.context()),
       callbacks_(std::move(callbacks)),
-      replica_(std::move(options), member.direct(), *this, std::move(file), time()) {
+      replica_(with_kv_policy(std::move(options), context_), member.direct(), *this,
+               std::move(file), time()) {
   member_.attach(*this);
   read_kv_messages(member_.direct(), [this](const ReplyTo& from, Bytes message) {
     replica_.take(from, message, time());
@@ -43,7 +54,32 @@ kv::KvReplica::Time KvService::time() const {
 }
 
 std::expected<kv::MapEntry, kv::Error> KvService::write(const kv::LwwMap::Write& write) {
-  auto entry = replica_.write(write, time());
+  const kv::KvReplica::Time now = time();
+  const std::uint64_t now_us = kv::to_number(now.clock);
+  std::string writer;
+  kv::MapEntry next =
+      signed_entry(write, now_us, writer)
+          .value_or(kv::MapEntry{.key = write.key,
+                                 .value = write.deletes ? std::string_view() : write.value,
+                                 .writer = {},
+                                 .deleted = write.deletes,
+                                 .lifetime = write.ttl});
+  if (Gate& gate = context_.gate; gate.enabled()) {
+    auto denial = verify_entry(gate.verifier(), now_us, next);
+    if (kv::to_number(next.timestamp) > now_us + Verifier::skew_us_max)
+      denial = Denial::issued_in_future;
+    if (next.deleted && !write.deletes) denial = Denial::expired;
+    if (denial)
+      return std::unexpected(
+          kv::Error{kv::Error::Kind::denied, gate.deny({CommandKind::kv_set, write.key}, *denial)});
+  }
+  auto entry = replica_.write({.key = next.key,
+                               .value = next.value,
+                               .writer = next.writer,
+                               .deletes = next.deleted,
+                               .ttl = next.lifetime,
+                               .timestamp = next.timestamp},
+                              now);
   after_input();
   return entry;
 }

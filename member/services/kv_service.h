@@ -9,6 +9,7 @@
 
 #include "kv/kv_replica.h"
 #include "member/member.h"
+#include "member/policy/signed_entry.h"
 
 namespace starling::member {
 
@@ -26,6 +27,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   ~KvService() override;
 
   // Sets or deletes a key and schedules its broadcast; see kv::KvReplica::write().
+  // The value of a signed request, also of a delete, is from CommandSigner::sign_kv().
   std::expected<kv::MapEntry, kv::Error> write(const kv::LwwMap::Write& write);
   // Expires keys, and fails if the replica is not ready. Call it before reading replica().map().
   std::expected<void, kv::Error> prepare_read();

@@ -59,6 +59,14 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
       context_(member.context()),
       callbacks_(std::move(callbacks)),
       outbox_(std::make_shared<Outbox>(member.user_events())) {
+  if (context_.gate.enabled()) {
+    options.sequencer_trust = [this](std::string_view topics) {
+      return sequencer_trust(context_.gate.verifier().policy(), topics);
+    };
+    options.authorize = [this](const order::Authorization& at, order::Delivery& event) {
+      return authorize_ordered(context_.gate, context_.host.wall_us(), at, event);
+    };
+  }
   outbox_->ordering = &ordering_.emplace(std::move(options), member_.keys().keyring(),
                                          static_cast<order::Host&>(*this), now());
   member_.attach(*this);
@@ -81,6 +89,32 @@ order::Now OrderService::now() const {
 }
 
 void OrderService::on_member(const events::Member& event) {
+  if (context_.gate.enabled()) {
+    const std::string name(event.name);
+    if (event.change != MemberEventKind::reap &&
+        as_text(event.meta).contains(order::sequencer_tag)) {
+      claims_[name] = {event, std::string(as_text(event.meta))};
+    } else {
+      claims_.erase(name);
+    }
+  }
+  pass_member(event);
+}
+
+void OrderService::on_policy() {
+  for (auto& [name, claim] : claims_) {
+    claim.first.name = name;
+    claim.first.meta = as_bytes(claim.second);
+    pass_member(claim.first);
+  }
+}
+
+void OrderService::pass_member(events::Member event) {
+  Gate& gate = context_.gate;
+  if (gate.enabled() && !allows_sequencer_tags(gate.verifier().policy(), event.name, event.meta)) {
+    gate.deny({CommandKind::sequencer, event.name}, Denial::not_allowed);
+    event.meta = {};
+  }
   const bool hosted = event.name == member_.name() || context_.host.hosts(event.name);
   ordering_->on_member(context_.host.now(), event, hosted);
 }

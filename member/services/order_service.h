@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "member/member.h"
+#include "member/services/order_policy.h"
 #include "order/ordering.h"
 
 namespace starling::member {
@@ -40,6 +41,9 @@ class OrderService final : private Service, private order::Host {
   class Outbox;
 
   void on_member(const events::Member& event) override;
+  void on_policy() override;
+  // Passes the event to the Ordering, without its tags if the policy denies their claim.
+  void pass_member(events::Member event);
   bool take(const events::User& event) override;
   void on_gap(const events::Gap& gap) override { ordering_->on_gap(context_.host.now(), gap); }
   void on_keyring(const Keyring& keyring) override { ordering_->rekey(keyring); }
@@ -65,6 +69,9 @@ class OrderService final : private Service, private order::Host {
   const Callbacks callbacks_;
   std::shared_ptr<Outbox> outbox_;
   std::deque<std::function<void()>> waiting_for_space_;
+  // With a policy: the last event and the tags of each member whose tags may claim topics. The
+  // views of the events are not valid.
+  std::map<std::string, std::pair<events::Member, std::string>> claims_;
   Timers::Id requested_poll_ = 0, timed_poll_ = 0;
   Instant timed_poll_at_{};
   std::optional<order::Ordering> ordering_;  // empty only during construction and destruction

@@ -30,7 +30,9 @@ struct EventRouterFixture : BackendFixture {
                 .bench_tally = service.bench_tally(),
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); }}) {
-    engine->hooks().on_event = std::bind_front(&EventRouter::on_event, &router);
+    engine->hooks().on_event = [this](const Event& event, MemberStatus before) {
+      router.on_event(event, before);
+    };
     router.listen([this](const HandlerEvent& event, bool coalesce) {
       delivered.push_back(std::string(event.kind_text()) + " " +
                           (event.members.empty() ? event.name : event.members.front().name) +

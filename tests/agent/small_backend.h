@@ -59,7 +59,7 @@ struct FakeBackend : Backend {
     done({.messages = {{"a", "no"}}, .num_err = 1, .num_nodes = 2, .num_resp = 2},
          "1/2 nodes reported failure");
   }
-  void list_keys(KeysDone done) override {
+  void list_keys(const std::string&, KeysDone done) override {
     done({.keys = std::map<std::string, std::uint64_t>{{"k", 2}}, .num_nodes = 2, .num_resp = 2},
          "");
   }

@@ -122,13 +122,18 @@ def new_sequencer_waits_for_failed_predecessor(stage):
 def order_requires_trusted_signature(stage):
     """A member with a sequencer's public key delivers only events signed by it, not events ordered with the gossip key alone."""
     pair, other = (json.loads(stage.run([BINARIES["starling"], "keygen", "-sign", "-format=json"]).stdout) for _ in range(2))
-    known = {"order_public_keys": [pair["order_public_key"]]}
+
+    def trusting(name, keys):
+        file = stage.directory / name
+        file.write_text(f"key s {keys['public_key']}\nallow s sequencer *\nallow unsigned topic *\nallow unsigned event *\n")
+        return {"policy_file": str(file)}
+    known = trusting("known.policy", pair)
     key = new_key()
     members = Members(stage)
-    signer = members.sequencer("signer", config=known | {"sequencer_key": pair["sequencer_key"]}, key=key)
+    signer = members.sequencer("signer", config=known | {"sequencer_key": pair["private_key"]}, key=key)
     forger = members.sequencer("forger", str(directory_of(stage, "forger")), topics="web", key=key)
     reader = members.agent("reader", config=known | {"order_verified": ["bill"]}, key=key)
-    outsider = members.agent("outsider", config={"order_public_keys": [other["order_public_key"]]}, key=key)
+    outsider = members.agent("outsider", config=trusting("other.policy", other), key=key)
     members.start([signer, forger, reader, outsider])
     for agent in (signer, forger):
         members.wait_serving([agent])

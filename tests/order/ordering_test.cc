@@ -36,7 +36,10 @@ TEST_F(OrderedMembers, AlteredBatchIsRejectedAndTheOriginalIsFetched) {
 
 TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
   const SigningKey key = SigningKey::generate();
-  OrderOptions options{.public_keys = {{key.open.begin(), key.open.end()}}};
+  const auto trusted = Ed25519Key::from_public(key.open);
+  OrderOptions options{.sequencer_trust = [&](std::string_view) {
+    return SequencerTrust{.hmac = false, .keys = {&*trusted}};
+  }};
   Node &a = add(nullptr, options), &insider = add(&(separate = {}), {.sequencer_topics = "x"});
   options.signing_key.assign(key.secret.begin(), key.secret.end());
   add_sequencer(options).total("signed");

@@ -22,22 +22,23 @@ constexpr auto for_broadcast = TokenKeys::Purpose::broadcast;
 const BatchStamp token_stamp{.leader = "n1", .topics = "web"};
 
 // Whether `checker` accepts a token from `maker`.
-bool passes(TokenKeys& maker, TokenKeys& checker) {
+bool passes(TokenKeys& maker, TokenKeys& checker, const SequencerTrust& trust = {}) {
   const Token token = maker.make(for_broadcast, token_stamp, as_bytes("now"));
   BatchStamp stamp = token_stamp;
   stamp.key = token.key;
   stamp.token = token.view();
-  return checker.check(for_broadcast, stamp, as_bytes("now"));
+  return checker.check(for_broadcast, stamp, as_bytes("now"), trust);
 }
 
-void expect_every_change_rejected(TokenKeys& keys, const Token& token) {
+void expect_every_change_rejected(TokenKeys& keys, const Token& token,
+                                  const SequencerTrust& trust = {}) {
   const auto accepts = [&](auto change, TokenKeys::Purpose purpose = for_broadcast,
                            const char* content = "now") {
     BatchStamp stamp = token_stamp;
     stamp.key = token.key;
     stamp.token = token.view();
     change(stamp);
-    return keys.check(purpose, stamp, as_bytes(content));
+    return keys.check(purpose, stamp, as_bytes(content), trust);
   };
   EXPECT_TRUE(accepts([](BatchStamp&) {}));
   EXPECT_FALSE(accepts([](BatchStamp&) {}, TokenKeys::Purpose::fetch));
@@ -102,29 +103,24 @@ TEST(Signatures, AreRequiredOnceAKeyIsTrusted) {
   TokenKeys member;
   EXPECT_FALSE(sequencer.sign_with(Bytes(pair.secret).first(31)));
   ASSERT_TRUE(sequencer.sign_with(pair.secret));
-  const std::array<Bytes, 2> trusted{other_pair.open, pair.open};
+  const auto key = Ed25519Key::from_public(pair.open),
+             other = Ed25519Key::from_public(other_pair.open);
   EXPECT_FALSE(passes(sequencer, member)) << "the member does not expect signatures";
-  ASSERT_TRUE(member.trust(trusted));
-  EXPECT_TRUE(passes(sequencer, member));
-  const std::array<Bytes, 1> others{other_pair.open};
-  ASSERT_TRUE(member.trust(others));
-  EXPECT_FALSE(passes(sequencer, member));
+  EXPECT_TRUE(passes(sequencer, member, {false, {&*other, &*key}}));
+  EXPECT_FALSE(passes(sequencer, member, {false, {&*other}}));
   TokenKeys insider;
-  EXPECT_FALSE(passes(insider, member)) << "the gossip key is not enough";
-  const std::array<Bytes, 1> garbage{as_bytes("short")};
-  EXPECT_FALSE(member.trust(garbage));
-  EXPECT_FALSE(passes(insider, member)) << "nothing has changed";
+  EXPECT_FALSE(passes(insider, member, {false, {&*key}})) << "the gossip key is not enough";
+  EXPECT_TRUE(passes(insider, member, {true, {&*key}}));
 }
 
 TEST(Signatures, ProveEveryFieldOfABatch) {
   const SigningKey pair = SigningKey::generate();
   TokenKeys keys;
   ASSERT_TRUE(keys.sign_with(pair.secret));
-  const std::array<Bytes, 1> trusted{pair.open};
-  ASSERT_TRUE(keys.trust(trusted));
+  const auto key = Ed25519Key::from_public(pair.open);
   const Token token = keys.make(for_broadcast, token_stamp, as_bytes("now"));
   EXPECT_EQ(token.view().size(), signature_bytes);
-  expect_every_change_rejected(keys, token);
+  expect_every_change_rejected(keys, token, {false, {&*key}});
 }
 
 }  // namespace

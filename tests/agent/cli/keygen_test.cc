@@ -21,25 +21,25 @@ TEST(KeygenCommand, PrintsJson) {
 
 // The public key must verify a signature made with the private key.
 TEST(KeygenCommand, SignGeneratesMatchingKeyPair) {
-  EXPECT_TRUE(run_command(keygen_command(), {"-sign"}).out.starts_with("sequencer_key:    "));
+  EXPECT_TRUE(run_command(keygen_command(), {"-sign"}).out.starts_with("private_key: "));
   const Outcome outcome = run_command(keygen_command(), {"-sign", "-format=json"});
   const auto pair = nlohmann::json::parse(outcome.out);
   const auto half = [&](const char* name) {
     return base64_decode(pair[name].get<std::string>()).value_or("");
   };
-  const std::string secret = half("sequencer_key");
-  const std::string open = half("order_public_key");
+  const std::string secret = half("private_key");
+  const std::string open = half("public_key");
   order::TokenKeys signs, checks;
   ASSERT_TRUE(signs.sign_with(as_bytes(secret)));
-  const std::array<Bytes, 1> trusted{as_bytes(open)};
-  ASSERT_TRUE(checks.trust(trusted));
+  const Ed25519Key key = Ed25519Key::from_public(as_bytes(open)).value();
+  const order::SequencerTrust trust{.hmac = false, .keys = {&key}};
   BatchStamp stamp{.leader = "n1", .topics = "all"};
   const auto purpose = order::TokenKeys::Purpose::broadcast;
   const order::Token token = signs.make(purpose, stamp, as_bytes("charge"));
   stamp.key = token.key;
   stamp.token = token.view();
-  EXPECT_TRUE(checks.check(purpose, stamp, as_bytes("charge")));
-  EXPECT_FALSE(checks.check(purpose, stamp, as_bytes("refund")));
+  EXPECT_TRUE(checks.check(purpose, stamp, as_bytes("charge"), trust));
+  EXPECT_FALSE(checks.check(purpose, stamp, as_bytes("refund"), trust));
 }
 
 }  // namespace

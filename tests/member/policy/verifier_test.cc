@@ -87,6 +87,7 @@ TEST_F(VerifierTest, AFullIdSetBlocksOnlyItsSignerUntilExpiry) {
 TEST_F(VerifierTest, AClockSetBackAllowsNoReplay) {
   EXPECT_FALSE(denial(deploy(sign())));
   now_us = 2500;
+  EXPECT_FALSE(denial(deploy(sign({1000, 3000, 2}))));  // erases the first id
   EXPECT_EQ(denial(deploy(sign())), Denial::expired);
   now_us = 1500;
   EXPECT_EQ(denial(deploy(sign())), Denial::expired);
