@@ -12,7 +12,9 @@ namespace {
 // Converts to any type. Used to count the members of an aggregate.
 struct Anything {
   template <class T>
-  operator T() const;
+  operator T() const {
+    return {};
+  }
 };
 template <class T, class... Members>
 consteval std::size_t members_of() {
