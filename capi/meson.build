@@ -21,12 +21,13 @@ capi_sources = files(
 )
 
 library_parts = [wire_lib, core_lib, member_services_lib]
-# At -O2, only the engine is optimized for speed. The rest gets its own objects, optimized for size.
+# At -O2, only the packet path is optimized for speed. The rest gets its own objects, optimized for size.
 size_options = get_option('optimization') == '2' ? ['optimization=s'] : []
 if size_options == []
-  library_parts += [kv_lib, order_lib, member_lib, io_base_lib]
+  library_parts += [core_control_lib, kv_lib, order_lib, member_lib, io_base_lib]
 else
-  foreach name, sources : {'kv': kv_sources, 'order': order_sources, 'member': member_sources, 'io': io_base_sources}
+  foreach name, sources : {'core': core_control_sources, 'kv': kv_sources, 'order': order_sources,
+    'member': member_sources, 'io': io_base_sources}
     library_parts += static_library('starling_small_' + name, sources, dependencies: core,
       cpp_args: engine_arguments, override_options: size_options)
   endforeach

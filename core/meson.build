@@ -1,4 +1,7 @@
+# The packet path: probes, membership updates and sender logs.
 core_sources = files()
+# Everything else. It is a separate library so that libstarling can optimize it for size.
+core_control_sources = files()
 subdir('base')
 subdir('swim')
 subdir('digest')
@@ -23,5 +26,8 @@ subdir('engine')
 core_sources += core_sources.length() % unity_size == 0 ? unity_padding : []
 core_lib = static_library('starling_core', core_sources, include_directories: root,
   dependencies: [wire, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
-core = declare_dependency(link_with: core_lib, include_directories: root,
+core_control_sources += core_control_sources.length() % unity_size == 0 ? unity_padding : []
+core_control_lib = static_library('starling_core_control', core_control_sources, include_directories: root,
+  dependencies: [wire, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
+core = declare_dependency(link_with: [core_lib, core_control_lib], include_directories: root,
   dependencies: [wire, xxhash])

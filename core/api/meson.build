@@ -1,4 +1,4 @@
-core_sources += files(
+core_control_sources += files(
   'commands.cc',
   'events.cc',
   'explanation.cc',

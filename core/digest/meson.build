@@ -1,3 +1,3 @@
-core_sources += files('responder.cc', 'coded_symbol_sender.cc', 'delivery.cc', 'digest_sum.cc', 'digest_table.cc',
+core_control_sources += files('responder.cc', 'coded_symbol_sender.cc', 'delivery.cc', 'digest_sum.cc', 'digest_table.cc',
   'exchange.cc',
   'range_stream.cc', 'range_window.cc', 'rateless.cc', 'record_sender.cc', 'symbol.cc')

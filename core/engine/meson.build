@@ -1,4 +1,4 @@
-core_sources += files(
+core_control_sources += files(
   'engine.cc',
   'shard.cc',
   'memory_budget.cc',

@@ -1,4 +1,4 @@
-core_sources += files(
+core_control_sources += files(
   'event_fetch.cc',
   'event_gossip.cc',
   'event_repair.cc',

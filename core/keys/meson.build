@@ -1,3 +1,3 @@
-core_sources += files(
+core_control_sources += files(
   'keys.cc',
 )

@@ -1,4 +1,4 @@
-core_sources += files(
+core_control_sources += files(
   'answerable_queries.cc',
   'open_queries.cc',
   'protocol.cc',

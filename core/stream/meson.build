@@ -1,4 +1,4 @@
-core_sources += files(
+core_control_sources += files(
   'compress_reader.cc',
   'inbound.cc',
   'message_reader.cc',

@@ -1,4 +1,4 @@
-core_sources += files(
+core_control_sources += files(
   'clock_sync.cc',
   'coded_symbols.cc',
   'digest_shards.cc',
