@@ -281,11 +281,12 @@ Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output,
   if (info == nullptr) return message;
   if (timed) {
     *info = {EnvelopeKind::timed, subkey.time};
-  } else if (const auto time = read_contact_trailer(nonce, message)) {
-    *info = {EnvelopeKind::contact, *time};
-  } else {
-    *info = {EnvelopeKind::serf};
+    return message;
   }
+  // The version is not authenticated, so it must not decide where the trailer is.
+  auto time = read_contact_trailer(nonce, plain);
+  if (!time) time = read_contact_trailer(nonce, plain.first(body_bytes - padding_of(plain)));
+  *info = time ? EnvelopeInfo{EnvelopeKind::contact, *time} : EnvelopeInfo{EnvelopeKind::serf};
   return message;
 }
 

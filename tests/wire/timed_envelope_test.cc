@@ -77,6 +77,21 @@ TEST(TimedEnvelope, ManySubkeysOpenInPlaceWithoutAllocation) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
+TEST(TimedEnvelope, ChangedVersionDoesNotHideTheContactTrailer) {
+  Cipher cipher(ring_of_sizes({16}));
+  Nonce nonce{};
+  nonce[7] = std::byte{'g' ^ 1};  // the marker then ends in valid padding
+  ByteVector plain(32), sealed(128), opened(128);
+  std::ranges::copy(contact_trailer(nonce, EnvelopeTime{5}), plain.end() - sizeof(ContactTrailer));
+  for (const unsigned version : {0u, 1u}) {
+    const std::size_t size = cipher.seal(version, nonce, {}, plain, sealed);
+    sealed[0] ^= std::byte{1};
+    EnvelopeInfo info;
+    ASSERT_TRUE(cipher.open(Bytes(sealed).first(size), {}, opened, &info));
+    EXPECT_EQ(info.kind, EnvelopeKind::contact);
+  }
+}
+
 TEST(TimedEnvelope, ContactTrailerIsValidOnlyWithItsNonce) {
   ByteVector plain(1 + sizeof(ContactTrailer));
   std::ranges::copy(contact_trailer(Nonce{}, EnvelopeTime{5}), plain.begin() + 1);
