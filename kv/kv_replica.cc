@@ -157,7 +157,11 @@ void KvReplica::advance(Instant now) {
 }
 
 bool KvReplica::merge(MapEntry entry, Timestamp clock) {
-  if (entry.timestamp > timestamp_limit(clock)) {
+  // A signed write has its client's time, so it could not replace an entry from the future.
+  constexpr std::uint64_t admitted_skew_us_max = 30'000'000;
+  const Timestamp limit =
+      options_.admit ? Timestamp{to_number(clock) + admitted_skew_us_max} : timestamp_limit(clock);
+  if (entry.timestamp > limit) {
     ++counters_.timestamps_rejected;
     return false;
   }
@@ -217,7 +221,7 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
       if (entry.lifetime <= Duration{}) return;
     }
     has_unconfirmed_ |= unconfirmed;
-    merge(entry, clock);
+    merge(entry, std::max(clock, file_->header().written));  // the clock may not be set yet
   });
   file_.reset();
 }

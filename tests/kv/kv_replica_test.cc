@@ -348,6 +348,21 @@ TEST_F(MapSyncAlone, CountsMalformedMessages) {
   EXPECT_EQ(sync_.counters().messages_malformed, 2U);
 }
 
+TEST_F(MapSyncAlone, WithAPolicyEntriesFromTheFutureAreRejected) {
+  KvReplica replica({.name = "b", .admit = [](MapEntry&) { return true; }}, *this, *this, {},
+                    time_);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  begin_kv_message(DirectMessageKind::kv_entries, false, out);
+  const std::uint64_t limit = to_number(time_.clock) + 30'000'000;
+  put_map_entry({.key = "near", .value = "v", .writer = "z", .timestamp = Timestamp{limit}}, out);
+  put_map_entry({.key = "far", .value = "v", .writer = "z", .timestamp = Timestamp{limit + 1}},
+                out);
+  replica.take_broadcast(out.written(), time_);
+  EXPECT_EQ(changed_, std::vector<std::string>{"near"});
+  EXPECT_EQ(replica.counters().timestamps_rejected, 1U);
+}
+
 TEST_F(MapSyncAlone, EveryAcceptedTimestampCanBeReplaced) {
   for (const Timestamp forged : {key_versions_max, timestamp_limit(time_.clock)}) {
     answered_bytes(false, [&](Writer& out) {
