@@ -274,6 +274,11 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
   place.position = {batch.epoch, place.position.counter + 1};
   moved_ = true;
   if (!matches(entry.topic)) return nullptr;
+  // A sequencer is trusted only for the topics of its group.
+  if (!matched_prefix_length(state_.groups.at(id).topics, entry.topic)) {
+    state_.reject("topic=" + in_quotes(entry.topic), "outside the sequencer's topics");
+    return nullptr;
+  }
   delivery_ = {.order = Order::total,
                .topic = entry.topic,
                .sender = entry.sender,

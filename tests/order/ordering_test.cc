@@ -34,6 +34,27 @@ TEST_F(OrderedMembers, AlteredBatchIsRejectedAndTheOriginalIsFetched) {
   EXPECT_EQ(a.got.payload, "1");
 }
 
+TEST_F(OrderedMembers, EventOutsideTheTopicsOfItsSequencerIsRejected) {
+  Node &a = add(), &leader = add_sequencer({.sequencer_topics = "logs"});
+  a.holds = {leader.number};
+  leader.total("forged", "logs");
+  run(10ms);
+  auto& batch = a.inbox[leader.number].rbegin()[1];  // the last is the Serf copy
+  batch.payload.replace(batch.payload.find("logs"), 4, "cash");
+  BatchStamp stamp = decode_batch_stamp(as_bytes(batch.stamp)).value();
+  const Token token =
+      TokenKeys().make(TokenKeys::Purpose::broadcast, stamp, as_bytes(batch.payload));
+  stamp.token = token.view();
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
+  encode_batch_stamp(stamp, out);
+  batch.stamp = as_text(out.written());
+  a.holds = {};
+  run(1s);
+  EXPECT_EQ(a.got.names, Texts{});
+  EXPECT_TRUE(a.logged.contains("outside the sequencer's topics"));
+}
+
 TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
   const SigningKey key = SigningKey::generate();
   const auto trusted = Ed25519Key::from_public(key.open);
