@@ -63,6 +63,9 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
   const auto [issued_us, expires_us, id] = result->validity;
   if (const auto denial = check_times(now_us, result->validity, skew_us_max))
     return std::unexpected(*denial);
+  // A clock that was ahead at startup would otherwise deny all commands after its correction.
+  if (now_us + skew_us_max < options_.started_us)
+    options_.started_us = now_us - std::min(now_us, skew_us_max);
   if (issued_us < options_.started_us) return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];
   while (!seen.ids.empty() && seen.ids.begin()->first <= now_us) {

@@ -75,6 +75,13 @@ TEST_F(VerifierTest, InvalidTimesAreDeniedButStillAuthorize) {
   EXPECT_TRUE(verifier.authorize(deploy(sign({1000, 1500}))));
 }
 
+TEST_F(VerifierTest, ACorrectedClockAdmitsOnlyRecentCommands) {
+  verifier = Verifier(policy(), {.started_us = 900'000'000});
+  now_us = 100'000'000;
+  EXPECT_FALSE(denial(deploy(sign({now_us - 1, 2 * now_us, 1}))));
+  EXPECT_EQ(denial(deploy(sign({now_us / 2, 2 * now_us, 2}))), Denial::issued_before_start);
+}
+
 TEST_F(VerifierTest, AFullIdSetBlocksOnlyItsSignerUntilExpiry) {
   EXPECT_FALSE(denial(deploy(sign({1000, 2000, 1}))));
   EXPECT_FALSE(denial(deploy(sign({1000, 2000, 2}))));
