@@ -25,7 +25,7 @@ void ContactMonitor::apply(const Event& event) {
   const auto row = members_.row_of(member->name);
   if (!row || confirmed_.erase(*row) > 0 || member->endpoint == own_) return;
   unconfirmed_[*row] = event.at;
-  evaluate(event.at);
+  evaluate(event.at, false);
 }
 
 void ContactMonitor::on_trace(Instant now, const events::Trace& trace) {
@@ -35,14 +35,15 @@ void ContactMonitor::on_trace(Instant now, const events::Trace& trace) {
     case TraceKind::probe_acked:
     case TraceKind::probe_stream_acked:
       if (members_.find(trace.name)->endpoint == own_) return;
-      failed_probes_ = 0;
+      failed_probes_.clear();
       last_ack_ = now;
       [[fallthrough]];
     case TraceKind::member_alive:
       suspected_.erase(*row);
       return;
     case TraceKind::probe_failed:
-      failed_probes_ = std::min(failed_probes_ + 1, failed_probes_min);
+      if (std::ssize(failed_probes_) < failed_probes_min)
+        failed_probes_.insert(members_.find(trace.name)->endpoint);
       return;
     case TraceKind::suspect_started:
       suspected_[*row] = now;
@@ -86,17 +87,43 @@ void ContactMonitor::tick(Instant now, std::size_t hosted) {
     std::erase_if(*table, [&](const auto& entry) { return entry.second < oldest; });
   if (!contact_lost_ || last_ack_ < oldest) minority_since_ = now;
   if (now - minority_since_ >= minority_probes * interval_) release_all();
-  evaluate(now);
+  evaluate(now, true);
   if (!contact_lost_ && now - last_lost_ >= recovery_probes * interval_) release_all();
 }
 
-void ContactMonitor::evaluate(Instant now) {
+// Hosted members share their host's address and fail with it, so they count as one peer.
+bool ContactMonitor::most_addresses_are_silent() const {
+  std::set<Endpoint> silent, responsive;
+  const auto add_silent = [&](Row row) {
+    MembersMirror::Walk walk(row);
+    members_.visit_more(walk, 1, [&](const MemberView& member) { silent.insert(member.endpoint); });
+  };
+  std::ranges::for_each(retained_, add_silent);
+  for (const auto* table : {&suspected_, &unconfirmed_}) {
+    for (const auto& [row, at] : *table) add_silent(row);
+  }
+  MembersMirror::Walk walk;
+  members_.visit_more(walk, members_.rows(), [&](const MemberView& member) {
+    if (member.status == MemberStatus::alive && member.endpoint != own_ &&
+        !silent.contains(member.endpoint))
+      responsive.insert(member.endpoint);
+  });
+  return silent.size() > responsive.size();
+}
+
+void ContactMonitor::evaluate(Instant now, bool periodic) {
   const std::size_t failed = unconfirmed_.size() + retained_.size();
   const std::size_t silent = failed + suspected_.size();
   const std::size_t peers = failed + members_.living() - std::min(hosted_, members_.living());
-  const bool probes_fail = now < no_quorum_until_ || failed_probes_ == failed_probes_min;
+  const bool probes_fail =
+      now < no_quorum_until_ || std::ssize(failed_probes_) == failed_probes_min;
   if (!contact_lost_) minority_since_ = now;
-  contact_lost_ = silent > 0 && (2 * silent > peers || probes_fail);
+  // Counting addresses scans the table, so large clusters do it only once per tick.
+  constexpr std::size_t scan_rows_max = 1'024;
+  const bool scan = periodic || members_.rows() <= scan_rows_max;
+  contact_lost_ =
+      silent > 0 &&
+      (probes_fail || (2 * silent > peers && (scan ? most_addresses_are_silent() : contact_lost_)));
   if (silent == 0) no_quorum_until_ = {};
   if (contact_lost_) last_lost_ = now;
   // Suspicions from the outage still expire during the recovery.

@@ -22,7 +22,8 @@ class ContactMonitor {
   static constexpr int no_quorum_probes = 30;  // lifetime of a quorum probe without a majority
   static constexpr int recovery_probes = 90;   // for members to return: three reconnect intervals
   static constexpr int minority_probes = 900;  // of contact with a minority, until it is accepted
-  // This many failed probes in a row indicate isolation, long before most peers are suspected.
+  // Failed probes of this many addresses in a row indicate isolation, long before most peers are
+  // suspected.
   static constexpr int failed_probes_min = 5;
 
   // `members` must outlive the monitor. Members at the address `own` are not peers.
@@ -45,7 +46,8 @@ class ContactMonitor {
  private:
   void on_trace(Instant now, const events::Trace& trace);
   void confirm_failure(Instant now, Row row);
-  void evaluate(Instant now);
+  void evaluate(Instant now, bool periodic);
+  bool most_addresses_are_silent() const;
   void release_all();
 
   const MembersMirror& members_;
@@ -58,7 +60,7 @@ class ContactMonitor {
   std::map<Row, Instant> unconfirmed_;  // recently failed, and not retained
   std::set<Row> retained_;
   bool contact_lost_ = false;
-  int failed_probes_ = 0;
+  std::set<Endpoint> failed_probes_;  // since the last ack
   Instant no_quorum_until_{}, last_ack_{}, last_lost_{}, minority_since_{};
   CallbackList<Row> changes_;
   CallbackHandle subscription_;

@@ -15,7 +15,8 @@ class ContactMonitorTest : public ::testing::Test {
     for (int i = 0; i < peers; ++i) set(i, MemberStatus::alive);
   }
   void set(int peer, MemberStatus status) {
-    members.put(std::to_string(peer), {{"svc.web", "80"}}, status);
+    members.put(std::to_string(peer), {{"svc.web", "80"}}, status,
+                IpAddress::v4(10, 0, 1, static_cast<std::uint8_t>(std::min(peer, gateway))));
   }
   void trace(TraceKind kind, int peer, events::Trace fields = {}) {
     const std::string name = std::to_string(peer);
@@ -37,6 +38,7 @@ class ContactMonitorTest : public ::testing::Test {
   }
   std::size_t up() const { return index.find("web")->up.size(); }
 
+  int gateway = 255;  // this peer hosts the peers with higher numbers
   const Endpoint own{IpAddress::v4(10, 0, 0, 9), 7946};
   Instant now{std::chrono::hours(1)};
   SomeMembers members;
@@ -55,6 +57,17 @@ TEST_F(ContactMonitorTest, SecondOfTwoFailuresRestoresTheFirstWhileIsolated) {
   set(0, MemberStatus::left);
   members.reap("1");
   pass(1);
+  EXPECT_FALSE(contact.stale());
+}
+
+TEST_F(ContactMonitorTest, HostedMembersOfOneHostAreNotAMajority) {
+  gateway = 2;
+  start(12);
+  for (int peer = gateway; peer < 12; ++peer) {
+    trace(TraceKind::probe_failed, peer);
+    fail(peer);
+  }
+  EXPECT_EQ(up(), 2U);
   EXPECT_FALSE(contact.stale());
 }
 
