@@ -20,17 +20,19 @@ capi_sources = files(
   'saved_state.cc',
 )
 
-library_parts = [wire_lib, core_lib, member_services_lib]
+library_parts = [wire_lib, core_lib]
 # At -O2, only the packet path is optimized for speed. The rest gets its own objects, optimized for size.
 size_options = get_option('optimization') == '2' ? ['optimization=s'] : []
 if size_options == []
-  library_parts += [core_control_lib, kv_lib, order_lib, member_lib, io_base_lib]
+  library_parts += [core_control_lib, kv_lib, order_lib, member_lib, member_services_lib, io_base_lib]
 else
   foreach name, sources : {'core': core_control_sources, 'kv': kv_sources, 'order': order_sources,
     'member': member_sources, 'io': io_base_sources}
     library_parts += static_library('starling_small_' + name, sources, dependencies: core,
       cpp_args: engine_arguments, override_options: size_options)
   endforeach
+  library_parts += static_library('starling_small_services', member_services_sources, dependencies: core,
+    cpp_args: engine_arguments, override_options: size_options + 'unity=off')
 endif
 library_dependencies = [openssl, threads]
 if get_option('accelerated_library')

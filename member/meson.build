@@ -39,8 +39,8 @@ member_lib = static_library('starling_member', member_sources, include_directori
   dependencies: [core], cpp_args: engine_arguments)
 member = declare_dependency(link_with: member_lib, include_directories: root, dependencies: [core])
 
+member_services_sources = files('services/kv_service.cc', 'services/order_policy.cc', 'services/order_service.cc')
 # Not a unity build, so that a static link of one service omits the other.
-member_services_lib = static_library('starling_member_services',
-  files('services/kv_service.cc', 'services/order_policy.cc', 'services/order_service.cc'),
+member_services_lib = static_library('starling_member_services', member_services_sources,
   dependencies: [member, kv, order], cpp_args: engine_arguments, override_options: ['unity=off'])
 member_services = declare_dependency(link_with: member_services_lib, dependencies: [member, kv, order])
