@@ -11,7 +11,8 @@ void LimitMonitor::check(Instant now, const starling::Stats& stats, LimitInputs 
                                     inputs.syncs_differing + inputs.push_pulls_succeeded;
   const bool full = stats.members_alive >= members_max_;
   const bool lacked_space = std::exchange(was_full_, full) || full;
-  const bool alone = stats.members_alive == stats.hosted_alive;
+  // With failed peers, this agent may be cut off, and the refused members may be alive.
+  const bool alone = stats.members_alive == stats.hosted_alive && stats.members_failed == 0;
   for (std::size_t i = 0; i < states_.size(); ++i) {
     const LimitRow& row = limit_table()[i];
     State& state = states_[i];

@@ -35,6 +35,10 @@ TEST(LimitMonitor, RefusalLastsUntilAComparisonWithSpace) {
   ++stats.counters.syncs_equal;
   EXPECT_FALSE(ready());
   EXPECT_EQ(log.ring().size(), 2U);
+  stats.members_alive = stats.hosted_alive = 1;  // cut off
+  stats.members_failed = 3;
+  EXPECT_FALSE(ready());
+  EXPECT_FALSE(ready());
   stats.members_alive = 3;
   EXPECT_FALSE(ready());
   EXPECT_FALSE(ready());
