@@ -12,6 +12,8 @@ ContactMonitor::ContactMonitor(MembersMirror& members, const Endpoint& own, Dura
     const events::Member& member = change.event;
     if (member.change) suspected_.erase(change.row);
     if (member.status == MemberStatus::failed && member.change != MemberEventKind::reap) return;
+    // A leave proves contact, so the earlier failures must not become a majority of the rest.
+    if (member.change == MemberEventKind::leave && !stale()) unconfirmed_.clear();
     confirmed_.erase(change.row);
     unconfirmed_.erase(change.row);
     retained_.erase(change.row);
@@ -77,6 +79,7 @@ void ContactMonitor::on_trace(Instant now, const events::Trace& trace) {
 void ContactMonitor::confirm_failure(Instant now, Row row) {
   confirmed_[row] = now;
   unconfirmed_.erase(row);
+  if (!stale()) unconfirmed_.clear();  // as for a leave
   if (retained_.erase(row) > 0) changes_.notify(row);
 }
 

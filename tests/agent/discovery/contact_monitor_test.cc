@@ -71,6 +71,23 @@ TEST_F(ContactMonitorTest, HostedMembersOfOneHostAreNotAMajority) {
   EXPECT_FALSE(contact.stale());
 }
 
+TEST_F(ContactMonitorTest, LeaveDoesNotRestoreAnEarlierFailure) {
+  start(2);
+  fail(0);
+  members.leave("1");
+  pass(1);
+  EXPECT_EQ(up(), 0U);
+}
+
+TEST_F(ContactMonitorTest, ProcessExitDoesNotRestoreAnEarlierFailure) {
+  start(2);
+  fail(0);
+  trace(TraceKind::process_ended, 1);
+  fail(1);
+  pass(1);
+  EXPECT_EQ(up(), 0U);
+}
+
 TEST_F(ContactMonitorTest, OldFailureIsNotRestored) {
   start(2);
   fail(0);

@@ -16,6 +16,9 @@ struct SomeMembers {
            const IpAddress& address = IpAddress::v4(10, 0, 0, 1)) {
     apply_event(name, tags, status, MemberEventKind::update, address);
   }
+  void leave(const std::string& name) {
+    apply_event(name, {}, MemberStatus::left, MemberEventKind::leave, {});
+  }
   void reap(const std::string& name) {
     apply_event(name, {}, MemberStatus::failed, MemberEventKind::reap, {});
   }
