@@ -261,7 +261,7 @@ def detect_false_dead_message_is_refuted(stage, kind):
 
     def accuse():
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
-            sender.sendto(b"\x05" + pack({"From": agents[1].name, "Incarnation": 100, "Node": victim.name}), (agents[0].address, 7946))
+            sender.sendto(b"\x05" + pack({"From": agents[1].name, "Incarnation": 2**31, "Node": victim.name}), (agents[0].address, 7946))
     back = time_to_return(agents[:1], [victim], accuse)
     stage.extra_timeout = 0
     stage.expect_all_alive(agents, 2 * WITHIN + SLOW_SECONDS)
