@@ -100,7 +100,9 @@ def readiness_of_a_first_member_needs_no_peer(stage):
     stage.hold("the other seed is not ready", lambda: ((seen := get(waiting, "/readyz"))[0] == 503, seen), 1)
 
 
-@check(60, {"name-at-serf": ("serf", "holder", [], "another address"), "full-table": ("starling", "new", ["-members-max=2"], "no peer lists")})
+# Each shard has spare rows, so only a table with one shard is full at exactly members_max.
+@check(60, {"name-at-serf": ("serf", "holder", [], "another address"),
+            "full-table": ("starling", "new", ["-members-max=2", "-shards=1"], "no peer lists")})
 def readiness_reports_a_refused_join(stage, kind, name, seed_args, cause):
     """The seed responds to the push/pull, but does not add the new member."""
     quiet = {"disable_name_resolution": True}

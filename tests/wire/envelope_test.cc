@@ -162,21 +162,22 @@ TEST(EnvelopeEncoder, CompressesDatagramsOnlyWhenSmallerAndStreamsAlways) {
   ByteVector scratch(4096);
   const EnvelopePolicy policy;
   const ByteVector small = from_hex("0281a55365714e6f05");
-  EXPECT_EQ(envelope_encoder->datagram(small, false, policy, cipher, {}, out), small.size());
+  EXPECT_EQ(envelope_encoder->datagram(small, false, policy, cipher, Nonce{}, out), small.size());
   const std::size_t grown =
-      envelope_encoder->stream(small, true, 1000, policy, cipher, {}, scratch, out);
+      envelope_encoder->stream(small, true, 1000, policy, cipher, Nonce{}, scratch, out);
   EXPECT_GT(grown, small.size());
   EXPECT_EQ(out[0], std::byte{9});
-  EXPECT_EQ(
-      envelope_encoder->stream(small, true, small.size() - 1, policy, cipher, {}, scratch, out),
-      small.size())
+  EXPECT_EQ(envelope_encoder->stream(small, true, small.size() - 1, policy, cipher, Nonce{},
+                                     scratch, out),
+            small.size())
       << "a message above the limit is sent uncompressed";
-  EXPECT_EQ(envelope_encoder->stream(small, true, 1000, policy, cipher, {},
+  EXPECT_EQ(envelope_encoder->stream(small, true, 1000, policy, cipher, Nonce{},
                                      MutableBytes(scratch).first(5), out),
             0u);
   for (std::size_t size = 1; size < 200; ++size) {
     const ByteVector message = user(size);
-    const std::size_t wrapped = envelope_encoder->datagram(message, false, policy, cipher, {}, out);
+    const std::size_t wrapped =
+        envelope_encoder->datagram(message, false, policy, cipher, Nonce{}, out);
     EXPECT_TRUE(wrapped < size || (wrapped == size && out[0] == std::byte{8}));
   }
 }
@@ -189,9 +190,9 @@ TEST(EnvelopeEncoder, SendsPlaintextWhenVerifyOutgoingIsOff) {
   policy.compress = false;
   ByteVector out(100);
   const ByteVector message = user(20);
-  ASSERT_EQ(envelope_encoder->datagram(message, false, policy, cipher, {}, out), 20u);
+  ASSERT_EQ(envelope_encoder->datagram(message, false, policy, cipher, Nonce{}, out), 20u);
   EXPECT_EQ(to_hex(Bytes(out).first(20)), to_hex(message));
-  ASSERT_EQ(envelope_encoder->stream(message, true, 0, policy, cipher, {}, {}, out), 20u);
+  ASSERT_EQ(envelope_encoder->stream(message, true, 0, policy, cipher, Nonce{}, {}, out), 20u);
 }
 
 TEST(Envelope, EveryCombinationOfLayersRoundTrips) {
