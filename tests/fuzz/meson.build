@@ -6,7 +6,7 @@
 
 # These sources need no DPDK headers, so they are fuzzed wherever the tests are built.
 frames = declare_dependency(dependencies: io,
-  sources: files('../../io/dpdk/discovery.cc', '../../io/dpdk/rtnetlink.cc'))
+  sources: files('../../io/dpdk/rtnetlink.cc'))
 # Only the decoder's sources: the rest of the agent takes minutes to build.
 decoding = declare_dependency(dependencies: [io, member, json, fmt, resolv],
   sources: files('../../agent/decode/decoder.cc', '../../agent/decode/frames.cc',
