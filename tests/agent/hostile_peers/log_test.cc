@@ -191,7 +191,7 @@ std::vector<LogTrigger> log_triggers() {
        datagram([](int number) {
          return message(MessageType::suspect,
                         map({{"From", text("x")},
-                             {"Incarnation", u64(1 + static_cast<std::uint64_t>(number))},
+                             {"Incarnation", u64((1u << 31) + static_cast<std::uint64_t>(number))},
                              {"Node", text("me")}}));
        })},
       {"member-event", "serf: EventMemberJoin: many-", lots,
