@@ -176,7 +176,8 @@ def policy_limits_a_key_holder(stage):
     expect_value(shop, "gone", "")
     send(agents, kv_datagram(b"price", writer, timestamp, b"old"), kv_datagram(b"price", b"shop", 2**62, b"forged"))
     for name, reason in (writer, "the signature is invalid"), (b"shop", "a signature is required"):
-        expect_denial(shop, f'kind=kv name="price" reason={reason}', lambda: send(agents, kv_datagram(b"price", name, 2**60, b"old")))
+        expect_denial(shop, f'kind=kv name="price" reason={reason}',
+                      lambda: send(agents, kv_datagram(b"price", name, time.time_ns() // 1000, b"old")))
     expect_denial(shop, 'kind=kv name="planted"', lambda: thief.do("kv", "set", "planted", "x"))
 
     thief.kill()
