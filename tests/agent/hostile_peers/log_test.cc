@@ -257,7 +257,11 @@ TEST(HostilePeers, LogStaysBoundedUnderFloods) {
   std::map<std::string_view, double> seconds;
   for (const LogTrigger& one : log_triggers()) {
     const Instant start = agent::EventLoop::now();
-    for (int i = 0; i < one.times; ++i) one.trigger(target, i);
+    for (int i = 0; i < one.times; ++i) {
+      one.trigger(target, i);
+      // A query that overflows the filter queue counts as a reached limit, not as this kind.
+      if (one.kind == "query-filter") target.settle();
+    }
     target.settle();
     triggered[one.kind] += static_cast<std::size_t>(one.times);
     seconds[one.kind] += std::chrono::duration<double>(agent::EventLoop::now() - start).count();
