@@ -284,9 +284,12 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
   if (theirs && !streams) request_clocks(shard, request.peer);
   const Instant requested_at = request.due - shard.options.swim.probe_timeout;
   if (theirs) return on_digest_summary(sync, now, requested_at, request.peer, *theirs);
-  full_push_pull(sync, now, requested_at, request.peer);
-  if (!shard.join_evidence.table_loading || now < request.due) return;
-  // The peer has timed out, so the transfer continues with another one.
+  if (!shard.join_evidence.table_loading || sync.digest_sync->exchange.running())
+    return full_push_pull(sync, now, requested_at, request.peer);
+  // The peer may be a Serf member, or reachable only by TCP.
+  dial_push_pull(sync, now, request.peer, {.partial = true, .without_digests = true});
+  if (now < request.due) return;
+  // The peer may also have failed, so the transfer continues with another one.
   if (std::ranges::any_of(sync.digest_sync->summary_requests,
                           &DigestSyncState::SummaryRequest::used))
     return;

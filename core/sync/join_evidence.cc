@@ -48,6 +48,10 @@ void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
 void note_state_end(ShardState& shard, const Session& session) {
   if (session.merge_refused) return;
   shard.join_evidence.table_received |= session.evidence.has_peer;
+  if (session.dial.without_digests && !session.header.digests &&
+      session.header.nodes >= shard.nodes() - shard.nodes() / 100) {
+    shard.join_evidence.table_loading = false;
+  }
   // A node that dials one of its own addresses receives its own table, which proves nothing.
   shard.join_evidence.listed |= session.evidence.has_self && session.evidence.has_responder;
 }

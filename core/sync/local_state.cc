@@ -270,14 +270,17 @@ Bytes build_push_pull(SyncState& sync, const LocalStateOptions& contents, Mutabl
   }
   if (!body.ok()) return {};
 
+  const std::size_t nodes = parts.count(&LocalStatePart::node_count);
+  // Without digests, a response still sets the flag if the requester must not take it as complete.
+  const bool incomplete = nodes < shard.nodes() || shard.join_evidence.table_loading;
+  const bool digests = !contents.without_digests || (contents.response && incomplete);
   std::array<std::byte, header_reserve_bytes> header_bytes;
   Writer header(header_bytes);
-  encode(
-      PushPullHeader{.nodes = static_cast<std::int64_t>(parts.count(&LocalStatePart::node_count)),
-                     .user_state_bytes = static_cast<std::int64_t>(body.size() - nodes_bytes),
-                     .join = contents.join,
-                     .digests = shard.digests.has_value()},
-      header, SignedStyle::unsigned_form);
+  encode(PushPullHeader{.nodes = static_cast<std::int64_t>(nodes),
+                        .user_state_bytes = static_cast<std::int64_t>(body.size() - nodes_bytes),
+                        .join = contents.join,
+                        .digests = shard.digests && digests},
+         header, SignedStyle::unsigned_form);
   CHECK(header.ok());
   const std::size_t start = header_reserve_bytes - header.size();
   std::copy(header.written().begin(), header.written().end(),

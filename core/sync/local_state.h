@@ -15,7 +15,9 @@ struct LocalStateOptions {
   bool join = false;
   bool events_only = false;  // no members
   bool partial = false;      // a sample of a large table suffices: the peer continues with digests
-  Instant now{};             // for the ages of Serf copies
+  bool without_digests = false;  // the requester cannot use digests and needs the whole table
+  Instant now{};                 // for the ages of Serf copies
+  bool response = false;
   Slot requester = no_slot;  // a sample includes this member, as evidence that its join succeeded
 };
 // A table up to this size is sent in full even to peers that need only a sample.

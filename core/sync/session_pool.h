@@ -24,6 +24,7 @@ struct DialOptions {
   bool join = false;
   bool announce = false;         // broadcast a join intent on success
   bool partial = false;          // send only part of a large table; the peer continues with digests
+  bool without_digests = false;  // request the whole table, because datagrams do not arrive
   bool events_only = false;      // send only recent events and clocks, no members
   bool ignore_old = false;       // raise the minimum user event time to the peer's clock
   bool enter_time = false;       // adopt the peer's clocks, because the application chose this peer

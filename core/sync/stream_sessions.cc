@@ -116,7 +116,9 @@ void write_state(SyncState& sync, Instant now, Session& session) {
       .events_only = dialed ? session.dial.events_only : starling_peer && session.header.nodes == 0,
       // The parts gathered from other shards are never partial.
       .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer),
+      .without_digests = dialed ? session.dial.without_digests : !starling_peer,
       .now = now,
+      .response = !dialed,
       .requester = dialed ? no_slot : session.evidence.first};
   const Bytes bytes = encode_local_state(sync, session, contents);
   if (!bytes.empty()) {

@@ -58,3 +58,15 @@ def default_limits_hold_a_cluster(stage, count):
             counts = re.findall(r"^starling_(?:members_refused|metadata_rejected)_total (\S+)", get(each, "/metrics")[1], re.M)
             expect_equal(counts, ["0", "0"], f"the tags and members that {each.name} refused")
         return f"start {started - began:.2f} s, join {joined - started:.1f} s, {resident} kB anonymous, CPU {busy:.1f} ms/s"
+
+
+@check(180)
+def large_table_loads_over_tcp_alone(stage):
+    with private_network(stage):
+        seed = serving(stage, "seed", "-log-level=warn", profile="wan")
+        announce(seed, [f"machine-{i:022}" for i in range(2_000)], 1)
+        rule = "add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in udp dport 7946 drop"
+        expect_equal(stage.run(["nft", rule]).returncode, 0, "the exit status of nft")
+        agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="local")
+        expect_readyz(stage, agent, "ready", 60)
+        expect_equal(member_total(agent), 2_002, "the members of the ready agent")

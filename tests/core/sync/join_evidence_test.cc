@@ -48,5 +48,15 @@ TEST_F(JoinEvidenceTest, ExchangeWithSmallerTableDoesNotEndLoading) {
   EXPECT_FALSE(evidence.table_loading);
 }
 
+TEST_F(JoinEvidenceTest, OnlyAWholeTableEndsLoadingWithoutDigests) {
+  session.dial.without_digests = true;
+  session.header = {.nodes = partial_nodes_max, .digests = true};
+  receive_state(peer, options.advertise);
+  EXPECT_TRUE(evidence.table_loading);
+  session.header.digests = false;
+  receive_state(peer, options.advertise);
+  EXPECT_FALSE(evidence.table_loading);
+}
+
 }  // namespace
 }  // namespace starling::test
