@@ -10,15 +10,12 @@
 #include <sys/socket.h>
 
 #include "io/address.h"
+#include "io/bind.h"
 #include "io/file.h"
 #include "io/host_names.h"
 
 namespace starling::io {
 namespace {
-
-bool is_any_ipv4(const IpAddress& address) {
-  return address == IpAddress::v4(0, 0, 0, 0);
-}
 
 // memberlist's definition of a private address: the forwardable ranges of RFC 6890.
 bool is_private_ipv4(const IpAddress& address) {
@@ -46,8 +43,13 @@ bool is_private_ipv4(const IpAddress& address) {
   });
 }
 
-bool is_any_ipv6(const IpAddress& address) {
-  return address == IpAddress(std::array<std::byte, 16>{});
+bool is_ipv6(const IpAddress& address) {
+  return family_of(address) == AF_INET6;
+}
+
+// Returns true for a unique local address, fc00::/7.
+bool is_private_ipv6(const IpAddress& address) {
+  return is_ipv6(address) && (address.bytes()[0] & std::byte{0xfe}) == std::byte{0xfc};
 }
 
 // Returns true if other hosts cannot reach this address.
@@ -108,9 +110,7 @@ bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
                 std::span<const InterfaceAddress> interfaces) {
   if (endpoint.port != bound.port) return false;
   const IpAddress address = unmapped(endpoint.address);
-  if (!is_any_ipv4(bound.address) && !is_any_ipv6(bound.address)) {
-    return address == unmapped(bound.address);
-  }
+  if (!is_wildcard(bound.address)) return address == unmapped(bound.address);
   const bool loopback = address.bytes().size() == 4 && address.bytes()[0] == std::byte{127};
   return loopback ||
          std::ranges::find(interfaces, address, &InterfaceAddress::address) != interfaces.end();
@@ -136,37 +136,34 @@ std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> int
   return candidates;
 }
 
-// memberlist advertises only private addresses, to avoid exposing a node publicly. If the host has
-// no private address and exactly one public IPv4 address, that rule would only prevent startup, so
-// this function uses the public address and warns.
-std::expected<Advertised, std::string> advertised_ipv4(const std::vector<IpAddress>& candidates,
-                                                       std::uint16_t port) {
-  const auto found = std::ranges::find_if(candidates, is_private_ipv4);
-  if (found != candidates.end()) return Advertised{{mapped(*found), port}, ""};
-  std::vector<IpAddress> others;
-  std::ranges::copy_if(candidates, std::back_inserter(others),
-                       [](const IpAddress& address) { return address.bytes().size() == 4; });
-  if (others.size() == 1) {
-    return Advertised{
-        {mapped(others.front()), port},
-        "Warning: this host has no private IP address, only " + to_text(others.front()) +
-            "; advertising that address. Set -advertise to override it, and consider -encrypt"};
-  }
-  return std::unexpected("no private IP address found: set -advertise or -bind");
+// memberlist advertises only private addresses, to avoid exposing a node publicly. On a host
+// without one, that rule would only prevent startup, so starling uses a public address and warns.
+Advertised advertised_public(const Endpoint& endpoint) {
+  return {endpoint,
+          "Warning: this host has no private IP address, only " +
+              to_text(unmapped(endpoint.address)) +
+              "; advertising that address. Set -advertise to override it, and consider -encrypt"};
 }
 
 }  // namespace
 
 std::expected<Advertised, std::string> advertised(const Endpoint& bound,
                                                   std::span<const InterfaceAddress> interfaces) {
-  if (!is_any_ipv4(bound.address) && !is_any_ipv6(bound.address)) return Advertised{bound, ""};
-  const std::vector<IpAddress> candidates = reachable_addresses(interfaces);
-  if (is_any_ipv6(bound.address)) {
-    const auto ipv6 = std::ranges::find_if(
-        candidates, [](const IpAddress& address) { return address.bytes().size() == 16; });
-    if (ipv6 != candidates.end()) return Advertised{{*ipv6, bound.port}, ""};
+  if (!is_wildcard(bound.address)) return Advertised{bound, ""};
+  std::vector<IpAddress> ipv4, ipv6;
+  for (const IpAddress& address : reachable_addresses(interfaces)) {
+    (is_ipv6(address) ? ipv6 : ipv4).push_back(address);
   }
-  return advertised_ipv4(candidates, bound.port);
+  if (is_ipv6(bound.address) && !ipv6.empty()) return Advertised{{ipv6.front(), bound.port}, ""};
+  if (const auto found = std::ranges::find_if(ipv4, is_private_ipv4); found != ipv4.end()) {
+    return Advertised{{mapped(*found), bound.port}, ""};
+  }
+  if (const auto found = std::ranges::find_if(ipv6, is_private_ipv6); found != ipv6.end()) {
+    return Advertised{{*found, bound.port}, ""};
+  }
+  if (ipv4.size() == 1) return advertised_public({mapped(ipv4.front()), bound.port});
+  if (ipv4.empty() && !ipv6.empty()) return advertised_public({ipv6.front(), bound.port});
+  return std::unexpected("no private IP address found: set -advertise or -bind");
 }
 
 }  // namespace starling::io

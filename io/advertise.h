@@ -33,8 +33,9 @@ struct Advertised {
 // Returns the endpoint to advertise to peers. The first case that applies wins:
 // - the bound address, unless it is a wildcard;
 // - if bound to ::, an IPv6 address of the host;
-// - a private IPv4 address of the host, or else its only routable one, in Go's 16-byte form.
-// The error names the flags to set.
+// - a private IPv4 address, or else a private IPv6 address;
+// - with a warning, the only public IPv4 address, or on an IPv6-only host a public IPv6 address.
+// A selected IPv4 address has Go's 16-byte form. The error names the flags to set.
 std::expected<Advertised, std::string> advertised(const Endpoint& bound,
                                                   std::span<const InterfaceAddress> interfaces);
 

@@ -45,11 +45,7 @@ std::expected<File, BindError> bound_socket(const Endpoint& endpoint, int family
   // The shards of a node share one UDP port. The TCP listener is not shared, so a second node still
   // fails to bind.
   if (shared) set_option(file, SOL_SOCKET, SO_REUSEPORT, 1);
-  // "::" serves both families regardless of the system default.
-  if (family == AF_INET6) set_option(file, IPPROTO_IPV6, IPV6_V6ONLY, 0);
-  SocketAddress address;
-  if (!to_socket_address(endpoint, family, zone, address)) errno = EAFNOSUPPORT;
-  if (address.bytes == 0 || ::bind(file.descriptor(), address.get(), address.bytes) != 0) {
+  if (!bind_socket(file, family, {endpoint, zone})) {
     return error_of(tcp ? "bind tcp" : "bind udp", endpoint);
   }
   return file;
@@ -70,7 +66,7 @@ void enlarge_buffers(const File& file, std::size_t requested_bytes) {
 
 std::expected<BoundSockets, BindError> attempt(const TransportOptions& options) {
   BoundSockets sockets;
-  sockets.family = family_of(options.bind.address);
+  sockets.family = listen_family(options.bind.address);
   sockets.bound = options.bind;
 
   if (options.shard > 0) {
@@ -104,6 +100,31 @@ std::expected<BoundSockets, BindError> attempt(const TransportOptions& options) 
 }
 
 }  // namespace
+
+bool is_wildcard(const IpAddress& address) {
+  return unmapped(address) == IpAddress::v4(0, 0, 0, 0) ||
+         address == IpAddress(std::array<std::byte, 16>{});
+}
+
+int listen_family(const IpAddress& address) {
+  if (!is_wildcard(address)) return family_of(address);
+  return File(::socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0)).open() ? AF_INET6 : AF_INET;
+}
+
+bool bind_socket(const File& socket, int family, ZonedEndpoint local) {
+  if (is_wildcard(local.endpoint.address)) {
+    constexpr std::array<std::byte, 16> zeros{};
+    local.endpoint.address = IpAddress(Bytes(zeros).first(family == AF_INET6 ? 16 : 4));
+  }
+  // Overrides net.ipv6.bindv6only.
+  if (family == AF_INET6) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  SocketAddress address;
+  if (!to_socket_address(local.endpoint, family, local.zone, address)) {
+    errno = EAFNOSUPPORT;
+    return false;
+  }
+  return ::bind(socket.descriptor(), address.get(), address.bytes) == 0;
+}
 
 std::expected<BoundSockets, std::string> bind_sockets(const TransportOptions& options) {
   const bool chosen_by_system = options.bind.port == 0;

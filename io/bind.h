@@ -4,10 +4,22 @@
 #include <expected>
 #include <string>
 
+#include "io/address.h"
 #include "io/file.h"
 #include "io/transport_options.h"
 
 namespace starling::io {
+
+// Returns true for 0.0.0.0 and ::. As in Go, either listens on both IPv4 and IPv6. Thread-safe.
+bool is_wildcard(const IpAddress& address);
+
+// Returns the family of a socket that listens on `address`. For a wildcard that is AF_INET6, or
+// AF_INET if this process cannot open IPv6 sockets. Thread-safe.
+int listen_family(const IpAddress& address);
+
+// Binds `socket` to `local`. `family` is the socket's, from listen_family(). Returns false and sets
+// errno on failure. Thread-safe.
+bool bind_socket(const File& socket, int family, ZonedEndpoint local);
 
 // The sockets of one transport. Owns their descriptors.
 struct BoundSockets {

@@ -1,6 +1,7 @@
 #include "io/host_names.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstring>
 
@@ -62,6 +63,17 @@ std::expected<std::uint16_t, std::string> parse_port(std::string_view text) {
   return static_cast<std::uint16_t>(value);
 }
 
+std::expected<std::uint16_t, std::string> resolve_port(const std::string& text) {
+  auto number = parse_port(text);
+  if (number) return number;
+  servent entry{};
+  servent* found = nullptr;
+  std::array<char, 1024> names;
+  getservbyname_r(text.c_str(), "tcp", &entry, names.data(), names.size(), &found);
+  if (found == nullptr) return number;
+  return ntohs(static_cast<std::uint16_t>(found->s_port));
+}
+
 namespace {
 
 // Detects legacy IPv4 notations: the C library reads 127.0.0.010 as 127.0.0.8 and 1.2.3 as 1.2.0.3.
@@ -78,7 +90,6 @@ std::expected<std::vector<IpAddress>, std::string> resolve(std::string_view host
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_ADDRCONFIG;
   addrinfo* found = nullptr;
   const std::string name(host);
   const int failure = name.empty() || is_address_shorthand(name)
@@ -119,7 +130,7 @@ std::expected<Endpoint, std::string> resolve_endpoint(std::string_view text,
                                                       std::uint16_t default_port) {
   const auto parts = split_with_default(text, default_port);
   if (!parts) return std::unexpected(parts.error());
-  const auto port = parse_port(parts->port);
+  const auto port = resolve_port(parts->port);
   if (!port) return std::unexpected(port.error());
   if (parts->host.empty()) return Endpoint{IpAddress::v4(0, 0, 0, 0), *port};
   const auto found = resolve(parts->host);

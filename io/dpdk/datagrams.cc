@@ -283,8 +283,7 @@ void DpdkDatagrams::send_on_link(std::span<const TxPacket> filled) {
 
 bool DpdkDatagrams::reachable(const IpAddress& to) const {
   if (to.empty()) return false;
-  return local_.any ? to.bytes().size() == 4 || !local_.only_ipv4
-                    : to.bytes().size() == local_.address.bytes().size();
+  return local_.any || to.bytes().size() == local_.address.bytes().size();
 }
 
 void DpdkDatagrams::send_or_wait(Instant now, rte_mbuf* mbuf, std::size_t bytes,

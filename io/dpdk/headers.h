@@ -160,20 +160,18 @@ struct LocalAddress {
   MacAddress mac;
   IpAddress address;  // empty or all zeros is a wildcard: any IP address at `mac`
   std::uint16_t port = 0;
-  bool any = false;        // `address` is a wildcard
-  bool only_ipv4 = false;  // `address` is IPv4, so even a wildcard rejects IPv6
+  bool any = false;  // `address` is a wildcard
 
   // Returns the local address of a device with `mac` that is bound to `bound`.
   static LocalAddress from(const MacAddress& mac, const Endpoint& bound) {
     LocalAddress local{.mac = mac, .address = bound.address, .port = bound.port};
     local.any = true;
     for (const std::byte octet : bound.address.bytes()) local.any &= octet == std::byte{0};
-    local.only_ipv4 = bound.address.bytes().size() == 4;
     return local;
   }
   // Returns true if `destination`, an IP address of 4 or 16 bytes, matches.
   bool is(Bytes destination) const {
-    if (any) return destination.size() == 4 || !only_ipv4;
+    if (any) return true;
     const Bytes own = address.bytes();
     return own.size() == destination.size() &&
            std::memcmp(own.data(), destination.data(), destination.size()) == 0;

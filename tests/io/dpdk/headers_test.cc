@@ -142,9 +142,7 @@ TEST(Headers, WrittenDatagramParsesBack) {
   for (const bool six : {false, true}) {
     const DatagramRoute way = six ? route(v6(1), v6(2)) : route(a4, b4);
     const Packet packet = built(way, "payload");
-    for (const IpAddress& address :
-         {way.destination, six ? v6(0) : IpAddress::v4(0, 0, 0, 0), IpAddress()}) {
-      if (six && address == v6(0)) continue;
+    for (const IpAddress& address : {way.destination, IpAddress::v4(0, 0, 0, 0), IpAddress()}) {
       const Frame frame = parse_frame(packet, local(address));
       ASSERT_EQ(frame.kind, FrameKind::datagram);
       EXPECT_EQ(frame.from, (Endpoint{way.source, 7946}));
@@ -169,8 +167,6 @@ TEST(Headers, DatagramForOtherDestinationIsClassifiedAsOther) {
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {b4, 8001})), FrameKind::other);
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(3), {b4, 8000})), FrameKind::other);
   EXPECT_EQ(kind(LocalAddress::from(mac_ending_in(2), {v6(2), 8000})), FrameKind::other);
-  const Packet six = built(route(v6(1), v6(2)), "x");
-  EXPECT_EQ(parse_frame(six, local(IpAddress::v4(0, 0, 0, 0))).kind, FrameKind::other);
 }
 
 TEST(Headers, ClassifiesNonUdpFrames) {
