@@ -35,8 +35,8 @@ class Query {
     state_.retry = 2;
   }
   int run(const char* name, std::span<unsigned char> buffer) {
-    return res_nquery(&state_, name, ns_c_in, ns_t_srv, buffer.data(),
-                      static_cast<int>(buffer.size()));
+    return res_nsearch(&state_, name, ns_c_in, ns_t_srv, buffer.data(),
+                       static_cast<int>(buffer.size()));
   }
   int error_code() const { return state_.res_h_errno; }
 
@@ -48,9 +48,7 @@ class Query {
 }  // namespace
 
 bool is_service_name(std::string_view host) {
-  const std::size_t dot = host.find("._");
-  return host.starts_with('_') && dot != std::string_view::npos &&
-         host.find('.', dot + 2) != std::string_view::npos;
+  return host.starts_with('_') && host.contains("._");
 }
 
 std::optional<std::vector<ServiceEndpoint>> read_service_answer(Bytes answer) {

@@ -23,11 +23,11 @@ struct ServiceEndpoint {
 };
 inline constexpr std::size_t srv_endpoints_max = 64;
 
-// Returns true if `host` has the form "_service._proto.domain".
+// Returns true if `host` has the form "_service._proto" or "_service._proto.domain".
 bool is_service_name(std::string_view host);
 
-// Queries `server`, or the system's name servers. The error has the form of other lookup errors:
-// "lookup _serf._tcp.example.com: no such host".
+// Queries `server`, or the system's name servers, with the search domains and ndots of resolv.conf.
+// The error has the form of other lookup errors: "lookup _serf._tcp.example.com: no such host".
 std::expected<std::vector<ServiceEndpoint>, std::string> look_up_service(
     const std::string& name, std::optional<Endpoint> server = std::nullopt);
 

@@ -48,13 +48,14 @@ class NameServer:
 
     ADDRESS = "127.0.0.53"
 
-    def __init__(self, stage, timeout=20, attempts=2):
+    def __init__(self, stage, timeout=20, attempts=2, resolv_conf=""):
         space = Space(stage, "dns")
         # `ip netns exec` mounts these files over those in /etc.
         directory = pathlib.Path("/etc/netns") / space.name
         directory.mkdir(parents=True)
         stage.at_end(lambda: shutil.rmtree(directory))
-        (directory / "resolv.conf").write_text(f"nameserver {self.ADDRESS}\noptions timeout:{timeout} attempts:{attempts}\n")
+        (directory / "resolv.conf").write_text(
+            f"{resolv_conf}nameserver {self.ADDRESS}\noptions timeout:{timeout} attempts:{attempts}\n")
         (directory / "nsswitch.conf").write_text("hosts: files dns\n")
         self.prefix = space.prefix
         self.zone = stage.directory / "zone.json"
@@ -114,3 +115,17 @@ def retry_join_resolves_srv_name_each_attempt(stage):
     expect_equal(set(late.members()), {"late"}, "members before the join succeeds")
     names.serve(zone_of(one=8101))
     stage.expect_all_alive([one, late])
+
+
+@check(40)
+def srv_names_use_search_domains(stage):
+    """With a pod's resolv.conf, short SRV names resolve. Search domains never apply to the target of a record."""
+    names = NameServer(stage, resolv_conf="search other.test cluster.test test\noptions ndots:5\n")
+    stage.started("serf", "one", address="127.0.0.11", args=["-bind=127.0.0.11:8101"], prefix=names.prefix)
+    two = stage.started("starling", "two", address="127.0.0.12", prefix=names.prefix)
+    names.serve(zone_of(one=8101) | {
+        "_serf._tcp.cluster": {"SRV": [[10, 5, 8999, "one.cluster.test"]]},  # would win with ndots:1
+        "one.cluster.test.other.test": {"A": ["127.0.0.99"]}})
+    for name in ("_serf._tcp", "_serf._tcp.cluster", SERVICE, f"{SERVICE}."):
+        two.do("join", name)
+    expect("no such host" in two.cli("join", "_serf._tcp.").stdout, "an absolute name used the search domains")

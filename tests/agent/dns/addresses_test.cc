@@ -24,5 +24,16 @@ TEST(Addresses, JoinTargets) {
   EXPECT_EQ(io::resolve("").error(), "lookup : no such host");
 }
 
+TEST(Addresses, RejectsJoinEntriesThatCannotResolve) {
+  for (const char* entry : {"10.0.0.1", "fd00::1", "[fd00::1]:1", "web 1/db_1.example.:7946",
+                            "_serf._tcp", "exec=discover addrs provider=aws"}) {
+    EXPECT_EQ(validate_join_entry(entry), std::nullopt) << entry;
+  }
+  for (const char* entry : {"", ":7946", "a,b", "a b", "a:0", "a:http", "http://a", "10.0.0.0/24",
+                            "10.0.0.256", "$(SEED)", "exec= ", "provider=k8s kubeconfig=/config"}) {
+    EXPECT_TRUE(validate_join_entry(entry)) << entry;
+  }
+}
+
 }  // namespace
 }  // namespace starling::agent

@@ -93,7 +93,7 @@ std::expected<std::vector<ServiceEndpoint>, std::string> look_up_with_retries(
 
 TEST(SrvLookup, ServiceNames) {
   EXPECT_TRUE(is_service_name("_serf._tcp.example.com"));
-  EXPECT_FALSE(is_service_name("_serf._tcp"));
+  EXPECT_TRUE(is_service_name("_serf._tcp"));
   EXPECT_FALSE(is_service_name("_serf.example.com"));
   EXPECT_FALSE(is_service_name("a._serf._tcp.example.com"));
   EXPECT_FALSE(is_service_name("10.0.0.1"));
