@@ -36,7 +36,7 @@ std::vector<std::string> startup_errors(const Config& config) {
     return result.has_value();
   };
   const auto address = [&](const std::string& key, const auto& parts) {
-    if (record_error(key, parts)) record_error(key, io::parse_port(parts->port));
+    if (record_error(key, parts)) record_error(key, io::resolve_port(parts->port));
   };
   const auto file = [&](const std::string& key, const std::string& path) {
     if (!path.empty()) record_error(key, read_text_file(path));

@@ -41,7 +41,7 @@ bool wait_for(int socket, short events, int ms, int interrupt = -1) {
   return ready > 0 && entries[1].revents == 0;
 }
 
-std::expected<int, std::string> dial(const Endpoint& endpoint) {
+std::expected<int, std::string> dial(const Endpoint& endpoint, io::Zone zone) {
   const auto failed = [&](int socket, std::string_view call, std::string_view reason) {
     if (socket >= 0) close(socket);
     return std::unexpected("dial tcp " + format_endpoint(endpoint) + ": " + std::string(call) +
@@ -49,7 +49,7 @@ std::expected<int, std::string> dial(const Endpoint& endpoint) {
   };
   const int family = io::family_of(endpoint.address);
   io::SocketAddress address;
-  if (!io::to_socket_address(endpoint, family, io::Zone::none, address)) {
+  if (!io::to_socket_address(endpoint, family, zone, address)) {
     return failed(-1, "", "address not usable");
   }
   const int socket = ::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -74,13 +74,13 @@ std::expected<int, std::string> dial(std::string_view address) {
   }
   const auto parts = io::split_host_port(address);
   if (!parts) return std::unexpected("dial tcp: " + parts.error());
-  const auto port = io::parse_port(parts->port);
+  const auto port = io::resolve_port(parts->port);
   if (!port) return std::unexpected("dial tcp: " + port.error());
   const auto addresses = io::resolve(parts->host.empty() ? "127.0.0.1" : parts->host);
   if (!addresses) return std::unexpected("dial tcp: " + addresses.error());
   std::expected<int, std::string> socket = std::unexpected(std::string());
   for (const IpAddress& candidate : *addresses) {
-    socket = dial(Endpoint{candidate, *port});
+    socket = dial(Endpoint{candidate, *port}, zone_of(address));
     if (socket) break;
   }
   return socket;

@@ -18,6 +18,7 @@
 
 #include "agent/dns/addresses.h"
 #include "io/address.h"
+#include "io/bind.h"
 #include "io/errno_text.h"
 
 namespace starling::agent {
@@ -122,30 +123,28 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open(const std::str
 std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std::string& address) {
   const auto parts = io::split_host_port(address);
   if (!parts) return std::unexpected("listen tcp: " + parts.error());
-  const auto port = io::parse_port(parts->port);
-  if (!port) return std::unexpected("listen tcp: " + port.error());
-  const auto addresses = io::resolve(parts->host.empty() ? "0.0.0.0" : parts->host);
-  if (!addresses) return std::unexpected("listen tcp: " + addresses.error());
-  const Endpoint requested{addresses->front(), *port};
+  const auto resolved = io::resolve_endpoint(address, 0);
+  if (!resolved) return std::unexpected("listen tcp: " + resolved.error());
+  const Endpoint requested{unmapped(resolved->address), resolved->port};
   const auto failed = [&](std::string_view call) {
     return std::unexpected("listen tcp " + format_endpoint(requested) + ": " + std::string(call) +
                            ": " + io::errno_text(errno));
   };
 
-  const int family = io::family_of(requested.address);
+  const int family = io::listen_family(requested.address);
   RpcListenSocket listen_socket;
   listen_socket.socket_ = io::File(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!listen_socket.is_open()) return failed("socket");
   const int on = 1;
   setsockopt(listen_socket.descriptor(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  io::SocketAddress here;
-  io::to_socket_address(requested, family, io::Zone::none, here);
-  if (bind(listen_socket.descriptor(), here.get(), here.bytes) != 0) return failed("bind");
+  if (!io::bind_socket(listen_socket.socket_, family, {requested, zone_of(address)})) {
+    return failed("bind");
+  }
   if (listen(listen_socket.descriptor(), SOMAXCONN) != 0) return failed("listen");
   io::SocketAddress bound;
   bound.bytes = sizeof bound.storage;
   getsockname(listen_socket.descriptor(), bound.get(), &bound.bytes);
-  listen_socket.bound_ = io::to_endpoint(bound.storage);
+  listen_socket.bound_ = {requested.address, io::to_endpoint(bound.storage).port};
   return listen_socket;
 }
 

@@ -6,6 +6,7 @@
 
 #include "agent/dns/addresses.h"
 #include "io/address.h"
+#include "io/bind.h"
 
 namespace starling::agent {
 
@@ -18,6 +19,10 @@ std::expected<NodeAddresses, std::string> node_addresses(
   if (!config.advertise.empty()) {
     const auto advertise = io::resolve_endpoint(config.advertise, gossip_port);
     if (!advertise) return std::unexpected("Invalid advertise address: " + advertise.error());
+    if (io::is_wildcard(advertise->address)) {
+      return std::unexpected("Invalid advertise address: peers cannot reach " + config.advertise +
+                             "; set an address of this host, or omit -advertise");
+    }
     addresses.advertise = *advertise;
   }
   if (config.interface.empty()) return addresses;

@@ -10,6 +10,7 @@
 #include "agent/dns/addresses.h"
 #include "core/base/endpoint.h"
 #include "io/address.h"
+#include "io/bind.h"
 #include "io/errno_text.h"
 
 namespace starling::agent {
@@ -34,12 +35,12 @@ bool is_this_machine(const IpAddress& address) {
   return equal(raw, one);
 }
 
-std::expected<io::File, std::string> open_packets(const Endpoint& endpoint) {
+std::expected<io::File, std::string> open_packets(const Endpoint& endpoint, io::Zone zone) {
   const auto failed = [&](std::string_view call) {
     return std::unexpected("listen udp " + format_endpoint(endpoint) + ": " + std::string(call) +
                            ": " + io::errno_text(errno));
   };
-  const int family = io::family_of(endpoint.address);
+  const int family = io::listen_family(endpoint.address);
   io::File socket(::socket(family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!socket.open()) return failed("socket");
   // On a multihomed machine, the answer must come from the address that received the question.
@@ -49,9 +50,7 @@ std::expected<io::File, std::string> open_packets(const Endpoint& endpoint) {
   } else {
     setsockopt(socket.descriptor(), IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
   }
-  io::SocketAddress here;
-  io::to_socket_address(endpoint, family, io::Zone::none, here);
-  if (bind(socket.descriptor(), here.get(), here.bytes) != 0) return failed("bind");
+  if (!io::bind_socket(socket, family, {endpoint, zone})) return failed("bind");
   return socket;
 }
 
@@ -79,11 +78,16 @@ class Packet {
   void answer(int socket, std::vector<std::byte>& bytes) {
     part_ = {.iov_base = bytes.data(), .iov_len = bytes.size()};
     message_.msg_flags = 0;
-    // Let routing choose the outgoing interface.
+    // Let routing choose the outgoing interface, unless the source is valid on one link only.
     for (cmsghdr* each = CMSG_FIRSTHDR(&message_); each != nullptr;
          each = CMSG_NXTHDR(&message_, each)) {
-      if (each->cmsg_level != IPPROTO_IP || each->cmsg_type != IP_PKTINFO) continue;
-      reinterpret_cast<in_pktinfo*>(CMSG_DATA(each))->ipi_ifindex = 0;
+      if (each->cmsg_level == IPPROTO_IP && each->cmsg_type == IP_PKTINFO) {
+        reinterpret_cast<in_pktinfo*>(CMSG_DATA(each))->ipi_ifindex = 0;
+      } else if (each->cmsg_level == IPPROTO_IPV6 && each->cmsg_type == IPV6_PKTINFO) {
+        auto* const local = reinterpret_cast<in6_pktinfo*>(CMSG_DATA(each));
+        const IpAddress source(std::as_bytes(std::span(&local->ipi6_addr, 1)));
+        if (!io::is_link_local(source)) local->ipi6_ifindex = 0;
+      }
     }
     static_cast<void>(sendmsg(socket, &message_, MSG_DONTWAIT));  // the client retries on loss
   }
@@ -120,7 +124,7 @@ std::expected<std::unique_ptr<DnsServer>, std::string> DnsServer::listen(const s
   }
   auto listen_socket = RpcListenSocket::open(address);
   if (!listen_socket) return std::unexpected(listen_socket.error());
-  auto packets = open_packets(listen_socket->bound());
+  auto packets = open_packets(listen_socket->bound(), zone_of(address));
   if (!packets) return std::unexpected(packets.error());
   return std::unique_ptr<DnsServer>(
       new DnsServer(loop, log, answers, options, std::move(*listen_socket), std::move(*packets)));

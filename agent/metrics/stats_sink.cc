@@ -30,7 +30,7 @@ void StatsSink::resolve_address() {
                     [this, alive = alive_](const Resolver::Answer& answer) {
                       if (!*alive) return;
                       if (!answer) return failed(answer.error());
-                      connect(answer->endpoints.front());
+                      connect(answer->endpoints[attempts_++ % answer->endpoints.size()]);
                     });
 }
 

@@ -52,6 +52,7 @@ class StatsSink {
   Log& log_;
   Options options_;
   io::File socket_;
+  std::size_t attempts_ = 0;  // each attempt to connect uses the next address of the name
   bool connected_ = false;
   bool partial_line_ = false;  // the first buffered line has been partly sent over TCP
   std::string lines_;
