@@ -16,8 +16,6 @@
 #include <string_view>
 #include <utility>
 
-#include "agent/events/shell.h"
-
 namespace starling::agent {
 
 namespace {
@@ -53,7 +51,7 @@ class ScriptRunner::Run {
     if (!ended_) unregister_child();
     for (const EventLoop::TimerId timer : {slow_, deadline_, linger_, exit_poll_})
       loop_.cancel(timer);
-    for (io::File* file : {&input_, &output_, &end_}) close(*file);
+    for (io::File* file : {&input_, &output_, &errors_, &end_}) close(*file);
   }
   Run(const Run&) = delete;
   Run& operator=(const Run&) = delete;
@@ -61,7 +59,7 @@ class ScriptRunner::Run {
   void start() {
     started_at_ = EventLoop::now();
     std::unique_lock starting(awaited_children().lock);
-    auto process = start_shell(script_.command, script_.environment);
+    auto process = start_shell(script_.command, script_.environment, script_.error_output);
     if (process) awaited_children().pids.insert(process->pid);
     starting.unlock();
     if (!process) {
@@ -75,6 +73,8 @@ class ScriptRunner::Run {
     output_ = std::move(process->output);
     loop_.watch(input_.descriptor(), POLLOUT, [this](short) { feed(); });
     loop_.watch(output_.descriptor(), POLLIN, [this](short) { listen(); });
+    errors_ = std::move(process->errors);
+    if (errors_.open()) loop_.watch(errors_.descriptor(), POLLIN, [this](short) { read_errors(); });
     // The libc wrapper lacks C linkage in the headers of Debian 12.
     end_ = io::File(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
     if (end_.open()) {
@@ -183,6 +183,17 @@ class ScriptRunner::Run {
     }
   }
 
+  void read_errors() {
+    constexpr std::size_t bytes_max = 512;
+    std::array<char, 64 << 10> chunk;  // the capacity of a pipe
+    const ssize_t got = ::read(errors_.descriptor(), chunk.data(), chunk.size());
+    if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    if (got <= 0) return close(errors_);
+    if (reported_) return;
+    result_.errors.append(chunk.data(), static_cast<std::size_t>(got));
+    result_.errors.erase(0, result_.errors.size() - std::min(result_.errors.size(), bytes_max));
+  }
+
   void keep_last_output() {
     if (result_.output.size() <= limits_.output_bytes_max) return;
     result_.output.erase(0, result_.output.size() - limits_.output_bytes_max);
@@ -206,6 +217,7 @@ class ScriptRunner::Run {
 
   void report() {
     for (const EventLoop::TimerId timer : {slow_, deadline_, linger_}) loop_.cancel(timer);
+    if (errors_.open()) read_errors();
     reported_ = true;
     finish_input();
     keep_last_output();
@@ -228,7 +240,7 @@ class ScriptRunner::Run {
   Callbacks callbacks_;
   ScriptResult result_;
   pid_t pid_ = -1;
-  io::File input_, output_;
+  io::File input_, output_, errors_;
   io::File end_;  // pidfd, readable once the process has exited
   std::size_t fed_bytes_ = 0;
   Instant started_at_{};

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/events/shell.h"
 #include "agent/loop/event_loop.h"
 
 namespace starling::agent {
@@ -27,6 +28,7 @@ struct Script {
   std::vector<std::string>
       environment;  // the complete environment as NAME=VALUE; the last duplicate wins
   std::string input;
+  ErrorOutput error_output = ErrorOutput::combined;
 };
 
 struct ScriptLimits {
@@ -54,6 +56,8 @@ struct ScriptResult {
   std::string output;              // the tail of standard output and error, combined
   std::uint64_t output_bytes = 0;  // total size of the output
   Duration elapsed{};
+  // With ErrorOutput::separate, the last 512 bytes of standard error, which `output` then omits.
+  std::string errors = {};
 
   bool succeeded() const { return end == End::exited && status == 0; }
 };

@@ -54,8 +54,9 @@ std::vector<char*> environment_pointers(const std::vector<std::string>& environm
   return pointers;
 }
 
-// Returns 0 or an errno.
-int spawn_shell(std::string command, char* const* environment, int input, int output, pid_t& pid) {
+// `standard` becomes the descriptors 0 to 2 of the shell. Returns 0 or an errno.
+int spawn_shell(std::string command, char* const* environment, std::array<int, 3> standard,
+                pid_t& pid) {
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
   if (const int error = ::posix_spawn_file_actions_init(&actions)) return error;
@@ -63,9 +64,9 @@ int spawn_shell(std::string command, char* const* environment, int input, int ou
     ::posix_spawn_file_actions_destroy(&actions);
     return error;
   }
-  ::posix_spawn_file_actions_adddup2(&actions, input, 0);
-  ::posix_spawn_file_actions_adddup2(&actions, output, 1);
-  ::posix_spawn_file_actions_adddup2(&actions, output, 2);
+  ::posix_spawn_file_actions_adddup2(&actions, standard[0], 0);
+  ::posix_spawn_file_actions_adddup2(&actions, standard[1], 1);
+  ::posix_spawn_file_actions_adddup2(&actions, standard[2], 2);
   ::posix_spawn_file_actions_addclosefrom_np(&actions, 3);
 
   sigset_t none, all;
@@ -98,7 +99,8 @@ std::vector<std::string> own_environment() {
 }
 
 std::expected<ShellProcess, int> start_shell(const std::string& command,
-                                             const std::vector<std::string>& environment) {
+                                             const std::vector<std::string>& environment,
+                                             ErrorOutput error_output) {
   auto input = make_pipe();
   if (!input) return std::unexpected(input.error());
   auto output = make_pipe();
@@ -106,9 +108,19 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
   ShellProcess process{.input = std::move(input->write_end), .output = std::move(output->read_end)};
   set_nonblocking(process.input);
   set_nonblocking(process.output);
+  io::File errors_write_end;
+  if (error_output == ErrorOutput::separate) {
+    auto errors = make_pipe();
+    if (!errors) return std::unexpected(errors.error());
+    process.errors = std::move(errors->read_end);
+    errors_write_end = std::move(errors->write_end);
+    set_nonblocking(process.errors);
+  }
+  const std::array standard{
+      input->read_end.descriptor(), output->write_end.descriptor(),
+      (errors_write_end.open() ? errors_write_end : output->write_end).descriptor()};
   const std::vector<char*> pointers = environment_pointers(environment);
-  if (const int error = spawn_shell(command, pointers.data(), input->read_end.descriptor(),
-                                    output->write_end.descriptor(), process.pid)) {
+  if (const int error = spawn_shell(command, pointers.data(), standard, process.pid)) {
     return std::unexpected(error);
   }
   return process;
@@ -123,7 +135,8 @@ void drain_in_background(io::File output) {
   // The shell starts `cat` in the background and exits, so this process need not reap `cat`. `&`
   // redirects standard input to /dev/null, so the pipe is passed as descriptor 3.
   const std::string command = "exec 3<&0; trap '' HUP INT TERM; cat <&3 3<&- &";
-  if (spawn_shell(command, environ, output.descriptor(), dev_null.descriptor(), pid) != 0) return;
+  const std::array standard{output.descriptor(), dev_null.descriptor(), dev_null.descriptor()};
+  if (spawn_shell(command, environ, standard, pid) != 0) return;
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }
 }

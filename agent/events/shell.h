@@ -17,16 +17,20 @@ namespace starling::agent {
 
 struct ShellProcess {
   pid_t pid = -1;
-  io::File input;   // standard input; non-blocking
-  io::File output;  // standard output and error, combined; non-blocking
+  io::File input;        // standard input; non-blocking
+  io::File output;       // standard output and error, combined; non-blocking
+  io::File errors = {};  // takes standard error instead with ErrorOutput::separate; non-blocking
 };
+
+enum class ErrorOutput : bool { combined, separate };
 
 // Returns this process's environment as NAME=VALUE entries.
 std::vector<std::string> own_environment();
 
 // `environment` is the complete environment as NAME=VALUE; the last duplicate wins.
 std::expected<ShellProcess, int> start_shell(const std::string& command,
-                                             const std::vector<std::string>& environment);
+                                             const std::vector<std::string>& environment,
+                                             ErrorOutput error_output = ErrorOutput::combined);
 
 // Hands the read end of a pipe to a process that drains it until all writers have closed it, even
 // after this process exits. Without a reader, SIGPIPE would kill the writers.
