@@ -33,60 +33,48 @@ unsigned usable_cores() {
 }  // namespace
 
 Agent::Agent(LoadedConfig loaded, std::vector<std::string> arguments, std::ostream& out)
-    : out_(out),
+    : out_(out, loaded.config.log_json),
       arguments_(std::move(arguments)),
       config_(std::move(loaded.config)),
       warnings_(std::move(loaded.warnings)),
-      log_(log_level_from(config_.log_level).value_or(LogLevel::info),
-           [this](std::string_view line) { info(line); }),
+      log_(log_level_from(config_.log_level).value_or(LogLevel::info), out_.sink()),
       log_limiter_([this] { loop_.after(summary_delay, [this] { log_suppressed(); }); }),
       members_(static_cast<std::uint32_t>(config_.members_max), random_seed()) {
   log_.limit_by(&log_limiter_);
+  out_.attach(log_);
 }
 
 Agent::~Agent() = default;
 
-void Agent::output(std::string_view text) {
-  out_ << (text.empty() ? "" : "==> ") << printable_text(text) << "\n" << std::flush;
-}
-
-void Agent::info(std::string_view text) {
-  out_ << "    " << text << "\n" << std::flush;
-}
-
-void Agent::info(std::string_view label, std::string_view value) {
-  info(fmt::format("{:>27}: {}", label, value));
-}
-
 int Agent::run() {
-  for (const std::string& warning : warnings_) output(warning);
+  for (const std::string& warning : warnings_) out_.warn(warning);
   const std::vector<io::InterfaceAddress> interfaces = io::interface_addresses();
   auto addresses = node_addresses(config_, interfaces);
   if (!addresses) {
-    output(addresses.error());
+    out_.err(addresses.error());
     return 1;
   }
   addresses_ = std::move(*addresses);
-  if (!addresses_.note.empty()) output(addresses_.note);
+  if (!addresses_.note.empty()) out_.info(addresses_.note);
 
   loop_.watch(signals_.descriptor(), POLLIN, [this](short) {
     while (const auto signal = signals_.take()) on_signal(*signal);
   });
   if (!start_syslog()) return 1;
-  output("Starting starling agent...");
+  out_.info("Starting starling agent...");
   auto files = read_named_files(config_);
   if (!files) {
-    output("Failed to setup the starling agent: " + files.error());
+    out_.err("Failed to setup the starling agent: " + files.error());
     return 1;
   }
   files_ = std::move(*files);
   if (!start_engine()) return 1;
   if (const auto mdns = join_manager_->start_mdns(); !mdns) {
-    output("Error starting mDNS listener: " + mdns.error());
+    out_.err("Error starting mDNS listener: " + mdns.error());
     shut_down();
     return 1;
   }
-  output("Starting starling agent RPC...");
+  out_.info("Starting starling agent RPC...");
   if (!start_rpc()) {
     shut_down();
     return 1;
@@ -100,9 +88,9 @@ int Agent::run() {
     shut_down();
     return stopping_ ? status_ : 1;
   }
-  output("");
-  output("Log data will now stream in as it occurs:");
-  output("");
+  out_.info("");
+  out_.info("Log data will now stream in as it occurs:");
+  out_.info("");
   log_.open_gate();
   join_manager_->start_retry_join([this] { stop_with(1); });
   join_manager_->when_tried([this] { health_.joins_tried(); });
@@ -116,7 +104,7 @@ bool Agent::start_syslog() {
   if (!config_.enable_syslog) return true;
   auto opened = Syslog::open(config_.syslog_facility);
   if (!opened) {
-    output("Syslog setup failed: " + opened.error());
+    out_.err("Syslog setup failed: " + opened.error());
     return false;
   }
   syslog_ = std::move(*opened);
@@ -144,7 +132,7 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
 
 bool Agent::start_engine() {
   const auto failed = [&](const std::string& why) {
-    output("Failed to start the starling agent: " + why);
+    out_.err("Failed to start the starling agent: " + why);
     return false;
   };
   // Validate before opening sockets, so that a port in use does not hide an invalid option.
@@ -166,7 +154,7 @@ bool Agent::start_engine() {
   addresses_.bind = opened->front().transport->bound();
   const auto advertise = advertised(addresses_, addresses_.bind, io::interface_addresses());
   if (!advertise) return failed(advertise.error());
-  if (!advertise->warning.empty()) output(advertise->warning);
+  if (!advertise->warning.empty()) out_.warn(advertise->warning);
   if (const auto snapshot = open_snapshot(); !snapshot) return failed(snapshot.error());
   const auto options = settings(advertise->endpoint);
   if (!options) return failed(options.error());
@@ -295,7 +283,7 @@ std::expected<void, std::string> Agent::open_snapshot() {
 bool Agent::start_rpc() {
   auto server = RpcServer::listen(config_, loop_, *backend_);
   if (!server) {
-    output("Error starting RPC listener: " + server.error());
+    out_.err("Error starting RPC listener: " + server.error());
     return false;
   }
   rpc_ = std::move(*server);
@@ -324,7 +312,7 @@ bool Agent::start_servers() {
                      .transport_stats = [this] { return transport_monitor_.total(); },
                      .advertise = advertise_});
   if (!servers) {
-    output(servers.error());
+    out_.err(servers.error());
     return false;
   }
   servers_ = std::move(*servers);
@@ -337,11 +325,14 @@ bool Agent::start_servers() {
 void Agent::print_banner() {
   const auto quoted = [](std::string_view text) { return fmt::format("'{}'", text); };
   const auto bool_text = [](bool value) { return value ? "true" : "false"; };
-  output("starling agent running!");
+  const auto info = [this](std::string_view label, std::string_view value) {
+    out_.detail(fmt::format("{:>27}: {}", label, value));
+  };
+  out_.info("starling agent running!");
   info("Node name", quoted(config_.node_name));
   info("Bind addr", quoted(format_endpoint(addresses_.bind)));
   if (addresses_.advertise) {
-    info("Advertise addr: " + quoted(format_endpoint(*addresses_.advertise)));
+    out_.detail("Advertise addr: " + quoted(format_endpoint(*addresses_.advertise)));
   }
   const bool any_port = unix_path_of(config_.rpc_addr).empty() && config_.rpc_addr.ends_with(":0");
   info("RPC addr", quoted(any_port ? format_endpoint(rpc_->bound()) : config_.rpc_addr));
@@ -366,7 +357,7 @@ void Agent::print_banner() {
 
 bool Agent::start_join() {
   if (config_.start_join.empty()) return true;
-  output(fmt::format("Joining cluster...(replay: {})", config_.replay_on_join));
+  out_.info(fmt::format("Joining cluster...(replay: {})", config_.replay_on_join));
   // Shared, because the callback can run after this function has stopped waiting.
   struct Outcome {
     bool done = false;
@@ -381,10 +372,10 @@ bool Agent::start_join() {
   while (!outcome->done && !stopping_) loop_.run_once(std::chrono::seconds(1));
   if (!outcome->done) return false;
   if (!outcome->error.empty()) {
-    output(outcome->error);
+    out_.err(outcome->error);
     return false;
   }
-  info(fmt::format("Join completed. Synced with {} initial agents", outcome->reached));
+  out_.detail(fmt::format("Join completed. Synced with {} initial agents", outcome->reached));
   return true;
 }
 
@@ -397,9 +388,9 @@ void Agent::log_suppressed() {
 void Agent::on_signal(int signal) {
   if (signal == SIGUSR1) {
     // As in Serf, dump the metrics to standard error.
-    const std::string measured = metrics_.dump();
     if (!errors_) errors_ = std::make_unique<AsyncOutput>(STDERR_FILENO, AsyncOutput::Options{});
-    std::ostream(errors_.get()) << measured << std::flush;
+    std::ostream errors(errors_.get());
+    Printer(errors, config_.log_json).verbatim(LogLevel::info, metrics_.dump());
     if (backend_) {
       backend_->stats([this](const Stats& stats) {
         for (const auto& [key, value] : stats.at("starling")) {
@@ -409,7 +400,7 @@ void Agent::on_signal(int signal) {
     }
     return;
   }
-  output(fmt::format("Caught signal: {}", signal_text(signal)));
+  out_.info(fmt::format("Caught signal: {}", signal_text(signal)));
   if (leaving_for_signal_) return stop_with(1);
   if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
   const bool gracefully =
@@ -419,7 +410,7 @@ void Agent::on_signal(int signal) {
 }
 
 void Agent::leave_for_signal() {
-  output("Gracefully shutting down agent...");
+  out_.info("Gracefully shutting down agent...");
   leaving_for_signal_ = true;
   const std::size_t hosted = backend_->hosted();
   const Duration extra = hosted > 0 ? 2 * broadcast_timeout(config_, hosted) : Duration::zero();
@@ -433,19 +424,19 @@ void Agent::leave_for_signal() {
 }
 
 void Agent::reload() {
-  output("Reloading configuration...");
+  out_.info("Reloading configuration...");
   auto loaded = load_config(arguments_, LoadFor::reload);
   if (!loaded) {
-    for (const std::string& warning : loaded.error().warnings) output(warning);
-    output("Failed to reload configs: " + loaded.error().text);
+    for (const std::string& warning : loaded.error().warnings) out_.warn(warning);
+    out_.err("Failed to reload configs: " + loaded.error().text);
     return;
   }
-  for (const std::string& warning : loaded->warnings) output(warning);
+  for (const std::string& warning : loaded->warnings) out_.warn(warning);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
   apply_config(loaded->config);
-  if (const auto read = rpc_->reload(config_); !read) output("Failed to reload: " + read.error());
+  if (const auto read = rpc_->reload(config_); !read) out_.err("Failed to reload: " + read.error());
   backend_->reload_keys();
-  if (const auto read = servers_->reload(); !read) output("Failed to reload: " + read.error());
+  if (const auto read = servers_->reload(); !read) out_.err("Failed to reload: " + read.error());
 }
 
 void Agent::apply_config(const Config& fresh) {
@@ -458,14 +449,14 @@ void Agent::apply_config(const Config& fresh) {
   if (const auto level = log_level_from(fresh.log_level)) {
     log_.set_threshold(*level);
   } else {
-    output("Invalid log level: " + to_upper(fresh.log_level) +
-           ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
+    out_.err("Invalid log level: " + to_upper(fresh.log_level) +
+             ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
     config_.log_level = before.log_level;
   }
   router_->set_handlers(config_.event_handlers);
   // Tags set by RPC clients, and stored in the tags file, are kept. Serf would discard them.
   backend_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {
-    if (!error.empty()) output("Failed to update tags: " + error);
+    if (!error.empty()) out_.err("Failed to update tags: " + error);
   });
 }
 

@@ -23,6 +23,7 @@
 #include "agent/join_manager.h"
 #include "agent/log/async_output.h"
 #include "agent/log/log.h"
+#include "agent/log/printer.h"
 #include "agent/log/syslog.h"
 #include "agent/loop/event_loop.h"
 #include "agent/loop/signals.h"
@@ -52,11 +53,6 @@ class Agent {
   int run();
 
  private:
-  // Console lines with Serf's prefixes.
-  void output(std::string_view text);  // "==> "
-  void info(std::string_view text);    // four spaces
-  void info(std::string_view label, std::string_view value);
-
   // Startup steps, in call order. A step that returns false has already printed its error.
   bool start_syslog();
   bool start_engine();
@@ -76,7 +72,7 @@ class Agent {
   void stop_with(int status);
   void shut_down();
 
-  std::ostream& out_;
+  Printer out_;
   std::unique_ptr<AsyncOutput> errors_;  // standard error, opened on first use
   std::vector<std::string> arguments_;
   Config config_;

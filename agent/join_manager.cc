@@ -11,6 +11,8 @@
 namespace starling::agent {
 
 JoinManager::JoinManager(const Parts& parts) : parts_(parts), rng_(parts.seed) {
+  parts_.engine.join_commands().allow(parts_.config.start_join);
+  parts_.engine.join_commands().allow(parts_.config.retry_join);
   start_rejoin();
   start_auto_rejoin();
 }

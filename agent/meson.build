@@ -99,6 +99,8 @@ agent_sources = files(
   'snapshot/rejoin.cc',
   'snapshot/snapshot.cc',
   'snapshot/writer.cc',
+  'cluster/join_commands.cc',
+  'log/printer.cc',
 )
 agent_lib = static_library('starling_agent', agent_sources, include_directories: root,
   dependencies: [io, member_services, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)

@@ -1,12 +1,15 @@
 #include "agent/agent.h"
 
+#include <functional>
 #include <iostream>
+#include <sstream>
 
 #include <unistd.h>
 
 #include "agent/base/machine_name.h"
 #include "agent/cli/command.h"
 #include "agent/log/async_output.h"
+#include "agent/log/printer.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -34,9 +37,11 @@ Help agent_help() {
   return help;
 }
 
-std::string loss_text(std::uint64_t lines) {
+std::string loss_text(bool json, std::uint64_t lines) {
   const std::string text = fmt::format("agent: Dropped {} log lines: output blocked", lines);
-  return "    " + log_line(LogLevel::warn, text) + "\n";
+  std::ostringstream out;
+  Printer(out, json).log({LogLevel::warn, log_line(LogLevel::warn, text)});
+  return out.str();
 }
 
 int run_with(LoadedConfig loaded, std::span<const std::string> arguments, std::ostream& out) {
@@ -46,8 +51,10 @@ int run_with(LoadedConfig loaded, std::span<const std::string> arguments, std::o
 
 int run_agent(std::span<const std::string> arguments, Console& console) {
   auto loaded = load_config(arguments);
+  const bool json = loaded ? loaded->config.log_json : loaded.error().log_json;
+  Printer printer(console.out, json), errors(console.err, json);
   const auto& flag_warnings = loaded ? loaded->flag_warnings : loaded.error().flag_warnings;
-  for (const std::string& warning : flag_warnings) console.err << warning << "\n";
+  for (const std::string& warning : flag_warnings) errors.verbatim(LogLevel::warn, warning + "\n");
   if (!loaded) {
     const ConfigError& error = loaded.error();
     switch (error.kind) {
@@ -55,12 +62,12 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
         console.err << agent_help() << "\n";
         return 0;
       case ConfigError::Kind::flags:
-        console.err << error.text << "\n";
-        console.out << "==> " << agent_help() << "\n";
+        errors.verbatim(LogLevel::err, error.text + "\n");
+        if (!json) console.out << "==> " << agent_help() << "\n";
         return 1;
       case ConfigError::Kind::config:
-        for (const std::string& warning : error.warnings) console.out << "==> " << warning << "\n";
-        console.out << "==> " << error.text << "\n";
+        for (const std::string& warning : error.warnings) printer.warn(warning);
+        printer.err(error.text);
         return 1;
     }
   }
@@ -70,13 +77,13 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
                                 ? validate_node_name(loaded->config.node_name)
                                 : std::nullopt;
     if (error_text) {
-      console.out << "==> " << *error_text << "\n";
+      printer.err(*error_text);
       return 1;
     }
   }
   if (&console.out != &std::cout) return run_with(std::move(*loaded), arguments, console.out);
   std::cout.flush();
-  AsyncOutput output(STDOUT_FILENO, {.loss_text = loss_text});
+  AsyncOutput output(STDOUT_FILENO, {.loss_text = std::bind_front(loss_text, json)});
   std::ostream out(&output);
   return run_with(std::move(*loaded), arguments, out);
 }

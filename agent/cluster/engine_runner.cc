@@ -77,7 +77,7 @@ void EngineRunner::request_poll(Instant due) {
 
 void EngineRunner::resolve(Lookup lookup) {
   Resolver& resolver = lookup.background ? background_resolver_ : resolver_;
-  resolver.resolve(std::move(lookup.target), lookup.default_port, std::move(lookup.done));
+  join_commands_.resolve(std::move(lookup), resolver);
 }
 
 void EngineRunner::drain() {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "agent/base/bounded_regex.h"
+#include "agent/cluster/join_commands.h"
 #include "agent/dns/resolver.h"
 #include "agent/log/log.h"
 #include "agent/loop/event_loop.h"
@@ -58,6 +59,7 @@ class EngineRunner final : private member::Host {
   member::Member& member() { return *member_; }
   CommandQueue& commands() { return member_->commands(); }
   Resolver& resolver() { return resolver_; }
+  JoinCommands& join_commands() { return join_commands_; }
   // See EventReader::pause_logs. Delivery continues in the next loop iteration after a pause.
   void pause_logs(bool paused);
   // Returns why a shard could not be pinned to its core, or an empty string.
@@ -102,6 +104,7 @@ class EngineRunner final : private member::Host {
   Hooks hooks_;
   Resolver resolver_{loop_};
   Resolver background_resolver_{loop_, AutoRejoin::concurrent_lookups};
+  JoinCommands join_commands_{loop_, log_};
   std::vector<std::unique_ptr<io::Transport>> transport_;  // by shard
   io::MappedMemory memory_;
   std::unique_ptr<Engine> engine_;

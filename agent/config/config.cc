@@ -12,6 +12,7 @@
 #include "agent/config/listen_socket.h"
 #include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
+#include "agent/dns/addresses.h"
 #include "agent/events/filter.h"
 #include "agent/log/log.h"
 #include "agent/log/syslog.h"
@@ -161,6 +162,16 @@ std::optional<std::string> validate_dns_options(Config& config) {
   return std::nullopt;
 }
 
+std::optional<std::string> validate_join_options(const Config& config) {
+  for (const std::string& entry : config.start_join) {
+    if (const auto error = validate_join_entry(entry)) return "Invalid start_join entry " + *error;
+  }
+  for (const std::string& entry : config.retry_join) {
+    if (const auto error = validate_join_entry(entry)) return "Invalid retry_join entry " + *error;
+  }
+  return std::nullopt;
+}
+
 // Validates a detection time. Unlike a time in a peer's tag, which is clamped, an out-of-range time
 // in the local configuration is an error.
 std::optional<std::string> validate_detect_option(std::string_view flag, std::string& text) {
@@ -192,6 +203,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
   if (auto error = check_journal_options(config, warnings)) return error;
+  if (auto error = validate_join_options(config)) return error;
   if (!config.sequencer_key.empty()) {
     const auto raw = base64_decode(config.sequencer_key);
     if (!raw || raw->size() != 32) return "A sequencer key must be 32 bytes, base64-encoded";
@@ -245,7 +257,9 @@ std::expected<LoadedConfig, ConfigError> load(const std::vector<ConfigPath>& pat
   }
   if (flags != nullptr) merge(loaded.config, *flags);
   if (const auto fault = check(loaded.config, loaded.warnings, purpose)) {
-    return std::unexpected(ConfigError{.text = *fault, .warnings = std::move(loaded.warnings)});
+    return std::unexpected(ConfigError{.text = *fault,
+                                       .warnings = std::move(loaded.warnings),
+                                       .log_json = loaded.config.log_json});
   }
   return loaded;
 }
@@ -265,6 +279,7 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   }
   const auto fail = [&](ConfigError failure) {
     failure.flag_warnings = deprecations;
+    failure.log_json = failure.log_json || target.config.values.log_json;
     return std::unexpected(std::move(failure));
   };
   if (!positional) {

@@ -56,6 +56,7 @@ struct ConfigError {
   std::string text;
   std::vector<std::string> warnings = {};       // printed before `text`
   std::vector<std::string> flag_warnings = {};  // see LoadedConfig
+  bool log_json = false;  // the options that were read before the error select JSON output
 };
 struct LoadedConfig {
   Config config;

@@ -127,6 +127,7 @@ struct Config {
   Duration etcd_compaction{};  // zero: off
   std::string sequencer_key;   // secret
   std::string log_level = "INFO";
+  bool log_json = false;
   bool enable_syslog = false;
   std::string syslog_facility = "LOCAL0";
   std::string statsite_addr;
@@ -214,7 +215,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::bind,
      {"bind", "0.0.0.0:7946",
       "Address to listen on for gossip: host, host:port, [v6] or\n"
-      "[v6]:port. Default: 0.0.0.0:7946."}},
+      "[v6]:port. 0.0.0.0 and [::] listen on IPv4 and IPv6.\n"
+      "Default: 0.0.0.0:7946."}},
     {"advertise",
      &Config::advertise,
      {"advertise", "host:port",
@@ -472,7 +474,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::retry_join,
      {"retry-join", "address",
       "Like -join, but retries until a join succeeds. Names are\n"
-      "resolved on each attempt. May be repeated."}},
+      "resolved on each attempt. exec=COMMAND runs a shell command\n"
+      "that prints addresses. May be repeated."}},
     {"reconnect_interval",
      &Config::reconnect_interval,
      {"", "",
@@ -777,6 +780,11 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Minimum level to log: trace, debug, info, warn or err.\n"
       "Default: info."},
      {.any_case = true, .takes_effect = TakesEffect::at_reload}},
+    {"log_json",
+     &Config::log_json,
+     {"log-json", "",
+      "Print each line of output as a JSON object with the fields\n"
+      "@level, @message, @module and @timestamp."}},
     {"enable_syslog", &Config::enable_syslog, {"syslog", "", "Also send the log to syslog."}},
     {"syslog_facility",
      &Config::syslog_facility,

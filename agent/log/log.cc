@@ -24,6 +24,11 @@ std::string log_line(LogLevel level, std::string_view text) {
   return fmt::format("{} [{}] {}", time_text(), name, printable_lines(text));
 }
 
+std::string_view LogLine::message() const {
+  const std::size_t bracket = text.find("] ");
+  return std::string_view(text).substr(bracket == std::string::npos ? 0 : bracket + 2);
+}
+
 void Log::write(LogLevel level, std::string_view text) {
   if (writing_) return;
   writing_ = true;

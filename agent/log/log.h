@@ -30,6 +30,9 @@ std::string log_line(LogLevel level, std::string_view text);
 struct LogLine {
   LogLevel level = LogLevel::info;
   std::string text;  // with time and level, without a newline
+
+  // Returns `text` without the time and level.
+  std::string_view message() const;
 };
 
 class Log {

@@ -92,13 +92,9 @@ bool Syslog::connect() {
 }
 
 void Syslog::write(const LogLine& line) {
-  // Strip the time and level from "2026/01/02 03:04:05 [INFO] agent: text".
-  const std::size_t bracket = line.text.find("] ");
-  const std::string_view text = bracket == std::string::npos
-                                    ? std::string_view(line.text)
-                                    : std::string_view(line.text).substr(bracket + 2);
-  std::string message = fmt::format(
-      "<{}>{} serf[{}]: {}", facility_ * 8 + syslog_severity(line.level), stamp(), getpid(), text);
+  std::string message =
+      fmt::format("<{}>{} serf[{}]: {}", facility_ * 8 + syslog_severity(line.level), stamp(),
+                  getpid(), line.message());
   if (stream_) message += '\n';
   const auto send_once = [&] {
     return socket_.open() && send(socket_.descriptor(), message.data(), message.size(),

@@ -25,6 +25,7 @@ fuzz_targets = {
   'etcd_response': journals,
   'frame': frames,
   'inbound_stream': core,
+  'join_output': agent,
   'journal_segment': journals,
   'keyring': agent,
   'label_crc': wire,
