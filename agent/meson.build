@@ -131,6 +131,7 @@ agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib, lo
   compile_args: agent_arguments)
 
 subdir('decode')
+subdir('inspect')
 subdir('render')
 subdir('cli')
 

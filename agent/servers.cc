@@ -11,7 +11,6 @@
 #include "agent/http/order_metrics.h"
 #include "agent/http/order_routes.h"
 #include "agent/http/topics.h"
-#include "agent/web/page.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent {
@@ -107,7 +106,10 @@ void Servers::on_stats(const starling::Stats& stats) {
 
 // Registers all HTTP routes, in the order in which GET /v1/ lists them.
 void Servers::add_routes() {
-  add_page();
+  add_web_page(routes_, streams_,
+               {.loop = parts_.loop,
+                .members = parts_.backend.members(),
+                .suspected = suspected_in(parts_.history)});
   add_health();
   add_metrics();
   member_pages_.add_to(routes_);
@@ -128,25 +130,6 @@ void Servers::add_routes() {
   add_order_routes(routes_, parts_.backend, parts_.loop);
   add_kv_routes(routes_, streams_, parts_.kv);
   routes_.add_index();
-}
-
-// The page is public because it contains no data. It prompts for the token if one is required.
-void Servers::add_page() {
-  routes_.add({.method = "GET",
-               .path = "/",
-               .description = "Serves the web page.",
-               .handler = [](const HttpRequest&, const HttpDone& done) {
-                 done({.body = std::string(page_html),
-                       .type = "text/html; charset=utf-8",
-                       .headers = {{"Content-Security-Policy", std::string(page_policy)},
-                                   {"Referrer-Policy", "no-referrer"}}});
-               }});
-  streams_.add("map", [this](const HttpRequest& request, StreamOutput& out) {
-    return std::make_unique<MemberMap>(
-        MemberMap::Parts{
-            .loop = parts_.loop, .members = parts_.backend.members(), .history = parts_.history},
-        request, out);
-  });
 }
 
 void Servers::add_metrics() {

@@ -83,7 +83,6 @@ class Servers {
   void add_routes();
   void add_health();
   void add_metrics();
-  void add_page();
   std::expected<void, std::string> open_http();
 
   const Parts parts_;

@@ -134,6 +134,7 @@ Command force_leave_command();
 Command host_command();
 Command hosted_command();
 Command info_command();
+Command inspect_command();
 Command join_command();
 Command keygen_command();
 Command keys_command();

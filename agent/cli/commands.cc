@@ -39,6 +39,7 @@ std::vector<Command> all_commands() {
   commands.push_back(host_command());
   commands.push_back(hosted_command());
   commands.push_back(info_command());
+  commands.push_back(inspect_command());
   commands.push_back(join_command());
   commands.push_back(keygen_command());
   commands.push_back(keys_command());

@@ -43,7 +43,8 @@ cli_sources = files(
   'trace.cc',
   'unhost.cc',
   'version.cc',
+  'inspect.cc',
 )
 cli_lib = static_library('starling_cli', cli_sources, include_directories: root,
-  dependencies: [agent, decode, render])
-cli = declare_dependency(link_with: cli_lib, include_directories: root, dependencies: [agent, decode, render])
+  dependencies: [agent, decode, inspect, render])
+cli = declare_dependency(link_with: cli_lib, include_directories: root, dependencies: [agent, decode, inspect, render])

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/http/member_json.h"
+#include "agent/web/page.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent {
@@ -176,7 +177,7 @@ void MemberMap::queue_change(std::uint32_t row) {
 
 void MemberMap::refresh_suspicions() {
   std::unordered_set<std::uint32_t> rows;
-  for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_max)) {
+  for (const std::string& name : parts_.suspected()) {
     if (const auto row = parts_.members.row_of(name)) rows.insert(*row);
   }
   for (const std::uint32_t row : rows) {
@@ -210,6 +211,31 @@ void MemberMap::send_changes() {
   if (!out_.open()) return;
   timer_ =
       parts_.loop.after(changed_.empty() ? interval : backlog_delay, [this] { send_changes(); });
+}
+
+SuspectedNames suspected_in(const MemberHistory& history) {
+  return [&history] {
+    std::vector<std::string> names;
+    for (const auto& [name, suspicion] : history.suspicions(suspicions_max))
+      names.emplace_back(name);
+    return names;
+  };
+}
+
+// The page is public because it contains no data. It prompts for the token if one is required.
+void add_web_page(HttpRoutes& routes, EventStreams& streams, const MemberMap::Parts& parts) {
+  routes.add({.method = "GET",
+              .path = "/",
+              .description = "Serves the web page.",
+              .handler = [](const HttpRequest&, const HttpDone& done) {
+                done({.body = std::string(page_html),
+                      .type = "text/html; charset=utf-8",
+                      .headers = {{"Content-Security-Policy", std::string(page_policy)},
+                                  {"Referrer-Policy", "no-referrer"}}});
+              }});
+  streams.add("map", [parts](const HttpRequest& request, StreamOutput& out) {
+    return std::make_unique<MemberMap>(parts, request, out);
+  });
 }
 
 }  // namespace starling::agent

@@ -17,6 +17,7 @@
 
 #include <array>
 #include <bitset>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -26,11 +27,17 @@
 #include <vector>
 
 #include "agent/http/event_stream.h"
+#include "agent/http/routes.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/history.h"
 #include "member/mirror/mirror.h"
 
 namespace starling::agent {
+
+// Returns the names of the members that are currently suspected.
+using SuspectedNames = std::function<std::vector<std::string>()>;
+// Reads at most 1,024 names from `history`, which must outlive the result.
+SuspectedNames suspected_in(const MemberHistory& history);
 
 class MemberMap : public StreamTopic {
  public:
@@ -44,7 +51,7 @@ class MemberMap : public StreamTopic {
   struct Parts {
     EventLoop& loop;
     MembersMirror& members;
-    const MemberHistory& history;
+    SuspectedNames suspected;
   };
   MemberMap(const Parts& parts, const HttpRequest& request, StreamOutput& out);
   ~MemberMap() override { parts_.loop.cancel(timer_); }
@@ -82,5 +89,8 @@ class MemberMap : public StreamTopic {
   EventLoop::TimerId timer_ = 0;
   CallbackHandle subscription_;
 };
+
+// Adds GET /, which serves the web page, and the topic `map`.
+void add_web_page(HttpRoutes& routes, EventStreams& streams, const MemberMap::Parts& parts);
 
 }  // namespace starling::agent

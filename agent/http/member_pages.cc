@@ -153,13 +153,15 @@ void MemberPages::add_to(HttpRoutes& routes) {
                 }});
   };
   add("/v1/members", "Lists members, paginated or as NDJSON.", &MemberPages::members);
-  add("/v1/members/NAME", "Returns a member and the reasons for its status.", &MemberPages::member);
+  if (backend_ != nullptr)
+    add("/v1/members/NAME", "Returns a member and the reasons for its status.",
+        &MemberPages::member);
   add("/v1/summary", "Counts members by status, and by tag value with ?by=TAG.",
       &MemberPages::summary);
 }
 
 void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
-  auto cursor = MemberCursor::from(request, backend_.members());
+  auto cursor = MemberCursor::from(request, mirror_);
   if (!cursor) return done(http_error(400, cursor.error()));
   const bool all = request.argument("format") == "ndjson" ||
                    request.accept.find(ndjson_type) != std::string::npos;
@@ -176,9 +178,9 @@ void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
 }
 
 void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
-  backend_.explain({.node = request.name}, [this, name = request.name, done](
-                                               const Stats& explained, const std::string& error) {
-    const auto row = backend_.members().find(name);
+  backend_->explain({.node = request.name}, [this, name = request.name, done](
+                                                const Stats& explained, const std::string& error) {
+    const auto row = mirror_.find(name);
     if (!row && !error.empty()) return done(http_error(404, error));
     std::string body = "{\"member\": ";
     if (row) {
@@ -191,7 +193,7 @@ void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
 }
 
 void MemberPages::summary(const HttpRequest& request, const HttpDone& done) {
-  auto cursor = MemberCursor::from(request, backend_.members());
+  auto cursor = MemberCursor::from(request, mirror_);
   if (!cursor) return done(http_error(400, cursor.error()));
   done({.rest = std::make_unique<SummaryBody>(std::move(*cursor),
                                               std::string(request.argument("by")))});

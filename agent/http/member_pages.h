@@ -22,7 +22,9 @@ class MemberPages {
   static constexpr std::size_t values_max = 8192;
 
   // `backend` must outlive this object.
-  explicit MemberPages(Backend& backend) : backend_(backend) {}
+  explicit MemberPages(Backend& backend) : mirror_(backend.members()), backend_(&backend) {}
+  // Serves only lists and summaries. `mirror` must outlive this object.
+  explicit MemberPages(MembersMirror& mirror) : mirror_(mirror) {}
   void add_to(HttpRoutes& routes);
 
  private:
@@ -30,7 +32,8 @@ class MemberPages {
   void member(const HttpRequest& request, const HttpDone& done);
   void summary(const HttpRequest& request, const HttpDone& done);
 
-  Backend& backend_;
+  MembersMirror& mirror_;
+  Backend* backend_ = nullptr;
   // number of full lists in progress
   std::shared_ptr<std::size_t> lists_ = std::make_shared<std::size_t>(0);
 };

@@ -200,6 +200,16 @@ render_test = executable('render_test',
   'render/template_test.cc',
   dependencies: [cli, gtest, json], cpp_args: test_arguments)
 test('render', render_test)
+inspect_test = executable('inspect_test',
+  'cli/inspect_test.cc',
+  'inspect/client_test.cc',
+  'inspect/inspector_test.cc',
+  'inspect/output_test.cc',
+  'inspect/report_test.cc',
+  'inspect/response_test.cc',
+  'inspect/site_test.cc',
+  dependencies: [cli, gtest, json], cpp_args: test_arguments)
+test('inspect', inspect_test)
 limits_test = executable('limits_test', 'limits/limit_monitor_test.cc', 'limits/limit_table_test.cc',
   dependencies: [agent, gtest], cpp_args: test_arguments)
 test('limits', limits_test)

@@ -26,6 +26,7 @@ fuzz_targets = {
   'frame': frames,
   'inbound_stream': core,
   'join_output': agent,
+  'inspect_response': inspect,
   'journal_segment': journals,
   'keyring': agent,
   'label_crc': wire,
@@ -70,7 +71,7 @@ foreach name, fuzzed : fuzz_targets
   if get_option('fuzzers')
     # New inputs go to the build directory; the corpus in the source tree is read-only.
     # Meson would count libFuzzer's default crash exit code, 77, as a skipped test.
-    fuzz_suites = fuzzed == agent ? ['fuzzers', 'agent'] : ['fuzzers']
+    fuzz_suites = fuzzed in [agent, inspect] ? ['fuzzers', 'agent'] : ['fuzzers']
     test('fuzzers_' + name, fuzz_program, suite: fuzz_suites, timeout: 120, args: [
       '-max_total_time=5', '-max_len=4096', '-create_missing_dirs=1', '-error_exitcode=1',
       meson.current_build_dir() / 'found' / name, fuzz_corpus])

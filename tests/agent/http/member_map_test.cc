@@ -17,7 +17,8 @@ class MemberMapTest : public testing::Test {
  protected:
   MemberMapTest() {
     streams_.add("map", [this](const HttpRequest& request, StreamOutput& out) {
-      return std::make_unique<MemberMap>(MemberMap::Parts{loop_, members_, history_}, request, out);
+      return std::make_unique<MemberMap>(MemberMap::Parts{loop_, members_, suspected_in(history_)},
+                                         request, out);
     });
   }
 

@@ -1,0 +1,182 @@
+#include "agent/inspect/output.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "agent/http/metrics_page.h"
+#include "member/base/address_text.h"
+#include "member/base/go_text.h"
+#include "member/mirror/info.h"
+#include "wire/tags.h"
+
+namespace starling::agent::inspect {
+namespace {
+
+std::optional<Tags> serf_tags_in(std::string_view meta) {
+  Tags tags;
+  const auto add = [&](const Tag& tag) { tags[std::string(tag.key)] = tag.value; };
+  if (!meta.starts_with('\xff') || !for_each_tag(as_bytes(meta), add)) return std::nullopt;
+  return tags;
+}
+
+bool is_readable(std::string_view meta) {
+  return printable_text(meta) == meta;
+}
+
+Json ping_json(const PingResult& result) {
+  if (!result) return {{"error", result.error()}};
+  return {{"rtt_ms", std::chrono::duration<double, std::milli>(*result).count()}};
+}
+
+Json versions_json(unsigned min, unsigned max, unsigned current) {
+  return {{"min", min}, {"max", max}, {"version", current}};
+}
+
+void append_ping_metrics(std::string& page, const Report& report) {
+  std::string times;
+  append_series(page, "starling_inspect_reachable", "gauge",
+                "1 if the address acked the last ping, otherwise 0.");
+  append_series(times, "starling_inspect_rtt_seconds", "gauge",
+                "Round-trip time of the last ping, if the address acked it.");
+  const auto add = [&](const Endpoint& peer, std::string_view transport, const PingResult& ping) {
+    const std::string labels =
+        fmt::format(R"({{address="{}",transport="{}"}})", format_endpoint(peer), transport);
+    page += fmt::format("starling_inspect_reachable{} {}\n", labels, ping ? 1 : 0);
+    if (!ping) return;
+    times += fmt::format("starling_inspect_rtt_seconds{} {}\n", labels,
+                         std::chrono::duration<double>(*ping).count());
+  };
+  for (const auto& [peer, reached] : report.pings) {
+    add(peer, "udp", reached.udp);
+    add(peer, "tcp", reached.tcp);
+  }
+  page += times;
+}
+
+// Returns "" if the member is unchanged.
+std::string member_event(const Table& before, const std::string& name, const Record& record) {
+  const auto found = before.find(name);
+  if (found == before.end())
+    return record.state == MemberState::alive ? "joined" : state_name(record.state);
+  const Record& old = found->second;
+  if (old.state != record.state) return state_name(record.state);
+  const bool same = old.endpoint == record.endpoint && old.meta == record.meta &&
+                    old.incarnation == record.incarnation;
+  return same || !record.live() ? "" : "updated";
+}
+
+}  // namespace
+
+Json metadata_json(std::string_view meta) {
+  if (meta.empty()) return Json::object();
+  if (const auto tags = serf_tags_in(meta)) return {{"tags", *tags}};
+  if (!is_readable(meta)) return {{"hex", decode::to_hex(as_bytes(meta))}};
+  // memberlist's size limit also bounds the recursion of the JSON library.
+  if (meta.size() <= meta_bytes_max) {
+    Json parsed = Json::parse(meta, nullptr, false);
+    if (parsed.is_structured()) return {{"json", std::move(parsed)}};
+  }
+  return {{"text", meta}};
+}
+
+std::string metadata_text(std::string_view meta) {
+  const auto tags = serf_tags_in(meta);
+  if (!tags)
+    return is_readable(meta) ? std::string(meta)
+                             : fmt::format("0x{}", decode::to_hex(as_bytes(meta)));
+  std::string text;
+  for (const auto& [key, value] : *tags)
+    text += fmt::format("{}{}={}", text.empty() ? "" : ",", key, value);
+  return text;
+}
+
+std::string address_of(const Record& record) {
+  return record.endpoint.address.empty() ? "-" : format_endpoint(record.endpoint);
+}
+
+Json record_json(const Report& report, const std::string& name, const Record& record) {
+  Json json{{"name", name}, {"status", state_name(record.state)}};
+  if (!record.endpoint.address.empty()) {
+    json["addr"] = address_of(record);
+    json["incarnation"] = to_number(record.incarnation);
+  }
+  if (const auto& all = record.versions) {
+    json["protocol"] = versions_json(all->protocol_min, all->protocol_max, all->protocol_current);
+    json["delegate"] = versions_json(all->delegate_min, all->delegate_max, all->delegate_current);
+  }
+  json["meta"] = metadata_json(record.meta);
+  if (const Reachability* const reached = report.pings_of(record)) {
+    json["udp"] = ping_json(reached->udp);
+    json["tcp"] = ping_json(reached->tcp);
+  }
+  return json;
+}
+
+Json problem_json(const Problem& problem) {
+  return {{"kind", problem.kind}, {"subject", problem.subject}, {"detail", problem.detail}};
+}
+
+Json report_json(const Report& report) {
+  Json json{{"members", Json::array()}, {"views", Json::array()}, {"problems", Json::array()}};
+  for (const auto& [name, record] : report.members)
+    json["members"].push_back(record_json(report, name, record));
+  for (const View& view : report.views) {
+    if (view.error.empty())
+      json["views"].push_back({{"addr", view.address}, {"members", view.table.size()}});
+  }
+  for (const Problem& problem : report.problems())
+    json["problems"].push_back(problem_json(problem));
+  return json;
+}
+
+std::string report_metrics(const Report& report) {
+  std::string page;
+  append_scalar(page, "starling_inspect_views", "gauge", "Member tables read in the last round.",
+                static_cast<double>(report.views_read()));
+  if (report.views_read() == 0) return page;  // the other values would be stale
+  append_series(page, "starling_inspect_members", "gauge", "Members by status.");
+  for (std::size_t state = 0; state < state_names.size(); ++state) {
+    page += fmt::format("starling_inspect_members{{status=\"{}\"}} {}\n", state_names[state],
+                        report.count(static_cast<MemberState>(state)));
+  }
+  append_series(page, "starling_inspect_problems", "gauge", "Current problems by kind.");
+  const std::vector<Problem> problems = report.problems();
+  for (const std::string_view kind : problem_kinds) {
+    page += fmt::format("starling_inspect_problems{{kind=\"{}\"}} {}\n", kind,
+                        std::ranges::count(problems, kind, &Problem::kind));
+  }
+  append_ping_metrics(page, report);
+  return page;
+}
+
+std::vector<Change> ChangeTracker::update(const Report& report) {
+  std::vector<Change> changes;
+  for (const auto& [name, record] : report.members) {
+    const std::string event = member_event(members_, name, record);
+    if (event.empty()) continue;
+    const std::string detail =
+        fmt::format("{} incarnation={} {}", address_of(record), to_number(record.incarnation),
+                    metadata_text(record.meta));
+    changes.push_back({event, name, std::string(trim_space(detail))});
+  }
+  for (const auto& [name, record] : members_) {
+    if (!report.members.contains(name)) changes.push_back({"removed", name, address_of(record)});
+  }
+  std::vector<Problem> problems = report.problems();
+  for (const Problem& problem : problems) {
+    if (!std::ranges::binary_search(problems_, problem))
+      changes.push_back({"problem", problem.subject, problem.kind + ": " + problem.detail});
+  }
+  const auto key = [](const Problem& problem) { return std::tie(problem.kind, problem.subject); };
+  for (const Problem& problem : problems_) {
+    if (!std::ranges::binary_search(problems, key(problem), {}, key))
+      changes.push_back({"cleared", problem.subject, problem.kind});
+  }
+  members_ = report.members;
+  problems_ = std::move(problems);
+  return changes;
+}
+
+}  // namespace starling::agent::inspect
