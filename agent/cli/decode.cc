@@ -34,7 +34,8 @@ struct DecodeFlags {
     set.text({"pcap", "file",
               "Capture file (pcap or pcapng). Prints one line of JSON per\n"
               "datagram and per direction of a connection, and a summary\n"
-              "on standard error."},
+              "on standard error, with the members that were suspected or\n"
+              "declared dead and their accusers."},
              pcap);
     set.list({"key", "base64",
               "Encryption key of the cluster. Can be repeated. With a\n"
@@ -141,12 +142,17 @@ int decode_file(Decoder& decoder, const decode::CaptureOptions& options, Console
                              {"datagrams", counts->datagrams},
                              {"streams", counts->streams},
                              {"bad", counts->bad},
-                             {"skipped", counts->skipped}});
+                             {"skipped", counts->skipped},
+                             {"hints", decode::capture_hints(*counts)},
+                             {"suspicions", counts->suspicions.json()},
+                             {"suspicions_omitted", counts->suspicions.omitted()}});
     return counts->bad == 0 ? 0 : 1;
   }
   console.err << counts->frames << " packets: " << counts->datagrams << " datagrams, "
               << counts->streams << " streams, " << counts->bad << " bad, " << counts->skipped
               << " skipped\n";
+  for (const std::string& hint : decode::capture_hints(*counts)) console.err << hint << "\n";
+  console.err << counts->suspicions.text();
   return counts->bad == 0 ? 0 : 1;
 }
 

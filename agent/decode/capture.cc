@@ -94,6 +94,7 @@ class CaptureReader {
     }
     if (packet->kind < Packet::Kind::udp || !matches_ports(*packet)) {
       ++counts_.skipped;
+      if (packet->kind >= Packet::Kind::udp) count_skipped_ports(*packet);
       return;
     }
     if (packet->fragment) {
@@ -106,7 +107,7 @@ class CaptureReader {
   CaptureCounts finish() {
     for (const TcpStream& stream : flows_.finish()) write_stream(stream);
     counts_.skipped += flows_.refused();
-    return counts_;
+    return std::move(counts_);
   }
 
  private:
@@ -114,6 +115,12 @@ class CaptureReader {
     return options_.ports.empty() || std::ranges::any_of(options_.ports, [&](std::uint16_t port) {
              return port == packet.source.port || port == packet.destination.port;
            });
+  }
+
+  void count_skipped_ports(const Packet& packet) {
+    ++counts_.skipped_by_port[packet.destination.port];
+    if (packet.source.port != packet.destination.port)
+      ++counts_.skipped_by_port[packet.source.port];
   }
 
   void read_datagram(const Packet& packet, std::int64_t time_us) {
@@ -158,7 +165,11 @@ class CaptureReader {
   }
 
   void write(const Json& line) {
-    if (is_bad(line)) ++counts_.bad;
+    if (is_bad(line)) {
+      ++counts_.bad;
+      if (line.at("error").at("layer") == "encryption") ++counts_.undecrypted;
+    }
+    counts_.suspicions.add(line);
     lines_ << to_text(line, -1) << "\n";
   }
 
@@ -170,6 +181,23 @@ class CaptureReader {
 };
 
 }  // namespace
+
+std::vector<std::string> capture_hints(const CaptureCounts& counts) {
+  std::vector<std::string> hints;
+  const auto busiest = std::ranges::max_element(counts.skipped_by_port, {},
+                                                [](const auto& entry) { return entry.second; });
+  if (busiest != counts.skipped_by_port.end()) {
+    const std::string port = std::to_string(busiest->first);
+    hints.push_back("Skipped other ports: port " + port + " has the most packets (" +
+                    std::to_string(busiest->second) + "); pass -port " + port +
+                    ", or -port 0 for all ports");
+  }
+  if (counts.undecrypted > 0) {
+    hints.push_back("Cannot decrypt " + std::to_string(counts.undecrypted) +
+                    " datagrams and streams; check -key and -label");
+  }
+  return hints;
+}
 
 std::expected<CaptureCounts, std::string> decode_capture(const CaptureOptions& options,
                                                          Decoder& decoder, std::ostream& lines) {
@@ -195,7 +223,7 @@ std::expected<CaptureCounts, std::string> decode_capture(const CaptureOptions& o
     reader.read(link_type, {reinterpret_cast<const std::byte*>(frame), header->caplen},
                 time_of(*header));
   }
-  const CaptureCounts counts = reader.finish();
+  CaptureCounts counts = reader.finish();
   if (status == PCAP_ERROR) return std::unexpected(std::string(library.error(file.get())));
   return counts;
 }

@@ -7,9 +7,11 @@
 #pragma once
 
 #include <expected>
+#include <map>
 #include <ostream>
 
 #include "agent/decode/decoder.h"
+#include "agent/decode/suspicion_summary.h"
 
 namespace starling::agent::decode {
 
@@ -23,8 +25,15 @@ struct CaptureCounts {
   std::uint64_t datagrams = 0;
   std::uint64_t streams = 0;
   std::uint64_t bad = 0;
-  std::uint64_t skipped = 0;  // other protocols and ports, later fragments
+  std::uint64_t skipped = 0;      // other protocols and ports, later fragments
+  std::uint64_t undecrypted = 0;  // the part of `bad` that failed in the encryption layer
+  // Packets that CaptureOptions::ports excluded, by source and destination port.
+  std::map<std::uint16_t, std::uint64_t> skipped_by_port;
+  SuspicionSummary suspicions;
 };
+
+// Returns advice on the flags that would decode more of the capture, one sentence each.
+std::vector<std::string> capture_hints(const CaptureCounts& counts);
 
 // Returns an error if the file cannot be opened or read, or its link type is unknown. Lines before
 // the error have already been written.

@@ -15,12 +15,12 @@ std::string part_path(const std::string& outer, std::size_t index) {
   return outer.empty() ? std::to_string(index) : outer + "." + std::to_string(index);
 }
 
-// Without a key, ciphertext looks like a ping (version 0) or an indirect ping (version 1) whose
-// body is not a map.
+// Without a key, ciphertext looks like a ping (version 0) or an indirect ping (version 1). Its
+// random nonce can even begin with a valid, empty message, but every real ping has a SeqNo key.
 bool may_be_encrypted(Bytes packet) {
   return packet.size() >= encrypt_overhead_v1 &&
          (is_timed_version(packet[0]) ||
-          (packet[0] <= std::byte{1} && !starts_map(packet.subspan(1))));
+          (packet[0] <= std::byte{1} && !as_text(packet).contains("SeqNo")));
 }
 
 }  // namespace
@@ -238,6 +238,11 @@ Json Decoder::datagram(Bytes packet) {
   Bytes rest = packet;
   if (pass.failed || !take_label(pass, rest, true)) return std::move(pass.result);
   if (!ciphers_.empty() && !open(pass, rest, as_bytes(pass.label))) return std::move(pass.result);
+  if (ciphers_.empty() && may_be_encrypted(rest)) {
+    pass.fail({"encryption", "", WireFault::no_key, 0});
+    pass.result["error"]["hint"] = "input may be encrypted: pass -key";
+    return std::move(pass.result);
+  }
 
   if (!rest.empty() && rest[0] == static_cast<std::byte>(MessageType::has_crc)) {
     const auto inner = strip_crc(rest);
@@ -252,9 +257,6 @@ Json Decoder::datagram(Bytes packet) {
     rest = *inner;
   }
   unfold(pass, rest, {});
-  if (pass.failed && ciphers_.empty() && may_be_encrypted(rest)) {
-    pass.result["error"]["hint"] = "input may be encrypted: pass -key";
-  }
   return std::move(pass.result);
 }
 

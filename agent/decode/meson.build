@@ -9,6 +9,7 @@ decode_sources = files(
   'log_json.cc',
   'message_json.cc',
   'serf_json.cc',
+  'suspicion_summary.cc',
   'tcp_flows.cc',
   'values.cc',
 )

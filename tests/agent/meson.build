@@ -223,6 +223,7 @@ decode_test_sources = files(
   'decode/log_json_test.cc',
   'decode/message_json_test.cc',
   'decode/serf_json_test.cc',
+  'decode/suspicion_summary_test.cc',
   'decode/tcp_flows_test.cc',
   'decode/values_test.cc',
 )

@@ -116,5 +116,24 @@ TEST(Capture, MissingFileIsAnError) {
   EXPECT_FALSE(decode_capture({.path = "/nonexistent", .ports = {}}, decoder, out));
 }
 
+TEST_F(CaptureFixture, HintsAtBusiestSkippedPort) {
+  add(ipv4(17, udp(53, 53, "dns")));
+  add(ipv4(17, udp(9094, 9094, vector_bytes("ping-full"))));
+  add(ipv4(6, tcp(9094, 40'000, {.sequence = 9, .flags = 2}, "")));
+  decode();
+  EXPECT_EQ(capture_hints(counts_),
+            std::vector<std::string>{"Skipped other ports: port 9094 has the most packets (2); "
+                                     "pass -port 9094, or -port 0 for all ports"});
+}
+
+TEST_F(CaptureFixture, CiphertextIsNeverDecodedAsPing) {
+  for (int nonce = 0; nonce < 256; ++nonce)
+    add(ipv4(17, udp(7946, 7946, std::string{1, static_cast<char>(nonce)} + std::string(60, 'x'))));
+  for (const Json& line : decode()) EXPECT_TRUE(line["messages"].empty()) << line;
+  EXPECT_EQ(
+      capture_hints(counts_),
+      std::vector<std::string>{"Cannot decrypt 256 datagrams and streams; check -key and -label"});
+}
+
 }  // namespace
 }  // namespace starling::agent::decode
