@@ -15,6 +15,7 @@ namespace {
 
 constexpr Duration interval_min = std::chrono::milliseconds(50);
 constexpr Duration interval_max = std::chrono::hours(24);
+constexpr Duration first_interval_max = std::chrono::seconds(1);
 
 struct TopFlags {
   RpcFlags rpc;
@@ -42,13 +43,14 @@ struct TopFlags {
 
 Help top_help() {
   TopFlags options;
-  return help_text("top [options]",
-                   "  Shows live cluster statistics from one agent: members by status, probes,\n"
-                   "  packets, traffic, queues, digest syncs, current suspicions and the agent's\n"
-                   "  degraded paths. On a terminal the screen is refreshed in place; otherwise\n"
-                   "  each sample prints one line. Rates cover the time since the previous sample\n"
-                   "  and are zero in the first sample.\n",
-                   options.flags());
+  return help_text(
+      "top [options]",
+      "  Shows live cluster statistics from one agent: members by status, probes,\n"
+      "  packets, traffic, queues, digest syncs, current suspicions and the agent's\n"
+      "  degraded paths. On a terminal the screen is refreshed in place; otherwise\n"
+      "  each sample prints one line. Rates cover the time since the previous sample.\n"
+      "  The first sample appears after one interval, or one second if that is less.\n",
+      options.flags());
 }
 
 // Switches to the terminal's alternate screen and hides the cursor. The destructor restores both.
@@ -100,19 +102,8 @@ int run_top(std::span<const std::string> arguments, Console& console) {
   const InterruptDescriptor interrupt;
   client->interrupt_by(interrupt.descriptor());
   std::optional<AlternateScreen> page;
-  std::optional<Stats> before;
-  Clock::time_point previous_sampled_at{};
-  for (int sample = 1;; ++sample) {
-    const Clock::time_point sampled_at = Clock::now();
-    auto stats = client->stats();
-    if (!stats && interrupt.interrupted()) return 0;
-    if (!stats) {
-      page.reset();
-      return console.fail("Error querying agent: " + stats.error());
-    }
-    const bool json = options.format.json();
-    const TopStats top = top_stats(json ? *stats : printable_stats(*stats), before,
-                                   sampled_at - previous_sampled_at);
+  const bool json = options.format.json();
+  const auto show = [&](const TopStats& top) {
     if (json) {
       print_json(console.out, top_json(top));
     } else if (lines) {
@@ -121,11 +112,28 @@ int run_top(std::span<const std::string> arguments, Console& console) {
       if (!page) page.emplace(console.out, console.colored);
       page->show(top);
     }
+  };
+  std::optional<Stats> before;
+  Clock::time_point previous_sampled_at{};
+  // Sample 0 is only the baseline for the first rates.
+  for (int sample = 0;; ++sample) {
+    const Clock::time_point sampled_at = Clock::now();
+    auto stats = client->stats();
+    if (!stats && interrupt.interrupted()) return 0;
+    if (!stats) {
+      page.reset();
+      return console.fail("Error querying agent: " + stats.error());
+    }
+    if (before) {
+      show(top_stats(json ? *stats : printable_stats(*stats), before,
+                     sampled_at - previous_sampled_at));
+    }
     if (options.count && sample >= *options.count) return 0;
     before = std::move(*stats);
     previous_sampled_at = sampled_at;
-    const Duration left =
-        std::max<Duration>(options.interval - (Clock::now() - sampled_at), Duration{});
+    const Duration interval =
+        sample == 0 ? std::min(options.interval, first_interval_max) : options.interval;
+    const Duration left = std::max<Duration>(interval - (Clock::now() - sampled_at), Duration{});
     if (interrupt.wait(std::chrono::ceil<std::chrono::milliseconds>(left))) return 0;
   }
 }

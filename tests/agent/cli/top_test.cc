@@ -17,7 +17,7 @@ std::string stats_responses(int samples) {
 }
 
 TEST(TopCommand, PrintsOneLinePerSample) {
-  OneShotServer server(stats_responses(2), SIZE_MAX);
+  OneShotServer server(stats_responses(3), SIZE_MAX);
   const Outcome outcome =
       run_command(top_command(), {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2"});
   EXPECT_EQ(outcome.status, 0);
@@ -26,7 +26,7 @@ TEST(TopCommand, PrintsOneLinePerSample) {
 }
 
 TEST(TopCommand, PrintsOneJsonObjectPerSample) {
-  OneShotServer server(stats_responses(2), SIZE_MAX);
+  OneShotServer server(stats_responses(3), SIZE_MAX);
   const Outcome outcome =
       run_command(top_command(),
                   {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2", "-format=json"});
@@ -36,7 +36,7 @@ TEST(TopCommand, PrintsOneJsonObjectPerSample) {
   std::vector<nlohmann::json> samples;
   while (std::getline(lines, line)) samples.push_back(nlohmann::json::parse(line));
   ASSERT_EQ(samples.size(), 2u);
-  EXPECT_EQ(samples[0]["per_second"]["probes"], 0.0);
+  EXPECT_GT(samples[0]["per_second"]["probes"], 0.0);
   EXPECT_GT(samples[1]["per_second"]["probes"], 0.0);
   EXPECT_EQ(samples[1]["members"]["alive"], 2);
 }
