@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <cstring>
 #include <optional>
+#include <string_view>
 
 #include "wire/base/types.h"
 #include "wire/messages.h"
@@ -116,6 +117,12 @@ class VersionCheck {
 
   // If this returns false, the exchange fails and nothing more is merged.
   bool compatible() const { return protocol_.compatible() && delegate_.compatible(); }
+  // Describes the mismatch between the peer's entries and `own`. Call only if !compatible().
+  std::string_view mismatch(const Versions& own) const {
+    if (delegate_.compatible()) return "incompatible memberlist protocol version";
+    if (delegate_.current_min > 0 || own.delegate_min == 0) return "incompatible delegate version";
+    return "the peer uses delegate version 0 (plain memberlist, not Serf)";
+  }
 
  private:
   struct VersionRanges {

@@ -271,7 +271,9 @@ void conclude(SyncState& sync, Instant now, Session& session) {
   }
   if (session.merge_refused) {
     report_refused_merge(shard, now, session);
-    return fail(sync, now, session, {.result = CommandResult::versions}, StreamOp::Kind::close);
+    const Failure failure{.result = CommandResult::versions,
+                          .text = session.versions.mismatch(shard.options.versions)};
+    return fail(sync, now, session, failure, StreamOp::Kind::close);
   }
   if (session.all_rejected()) {
     return fail(sync, now, session, {.result = CommandResult::not_admitted}, StreamOp::Kind::close);

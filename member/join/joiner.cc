@@ -38,6 +38,10 @@ std::string failure_text(const Endpoint& endpoint, const events::Done& answer) {
     case CommandResult::bad_response:
       why = bad_response_text(remote, answer.error);
       break;
+    case CommandResult::versions:
+      why = format_text("{}: {}; to view the cluster without joining, run 'starling inspect {}'",
+                        to_text(answer.result), answer.text, remote);
+      break;
     default:
       why = std::string(to_text(answer.result));
       if (!answer.text.empty()) why += ": " + std::string(answer.text);
