@@ -147,6 +147,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.swim = SwimOptions::of(*profile_from(in.config.profile));
   options.swim.streams = !in.config.disable_streams;
   options.swim.detect_others = detect_time_from(in.config.detect_others).value_or(DetectTime());
+  options.swim.detect_exempt = in.config.detect_exempt;
   options.capacity.members_max = static_cast<std::uint32_t>(in.config.members_max);
   options.capacity.reserve_largest_rows = true;
   options.capacity.streams_max = static_cast<std::uint32_t>(in.config.streams_max);

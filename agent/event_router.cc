@@ -237,6 +237,7 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
 Duration EventRouter::coalesce_delay(const events::Member& event, bool was_failed) const {
   const bool back = event.change == MemberEventKind::join && was_failed;
   if (event.change != MemberEventKind::failed && !back) return {};
+  if (is_detect_exempt(event.meta, parts_.config.detect_exempt)) return {};
   DetectTime time = detect_time_of(event.meta);
   if (!time) time = detect_others_;
   if (time.dry_run) return {};

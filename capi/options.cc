@@ -86,6 +86,11 @@ Error add_tag(Settings& settings, std::string_view text) {
   return set(settings.tags[std::string(text.substr(0, equals))], text.substr(equals + 1));
 }
 
+Error add_detect_exempt(Settings& settings, std::string_view text) {
+  if (!text.contains('=') || text.starts_with('=')) return "expected KEY=VALUE";
+  return set(settings.engine.swim.detect_exempt.emplace_back(), text);
+}
+
 Error add_key(Settings& settings, std::string_view text) {
   const auto key = member::decode_key(text);
   if (!key) return key.error();
@@ -117,6 +122,7 @@ constexpr Option table[] = {
     {"zone", [](auto& s, auto v) { return set(s.option_tags["zone"], v); }},
     {"detect", set_detect},
     {"detect_others", [](auto& s, auto v) { return set(s.engine.swim.detect_others, v); }},
+    {"detect_exempt", add_detect_exempt},
     {"encrypt_key", add_key},
     {"encrypt_verify_incoming", [](auto& s, auto v) { return set(s.engine.verify_incoming, v); }},
     {"encrypt_verify_outgoing", [](auto& s, auto v) { return set(s.engine.verify_outgoing, v); }},

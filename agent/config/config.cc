@@ -202,6 +202,10 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto error = validate_dns_options(config)) return error;
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
+  for (const std::string& tag : config.detect_exempt) {
+    if (!tag.contains('=') || tag.starts_with('='))
+      return "-detect-exempt must be key=value, such as role=consul; not " + tag;
+  }
   if (auto error = check_journal_options(config, warnings)) return error;
   if (auto error = validate_join_options(config)) return error;
   if (!config.sequencer_key.empty()) {

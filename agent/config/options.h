@@ -28,6 +28,7 @@ struct Config {
   std::string tags_file;
   std::string detect, detect_others;  // see DetectTime
   std::string zone;                   // see core/swim/tree_position.h
+  std::vector<std::string> detect_exempt;
   std::string bind = "0.0.0.0";
   std::string advertise;
   std::string interface;
@@ -209,6 +210,13 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Warning: it applies to members that did not ask for it,\n"
       "and a pause of such a member can mark it as failed. Run\n"
       "with ',dry-run' first and check the log. Default: off."}},
+    {"detect_exempt",
+     &Config::detect_exempt,
+     {"detect-exempt", "key=value",
+      "Exempt members with this tag from this agent's fast failure\n"
+      "detection, even if they have a 'detect' tag. role=consul\n"
+      "exempts Consul servers. Set it on every starling agent. May\n"
+      "be repeated; one matching tag is enough."}},
 
     // The network.
     {"bind",

@@ -78,6 +78,9 @@ struct SwimOptions {
   // Detection time applied to members that do not set their own (core/detector/heartbeat.h). If
   // unset, only SWIM probes detect their failure.
   DetectTime detect_others;
+  // Tags as "key=value". This node uses only SWIM probes for a member that has any of these tags,
+  // even if the member sets its own detection time or shares the address of a failed member.
+  std::vector<std::string> detect_exempt;
 
   // Time after which a dead member's name may be claimed from another address. Zero disables this.
   Duration dead_node_reclaim_time = Duration::zero();

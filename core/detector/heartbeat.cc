@@ -242,6 +242,7 @@ void retry_probe_later(HeartbeatTarget& row, Instant now) {
 
 DetectTime detect_time(const ShardState& shard, Slot slot) {
   if (shard.options.plain_memberlist()) return {};  // the metadata does not hold tags
+  if (is_detect_exempt(shard.members.meta(slot), shard.options.swim.detect_exempt)) return {};
   const DetectTime own = detect_time_of(shard.members.meta(slot));
   return own ? own : shard.options.swim.detect_others;
 }

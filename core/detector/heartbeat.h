@@ -22,6 +22,7 @@
 namespace starling {
 
 // Returns a member's detection time: the value in its tag, or else the detect_others option.
+// A member that matches the detect_exempt option has none.
 DetectTime detect_time(const ShardState& shard, Slot slot);
 
 // Schedules the row's next heartbeat after its detection time was loaded or has changed. `sooner`

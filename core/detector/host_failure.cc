@@ -28,7 +28,8 @@ constexpr Duration host_timeout_max = std::chrono::seconds(2);
 // Returns how long the address must be unresponsive before this member is declared dead.
 Duration host_timeout_for(const ShardState& shard, const HostFailure& failure, Slot slot) {
   const DetectTime time = detect_time(shard, slot);
-  if (time.dry_run) return Duration::max();
+  if (time.dry_run || is_detect_exempt(shard.members.meta(slot), shard.options.swim.detect_exempt))
+    return Duration::max();
   if (failure.step == Duration::zero()) return Duration::zero();
   return time ? time.within / 2 : default_host_timeout;
 }

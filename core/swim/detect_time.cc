@@ -77,4 +77,16 @@ DetectTime detect_time_of(Bytes meta) {
   return time;
 }
 
+bool is_detect_exempt(Bytes meta, std::span<const std::string> exempt) {
+  bool found = false;
+  for (const std::string_view pair : exempt) {
+    const std::size_t equals = pair.find('=');
+    if (equals == std::string_view::npos) continue;
+    for_each_tag(meta, [&](const Tag& tag) {
+      found |= tag.key == pair.substr(0, equals) && tag.value == pair.substr(equals + 1);
+    });
+  }
+  return found;
+}
+
 }  // namespace starling

@@ -7,6 +7,8 @@
 #pragma once
 
 #include <optional>
+#include <span>
+#include <string>
 #include <string_view>
 
 #include "core/base/time.h"
@@ -36,5 +38,7 @@ std::optional<DetectTime> detect_time_from(std::string_view text);
 // Returns the detection time in a member's metadata, or an empty value if the tag is absent or
 // invalid.
 DetectTime detect_time_of(Bytes meta);
+// Returns true if a member's metadata has any of the tags in `exempt`, each given as "key=value".
+bool is_detect_exempt(Bytes meta, std::span<const std::string> exempt);
 
 }  // namespace starling

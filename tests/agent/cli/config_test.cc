@@ -62,6 +62,7 @@ TEST(ConfigCommand, ReportsErrorsThatWouldFailStartup) {
       {R"("bind": "10.0.0.1:99999")", "bind: "},
       {R"("advertise": "10.0.0.1:99999")", "advertise: "},
       {R"("rpc_addr": "7373")", "rpc_addr: "},
+      {R"("detect_exempt": ["consul"])", "-detect-exempt must be key=value"},
       {R"("dns_addr": "8600")", "dns_addr: "},
       {R"("http_addr": "7380")", "http_addr: "},
       {R"("http_addr": ":7380", "http_auth_file": "/no/such")", "http_auth_file: "},

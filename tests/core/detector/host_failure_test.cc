@@ -135,5 +135,21 @@ TEST(Urgent, UpdatesSentToLoneSuccessorsAlsoReachGateway) {
   for (int peer = 1; peer < 20; ++peer) EXPECT_TRUE(updates.contains(cluster.name(peer))) << peer;
 }
 
+TEST(HostFailures, ExemptMemberAtFailedAddressIsLeftToSwim) {
+  ScriptedSetup setup{.warm_up = 0s};
+  setup.options.swim.detect_others = {.within = 1s};
+  setup.options.swim.detect_exempt = {"role=consul", "detect=500ms"};
+  ScriptedCluster cluster(setup);
+  cluster.announce({.name = "exempt", .host = 0, .detect = "500ms"});
+  cluster.announce({.name = "other", .host = 0, .detect = "600ms"});
+  cluster.run(3s);
+  cluster.silence(0);
+  cluster.run(3s);
+  EXPECT_TRUE(cluster.failed.contains("p0"));
+  EXPECT_TRUE(cluster.failed.contains("other"));
+  EXPECT_FALSE(cluster.failed.contains("exempt"));
+  EXPECT_TRUE(cluster.run_until_failed("exempt", 120s));
+}
+
 }  // namespace
 }  // namespace starling::test
