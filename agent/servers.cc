@@ -233,6 +233,8 @@ std::expected<void, std::string> Servers::open_http() {
 
 std::expected<void, std::string> Servers::reload() {
   discovery_->reload();
+  if (const auto applied = discovery_->reload_dns(); !applied)
+    parts_.log.err("agent: Failed to reload dns_addr: {}", applied.error());
   if (!http_) return {};
   auto tokens = read_http_tokens(parts_.config);
   if (!tokens) return std::unexpected(tokens.error());

@@ -35,10 +35,40 @@ Discovery::Discovery(const Parts& parts)
               {}) {
   const Config& config = parts.config;
   MembersMirror& members = parts.backend.members();
-  if (config.dns_addr.empty() && config.http_addr.empty()) return;
+  if (config.http_addr.empty()) return;
   services_.emplace(members, index_options(config, contact_));
   pages_.emplace(members, *services_, [this] { return view(); });
-  if (config.dns_addr.empty()) return;
+}
+
+std::expected<void, std::string> Discovery::reload_dns() {
+  const std::string& address = parts_.config.dns_addr;
+  if (!address.empty()) configure_answers();
+  if (address == dns_address_) return {};
+  const std::string previous = dns_address_;
+  auto listening = listen_dns(address);
+  if (listening) return {};
+  if (const auto restored = listen_dns(previous); !restored)
+    listening.error() += "; " + restored.error();
+  return listening;
+}
+
+std::expected<void, std::string> Discovery::listen_dns(const std::string& address) {
+  // Close first, because the old and the new address may overlap.
+  dns_.reset();
+  dns_address_.clear();
+  if (address.empty()) return {};
+  auto server = DnsServer::listen(address, parts_.loop, parts_.backend.log(), *answers_, {});
+  if (!server) return std::unexpected("Error starting DNS listener: " + server.error());
+  dns_ = std::move(*server);
+  dns_address_ = address;
+  return {};
+}
+
+// Replaces answers_ in place, so the reference of a running server stays valid.
+void Discovery::configure_answers() {
+  const Config& config = parts_.config;
+  MembersMirror& members = parts_.backend.members();
+  if (!services_) services_.emplace(members, index_options(config, contact_));
   const auto ttl = std::chrono::ceil<std::chrono::seconds>(config.dns_ttl);
   answers_.emplace(members, *services_,
                    DnsAnswers::Options{.domain = config.dns_domain,
@@ -51,12 +81,7 @@ Discovery::Discovery(const Parts& parts)
 
 std::expected<std::unique_ptr<Discovery>, std::string> Discovery::open(const Parts& parts) {
   std::unique_ptr<Discovery> opened(new Discovery(parts));
-  if (!parts.config.dns_addr.empty()) {
-    auto dns = DnsServer::listen(parts.config.dns_addr, parts.loop, parts.backend.log(),
-                                 *opened->answers_, {});
-    if (!dns) return std::unexpected("Error starting DNS listener: " + dns.error());
-    opened->dns_ = std::move(*dns);
-  }
+  if (const auto started = opened->reload_dns(); !started) return std::unexpected(started.error());
   opened->reload();
   return opened;
 }

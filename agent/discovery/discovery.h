@@ -34,6 +34,9 @@ class Discovery {
 
   // Returns the DNS server, or nullptr if DNS is not configured.
   const DnsServer* dns() const { return dns_.get(); }
+  // Starts, moves or stops the DNS server to match the configuration. If the server cannot listen,
+  // returns an error and keeps the previous address.
+  std::expected<void, std::string> reload_dns();
   void add_to(HttpRoutes& routes);
   // Returns Prometheus metrics that show whether discovery is stale and which local services are
   // up.
@@ -49,6 +52,8 @@ class Discovery {
 
  private:
   explicit Discovery(const Parts& parts);
+  void configure_answers();
+  std::expected<void, std::string> listen_dns(const std::string& address);
 
   const Parts parts_;
   ContactMonitor contact_;
@@ -58,6 +63,7 @@ class Discovery {
   std::optional<ServicePages> pages_;
   std::optional<DnsAnswers> answers_;
   std::unique_ptr<DnsServer> dns_;
+  std::string dns_address_;  // as configured; empty while dns_ is null
   ServiceChecks checks_;
   CallbackHandle own_tags_;
 };

@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import shutil
+import signal
 import socket
 import struct
 import time
@@ -98,6 +99,35 @@ def readiness_of_a_first_member_needs_no_peer(stage):
     expect_readyz(stage, serving(stage, "seed", f"-retry-join={own}", address=own), "ready")
     waiting.expect_logged("Join completed")
     stage.hold("the other seed is not ready", lambda: ((seen := get(waiting, "/readyz"))[0] == 503, seen), 1)
+
+
+@check(30)
+def reload_starts_moves_and_stops_dns(stage):
+    agent = stage.started("starling", "web-1", handle="")
+
+    def reload(**settings):
+        reloads = agent.log().count("Reloading configuration")
+        (agent.directory / "config.json").write_text(json.dumps(settings))
+        agent.signal(signal.SIGHUP)
+        stage.wait("the agent reloads", lambda: (agent.log().count("Reloading configuration") > reloads, agent.log_tail()), 10)
+        agent.do("members")  # the control thread responds after the reload
+
+    def listens(port):
+        with socket.socket() as probe:
+            return probe.connect_ex((agent.address, port)) == 0
+
+    reload(dns_addr=f"{agent.address}:8601")
+    expect(listens(8601), "a reload did not start the DNS server")
+    reload(dns_addr=f"{agent.address}:8600")
+    expect(not listens(8601), "the previous address is still open")
+    expect_equal(resolve(agent, "web-1.node")[:2], (0, 1), "the answer at the new address")
+    reload(dns_addr=f"{agent.address}:8600", dns_domain="east.starling")
+    expect_equal(resolve(agent, "web-1.node.east")[:2], (0, 1), "the answer in the new domain")
+    reload(dns_addr=agent.rpc)
+    agent.expect_logged("Failed to reload dns_addr")
+    expect_equal(resolve(agent, "web-1.node")[:2], (0, 1), "the answer after a reload with an occupied address")
+    reload()
+    expect(not listens(8600), "a reload did not stop the DNS server")
 
 
 # Each shard has spare rows, so only a table with one shard is full at exactly members_max.
