@@ -11,4 +11,5 @@ rule_files: [alerts.yml]
 scrape_configs:
   - job_name: starling
     static_configs:
+      # Add two more agents. StarlingViewsDiffer compares agents, so it cannot fire with one target.
       - targets: ["127.0.0.1:7380"]
