@@ -5,6 +5,7 @@ import sys
 
 from finding import lone_space
 from harness import EACH_KIND, Space, check, expect, expect_equal, needs
+from member_kinds import LibraryMember
 
 SERVERS = ["-rpc-addr=0.0.0.0:7373", "-http-addr=0.0.0.0:7380", "-dns-addr=:8600"]
 # A connected UDP socket accepts a response only from the address that it sent to.
@@ -84,6 +85,17 @@ def wildcard_gossips_over_both_families(stage, *args):
         two.do("join", address)
     expect_udp_between(stage, [one, two])
     expect("::ffff:" not in one.log(), "the log shows an IPv4-mapped address")
+
+
+@check(40)
+def library_wildcard_works_on_ipv6_only_host(stage):
+    """A managed library node on 0.0.0.0 advertises its IPv6 address, and serves TCP and UDP there."""
+    hosts = two_hosts(stage)
+    hosts[0].ip("addr del 10.78.0.1/24 dev cable")
+    LibraryMember(stage, "managed", "one", {"bind": "0.0.0.0"}, [], prefix=hosts[0].prefix)
+    two = on_wildcard(stage, "serf", "two", hosts[1].prefix, "-advertise=[fd78::2]:7946", "-join=[fd78::1]:7946")
+    stage.wait("the node responds", lambda: ("i am one" in two.do("query", "-timeout=1s", "whoami"), two.log_tail()), 10)
+    expect_equal(two.members()["one"]["addr"], "[fd78::1]:7946", "advertised address")
 
 
 @check(40)

@@ -83,18 +83,19 @@ class AgentMember(Agent):
 class LibraryMember:
     """Has the methods of AgentMember."""
 
-    def __init__(self, stage, kind, name, options, features):
+    def __init__(self, stage, kind, name, options, features, prefix=()):
         expect(PROGRAM.exists(), f"no program at {PROGRAM}; run scripts/build tests/interop/library_member")
         self.stage, self.name, self.address = stage, name, stage.addresses.take()
         self._log_name = f"{name}-{self.address}.log"
-        options = options | {"node_name": name, "advertise" if kind == "polled" else "bind": f"{self.address}:7946"}
+        options = {"node_name": name, "advertise" if kind == "polled" else "bind": f"{self.address}:7946"} | options
         arguments = [f"tags={key}={value}" for key, value in options.pop("tags", {}).items()]
         arguments += [f"{key}={value}" for key, value in options.items()]
         self._control, remote = socket.socketpair(type=socket.SOCK_SEQPACKET)
         stage.at_end(self._control.close)
         with remote:
             self.process = stage.spawn(
-                [*COMMANDS[kind], str(remote.fileno()), *arguments, *features], self._log_name, pass_fds=[remote.fileno()],
+                [*prefix, *COMMANDS[kind], str(remote.fileno()), *arguments, *features], self._log_name,
+                pass_fds=[remote.fileno()],
                 env=os.environ | {"PYTHONPATH": str(ROOT / "python"), "STARLING_LIB": str(BUILD / "capi/libstarling.so")})
         self.members()
 
