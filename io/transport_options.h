@@ -23,8 +23,8 @@ std::optional<TransportChoice> transport_choice_from(std::string_view text);
 
 // The argument of open_transport(), open_shard_transport() and a TransportFactory.
 struct TransportOptions {
-  // The local address and port, for both UDP and TCP. Port 0 selects a free port. "0.0.0.0" binds
-  // IPv4 only; "::" binds both families.
+  // The local address and port, for both UDP and TCP. Port 0 selects a free port. "0.0.0.0" and
+  // "::" each bind both families.
   Endpoint bind;
   Zone zone = Zone::none;  // the interface for link-local IPv6 addresses, local or remote
   // How long to retry binding a fixed port that is in use. Zero means one attempt. Retries are
