@@ -4,6 +4,7 @@
 
 #include "core/base/endpoint.h"
 #include "core/base/short_bytes.h"
+#include "core/membership/address_claims.h"
 #include "core/membership/eviction.h"
 #include "core/membership/incarnation.h"
 #include "core/membership/status.h"
@@ -57,20 +58,10 @@ void reject_metadata(MembershipState& membership, Instant now, const Alive& aliv
 std::string_view conflict_reason(const AliveFacts& facts, const SwimOptions& swim) {
   if (facts.is_self) return "the name belongs to a local member";
   if (is_exposed(facts.state)) return "the member is alive at the old address";
-  if (swim.dead_node_reclaim_time.count() > 0) {
+  if (swim.dead_node_reclaim_time.count() > 0 && facts.claimed > facts.stored) {
     return "the member failed less than dead_node_reclaim_time ago";
   }
   return "the member failed without leaving and can move after gossip_to_the_dead_time";
-}
-
-// Whether a dead member's name may move to a new address. memberlist forgets a dead member after
-// gossip_to_the_dead_time, which frees its name. The row can outlast that time by up to one probe
-// cycle, so the time is checked here too.
-bool reclaim_due(const ShardState& shard, Instant now, Slot slot) {
-  const Duration reclaim = shard.options.swim.dead_node_reclaim_time;
-  const Duration dead_for = now - shard.members.state_changed(slot);
-  return dead_for > shard.options.swim.gossip_to_the_dead_time ||
-         (reclaim.count() > 0 && dead_for > reclaim);
 }
 
 // Adds a member to the node list, creating its row if needed. Returns no_slot if the table is full.
@@ -307,7 +298,7 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
     facts.stored = shard.members.incarnation(*slot);
     facts.state = shard.members.state(*slot);
     facts.address_differs = !same_endpoint(shard.members.endpoint(*slot), at);
-    facts.reclaim_due = facts.address_differs && reclaim_due(shard, now, *slot);
+    facts.reclaim_due = facts.address_differs && reclaim_due(shard, now, *slot, alive.incarnation);
     facts.same_content = facts.is_self && shard.members.endpoint(*slot) == at &&
                          equal(shard.members.meta(*slot), alive.meta) &&
                          same_protocols(versions, shard.members.versions(*slot));
@@ -329,8 +320,8 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
                           .number = facts.is_self,
                           .text = conflict_reason(facts, shard.options.swim)},
                          shard.counters);
-      if (facts.is_self) report_conflict(shard, now, alive.node, at);
-      return;
+      if (facts.is_self) return report_conflict(shard, now, alive.node, at);
+      return retain_claim(membership, now, *slot, alive);
     case AliveVerdict::refute:
       return refute(shard, now, *self, alive.incarnation);
     case AliveVerdict::accept:

@@ -1,4 +1,5 @@
 core_sources += files(
+  'address_claims.cc',
   'alive.cc',
   'dead.cc',
   'eviction.cc',

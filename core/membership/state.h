@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/coordinates/coordinates.h"
+#include "core/membership/address_claims.h"
 #include "core/membership/broadcast_waiters.h"
 #include "core/membership/membership.h"
 #include "core/membership/messages.h"
@@ -10,8 +11,9 @@ namespace starling {
 
 enum class MembershipTimer : std::uint32_t {
   reap,
-  leave_more,    // starts the leave of the next batch of hosted members
-  member_wants,  // an IWANT request for member updates has timed out
+  leave_more,      // starts the leave of the next batch of hosted members
+  member_wants,    // an IWANT request for member updates has timed out
+  address_claims,  // a retained address claim may be due
   count,
 };
 
@@ -38,6 +40,7 @@ struct MembershipState {
   const ComponentTimers<MembershipTimer> timer;
 
   WantList member_wants;  // keyed by name hash
+  AddressClaims address_claims;
   Reaping reaping;
   Leaving leaving;
   Waiters waiters;

@@ -129,7 +129,7 @@ void NameConflictResolver::count(const std::string& name, const Endpoint& claima
               votes.responses());
     return;
   }
-  if (!established) return give_up(name, votes);
+  if (!established && votes.responses() == 0) return give_up(name, votes);
   running_.insert(name);
   context_.commands.send(
       commands::PingMember{.at = claimant, .name = name},

@@ -6,8 +6,8 @@
 // member keeps its name, and any other loses as in Serf. The member responds to such queries with
 // the record in its MembersMirror. A member does not vote on its own name.
 //
-// Forged or replayed updates can mislead the voters. An established node that loses a vote
-// therefore pings the claimant, and keeps the name if no member of that name responds.
+// Voters may list a forged address, or one whose failure is not detected yet. A node that is
+// outvoted therefore pings the claimant, and keeps the name if no member of that name responds.
 //
 // Hosted members vote and are voted on in the same way. A hosted member that loses is removed, and
 // the node keeps running. At most one vote per name and votes_max in total run at a time. Further

@@ -1,5 +1,6 @@
 core_membership_test = executable('core_membership_test',
   files(
+    'address_claims_test.cc',
     'alive_test.cc',
     'dead_test.cc',
     'eviction_test.cc',
