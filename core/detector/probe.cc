@@ -291,12 +291,15 @@ void probe_stage_due(DetectorState& detector, Instant now, Hosted& member) {
 void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const PingOrigin& origin) {
   ShardState& shard = detector.shard;
   if (!ping.node.empty() && shard.hosted.find(ping.node) == nullptr) {
+    ++shard.counters.messages_dropped;
+    // Observers ping a dead member for minutes, and this node may have inherited its address.
+    if (now < detector.next_misdirected_report) return;
+    detector.next_misdirected_report = now + std::chrono::minutes(1);
     shard.report.trace(now, TraceKind::message_dropped,
                        {.name = ping.node,
                         .endpoint = origin.from,
                         .error = {.layer = "ping", .field = "Node", .fault = WireFault::mismatch}},
                        shard.counters);
-    ++shard.counters.messages_dropped;
     return;
   }
   const Endpoint to = reply_endpoint(ping.source, origin.from);

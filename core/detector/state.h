@@ -259,6 +259,7 @@ struct DetectorState {
   QuorumProbes quorum_probes;
   Voters& voters;
   AddressScan& address_scan;
+  Instant next_misdirected_report{};  // of a ping for a member that this node does not host
 };
 
 }  // namespace starling

@@ -46,15 +46,18 @@ std::string rejected_packet_text(const events::Trace& trace, const std::string& 
   return format_text("memberlist: Packet rejected: {} from={}", error_text(trace.error), remote);
 }
 
-std::string rejected_message_text(const events::Trace& trace, const std::string& remote) {
+TraceLine rejected_message_line(const events::Trace& trace, const std::string& remote) {
   const bool for_another = is_of_layer(trace, "ping") && trace.error.fault == WireFault::mismatch;
   if (!for_another) {
-    return format_text("memberlist: Message rejected: {} from={}", error_text(trace.error), remote);
+    return {LogLevel::err, format_text("memberlist: Message rejected: {} from={}",
+                                       error_text(trace.error), remote)};
   }
-  return format_text(
-      "memberlist: Got ping for unexpected node '{}' from={}: peers expect that member at this "
-      "address; check for a duplicate or reused address",
-      trace.name, remote);
+  return {
+      LogLevel::warn,
+      format_text(
+          "memberlist: Got ping for unexpected node '{}' from={}: peers expect that member at this "
+          "address; check for a duplicate or reused address",
+          trace.name, remote)};
 }
 
 std::string failed_stream_text(const events::Trace& trace, const std::string& remote,
@@ -219,7 +222,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::packet_dropped:
       return {err, rejected_packet_text(trace, remote)};
     case TraceKind::message_dropped:
-      return {err, rejected_message_text(trace, remote)};
+      return rejected_message_line(trace, remote);
     case TraceKind::stream_failed:
       return {warn, failed_stream_text(trace, remote, stream_error(trace))};
     case TraceKind::sync_ended:
