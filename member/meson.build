@@ -13,6 +13,7 @@ member_sources = files(
   'conflict/name_conflict.cc',
   'direct/direct_dispatcher.cc',
   'direct/path_responder.cc',
+  'direct/reassembly.cc',
   'join/auto_rejoin.cc',
   'join/join_monitor.cc',
   'join/joiner.cc',

@@ -4,6 +4,7 @@
 #include "core/node/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
+#include "wire/direct_fragment.h"
 
 namespace starling {
 
@@ -56,6 +57,32 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
   return std::nullopt;
 }
 
+constexpr std::size_t direct_header_bytes = extension_header_bytes + sizeof(SyncCookie);
+
+void send_direct_frame(ShardState& shard, const Endpoint& to, const DirectMessageFrame& frame) {
+  std::array<std::byte, direct_header_bytes + direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  encode(cookie_for(shard, to.address), frame, out);
+  // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
+  send_uncompressed(shard, to, out.written());
+}
+
+// Half a message always fits, because DigestState::possible() requires larger packets.
+void send_direct_fragments(ShardState& shard, const Endpoint& to,
+                           const commands::DirectMessage& command) {
+  const auto id = static_cast<std::uint32_t>(hash_bytes(command.content, 0));
+  const std::size_t half = command.content.size() / 2;
+  for (const std::uint8_t kind : {first_fragment_kind, second_fragment_kind}) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    out.u8(kind);
+    out.u32(id);
+    out.put(kind == first_fragment_kind ? command.content.first(half)
+                                        : command.content.subspan(half));
+    send_direct_frame(shard, to, {command.echoed_cookie, out.written()});
+  }
+}
+
 }  // namespace
 
 ShardId random_recipient_shard(ShardState& shard, Bytes content) {
@@ -72,14 +99,11 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
   if (command.content.size() > direct_message_bytes_max) {
     return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
   }
-  std::array<std::byte, extension_header_bytes + sizeof(SyncCookie) + direct_message_bytes_max>
-      buffer;
-  Writer out(buffer);
-  encode(cookie_for(shard, to->address),
-         DirectMessageFrame{.echoed_cookie = command.echoed_cookie, .content = command.content},
-         out);
-  // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
-  send_uncompressed(shard, *to, out.written());
+  if (direct_header_bytes + command.content.size() <= packet_payload_bytes(shard)) {
+    send_direct_frame(shard, *to, {command.echoed_cookie, command.content});
+  } else {
+    send_direct_fragments(shard, *to, command);
+  }
   ++shard.counters.direct_messages_sent;
   shard.report.done(now, request_id, CommandResult::ok);
 }

@@ -1,6 +1,6 @@
 // Direct messages between the applications of starling peers (wire/direct_message.h).
 //
-// A direct message is one best-effort datagram; this layer does not retransmit it. Each received
+// A direct message is one best-effort datagram, or two (wire/direct_fragment.h). Each received
 // message is reported with a flag that shows whether the sender echoed this node's cookie, which
 // proves its source address. Until then, the application must not respond with more bytes than it
 // received.

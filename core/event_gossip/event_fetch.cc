@@ -63,7 +63,8 @@ void send_message_of_ids(ShardState& shard, const Endpoint& to, SyncCookie cooki
 void send_ids(ShardState& shard, const Endpoint& to, std::span<const EventId> ids) {
   shard.counters.event_ids_out += ids.size();
   while (!ids.empty()) {
-    const std::size_t count = std::min(announced_ids_max, ids.size());
+    const std::size_t space = packet_payload_bytes(shard) - extension_header_bytes;
+    const std::size_t count = std::min({announced_ids_max, space / event_id_bytes, ids.size()});
     send_message_of_ids<EventIHave>(shard, to, cookie_for(shard, to.address), ids.first(count));
     ids = ids.subspan(count);
   }

@@ -34,7 +34,7 @@ std::size_t DigestState::footprint(const EngineOptions& options) {
 bool DigestState::possible(const EngineOptions& options) {
   return options.swim.digests && options.capacity.name_bytes_max <= sync_name_bytes_max &&
          options.swim.udp_buffer_bytes >=
-             sync_buffer_bytes_min + envelope_overhead_bytes + label_bytes_max;
+             sync_buffer_bytes_min + envelope_overhead_bytes + options.label.size();
 }
 
 }  // namespace starling

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "core/event_gossip/event_gossip.h"
+#include "core/node/send.h"
 #include "core/serf/event_limits.h"
 
 namespace starling {
@@ -61,6 +62,14 @@ std::optional<LimitText> exceeded_log_limit(const ShardState& shard,
   return LimitText{"user event exceeds limit of ", limit, " bytes"};
 }
 
+// Gossip cannot split an event, so a valid one that exceeds a datagram would wait for a push/pull.
+bool is_too_large_to_gossip(const ShardState& shard, const commands::UserEvent& command) {
+  constexpr std::size_t encoding_bytes_max = 96;
+  const std::size_t bytes = command.name.size() + command.content().size();
+  return bytes + encoding_bytes_max > packet_payload_bytes(shard) &&
+         bytes <= shard.options.serf.user_event_bytes_max;
+}
+
 }  // namespace
 
 UserEventQueue::Taken UserEventQueue::take(Instant now, const Budget& budget) {
@@ -95,8 +104,10 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
     return true;
   }
   const bool needs_log = command.benchmark || command.auxiliary || !command.stamp.empty();
-  const bool to_log = needs_log || (logs_.enabled() && !command.bypass_log &&
-                                    clamped(command.gossip) == StopRule{});
+  const bool to_log =
+      needs_log ||
+      (logs_.enabled() && !command.bypass_log &&
+       (clamped(command.gossip) == StopRule{} || is_too_large_to_gossip(shard_, command)));
   if (!appending_ && logs_.finishing()) {
     ++shard_.counters.commands;
     gossip_waits_since_ = Instant::max();

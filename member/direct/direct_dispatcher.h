@@ -11,6 +11,7 @@
 
 #include "core/api/direct_sender.h"
 #include "member/commands/context.h"
+#include "member/direct/reassembly.h"
 
 namespace starling::member {
 
@@ -26,14 +27,17 @@ class DirectDispatcher final : public DirectSender {
   void read(std::initializer_list<DirectMessageKind> kinds, const Reader& reader);
   // Dispatches a message from the engine. Returns false for oversized messages and unregistered
   // kinds, which newer versions may send.
-  bool take(const events::DirectMessage& message) const;
+  bool take(const events::DirectMessage& message);
 
   void send(std::string_view member, Bytes message) override;
   void send_to_random_peer(Bytes message) override;
   void reply(const ReplyTo& requester, Bytes message) override;
 
  private:
+  bool dispatch(const events::DirectMessage& message) const;
+
   Context& context_;
+  DirectReassembly reassembly_;
   std::map<DirectMessageKind, Reader> readers_;
 };
 

@@ -19,6 +19,7 @@ fuzz_targets = {
   'compound': wire,
   'config': agent,
   'decode': decoding,
+  'direct_fragments': member,
   'dns_question': agent,
   'envelope': wire,
   'timed_envelope': wire,

@@ -56,6 +56,14 @@ TEST(UserEventQueue, StampedEventIgnoresItsStopRule) {
   EXPECT_EQ(cluster.delivered(1)[0].stamp, "s");
 }
 
+TEST(UserEventQueue, EventAboveThePacketSizeIgnoresItsStopRule) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.serf.user_event_bytes_max = 9'216;
+  }});
+  cluster.send(0, std::string(4'000, 'x'), {.gossip = {.kind = StopKind::hops}});
+  EXPECT_TRUE(cluster.run_until_delivered(1, 50ms));
+}
+
 TEST(UserEventQueue, StampedEventIsRefusedWithoutLogs) {
   LogCluster cluster({.configure = [](int, EngineOptions& options) {
     options.swim.digests = false;
