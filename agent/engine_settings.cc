@@ -10,6 +10,7 @@
 #include "agent/config/keyring_file.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tags_file.h"
+#include "core/event_gossip/event_gossip.h"
 #include "core/serf/event_limits.h"
 #include "io/environment.h"
 #include "member/mirror/tag_text.h"
@@ -44,6 +45,27 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
                                                  .protocol = options.versions.delegate_current});
   if (!hosted) return hosted.error();
   options.hosted = std::move(*hosted);
+  return std::nullopt;
+}
+
+std::optional<std::string> limit_packet_size(const Config& config, SwimOptions& swim) {
+  if (config.packet_size == 0) return std::nullopt;
+  // Any two sizes in this range are within the 256 bytes by which starling peers may differ.
+  if (config.packet_size < 1200 || config.packet_size > 1452)
+    return fmt::format("packet_size must be 1200 to 1452, not {}", config.packet_size);
+  // As in memberlist, the engine counts neither the checksum nor the length of a ping.
+  constexpr int uncounted_bytes = 7;
+  constexpr int header_bytes = 64;  // including encryption, but not the label
+  const int message_bytes = std::max(
+      {config.query_size_limit, config.query_response_size_limit, int{event_list_bytes_max}});
+  const int space = config.packet_size - header_bytes - static_cast<int>(config.label.size());
+  if (message_bytes > space) {
+    return fmt::format(
+        "packet_size={} leaves {} bytes for messages of up to {}; raise it, shorten the label, or "
+        "lower query_size_limit and query_response_size_limit",
+        config.packet_size, space, message_bytes);
+  }
+  swim.udp_buffer_bytes = static_cast<std::size_t>(config.packet_size - uncounted_bytes);
   return std::nullopt;
 }
 
@@ -145,6 +167,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.label = in.config.label;
   options.skip_inbound_label_check = in.config.skip_inbound_label_check;
   options.swim = SwimOptions::of(*profile_from(in.config.profile));
+  if (auto invalid = limit_packet_size(in.config, options.swim)) return std::unexpected(*invalid);
+  options.swim.dead_node_reclaim_time = in.config.dead_node_reclaim_time;
   options.swim.streams = !in.config.disable_streams;
   options.swim.detect_others = detect_time_from(in.config.detect_others).value_or(DetectTime());
   options.swim.detect_exempt = in.config.detect_exempt;

@@ -80,6 +80,7 @@ struct Config {
   Duration reconnect_interval = std::chrono::seconds(30);
   Duration reconnect_timeout = std::chrono::hours(24);
   Duration tombstone_timeout = std::chrono::hours(24);
+  Duration dead_node_reclaim_time = std::chrono::seconds(1);
   Duration retry_interval = std::chrono::seconds(30);
   int retry_max_attempts = 0;
   bool replay_on_join = false;
@@ -94,6 +95,7 @@ struct Config {
   int query_size_limit = 1024;
   int query_response_size_limit = 1024;
   int user_event_size_limit = 512;
+  int packet_size = 0;  // bytes; 0: as in Serf
   bool disable_name_resolution = false;
   bool validate_node_names = false;
   int members_max = 131'072;
@@ -507,6 +509,12 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Time to keep a member that has left before it is reaped.\n"
       "Default: 24h."},
      {.zero_is_unset = true}},
+    {"dead_node_reclaim_time",
+     &Config::dead_node_reclaim_time,
+     {"", "",
+      "Time after a member's failure until this agent accepts its\n"
+      "name at a new address. 0s selects Serf's delay, which is\n"
+      "also the maximum: 30s in the lan profile. Default: 1s."}},
     {"retry_interval",
      &Config::retry_interval,
      {"retry-interval", "30s",
@@ -578,6 +586,12 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Maximum size in bytes of a user event for Serf members, or\n"
       "with a stop rule or an order, up to 9216. Default: 512."},
      {.zero_is_unset = true}},
+    {"packet_size",
+     &Config::packet_size,
+     {"packet-size", "bytes",
+      "Maximum UDP payload, 1200 to 1452: the path MTU minus 28\n"
+      "for IPv4, or minus 48 for IPv6. Set it on every member.\n"
+      "Default: about 1400, as in Serf."}},
     {"disable_name_resolution",
      &Config::disable_name_resolution,
      {"", "",

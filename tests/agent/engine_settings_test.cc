@@ -46,6 +46,16 @@ TEST(EngineSettings, OptionsReflectConfiguration) {
   EXPECT_GE(options->capacity.hosted_max, 2U);
 }
 
+TEST(EngineSettings, PacketSizeMustBeInRangeAndFitQueries) {
+  SettingsFixture f;
+  f.config.packet_size = 1199;
+  EXPECT_EQ(f.options().error(), "packet_size must be 1200 to 1452, not 1199");
+  f.config.packet_size = 1200;
+  EXPECT_EQ(f.options()->swim.udp_buffer_bytes, 1193U);
+  f.config.query_response_size_limit = 1200;
+  EXPECT_TRUE(f.options().error().starts_with("packet_size=1200 leaves 1136 bytes"));
+}
+
 TEST(EngineSettings, EventOptionsAndZoneReachTheEngine) {
   SettingsFixture f;
   f.config.event_rate_limit = 5'000;
