@@ -17,6 +17,14 @@ def blob(archive, entry):
     return content
 
 
+def dockerfile_settings():
+    """Returns the settings of the Dockerfile's last stage, as in an image configuration."""
+    stage = (ROOT / "Dockerfile").read_text().split("FROM scratch\n")[1]
+    lines = dict(line.split(" ", 1) for line in stage.splitlines())
+    return {"User": lines["USER"], "WorkingDir": lines["WORKDIR"], "Env": lines["ENV"].split(), "StopSignal": lines["STOPSIGNAL"],
+            "Entrypoint": json.loads(lines["ENTRYPOINT"]), "ExposedPorts": {port: {} for port in lines["EXPOSE"].split()}}
+
+
 @check(90)
 def image_runs_in_an_empty_root(stage):
     """The image is reproducible. Its agent joins, serves the image's own client, and leaves on the stop signal."""
@@ -43,6 +51,7 @@ def image_runs_in_an_empty_root(stage):
     other = stage.started("starling", "other")
     address = stage.addresses.take()
     run = settings["config"]
+    expect_equal(dockerfile_settings() | {"Labels": run["Labels"]}, run, "the Dockerfile's settings")
     chroot = ["chroot", f"--userspec={run['User']}", root]
     inside = stage.spawn([*chroot, *run["Entrypoint"], "-node=inside", f"-bind={address}",
                           f"-join={other.address}", "-snapshot=/var/lib/starling/snapshot"], "inside")

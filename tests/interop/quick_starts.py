@@ -5,11 +5,6 @@ import re
 import socket
 import time
 
-try:
-    import yaml
-except ImportError:
-    yaml = None
-
 from discovery import NameServer
 from harness import BINARIES, ROOT, check, expect, expect_equal, needs, new_key
 
@@ -204,49 +199,6 @@ def autoscaling_example_replaces_failed_instance(stage):
     done = stage.run([EXAMPLES / "autoscaling/keep-instances", "odd", "echo", "echo"], 30, env=keeper.environment)
     expect_equal(done.stdout, "plain\n", "the stopped instances")
     return f"a killed instance was removed from the load balancer's file after {gone:.1f} s"
-
-
-@check(60)
-def kubernetes_example_forms_cluster(stage):
-    """The example's pods, run as processes, join through the service's DNS name and pass their probes."""
-    needs(os.geteuid() == 0, "a name server needs root")
-    needs(yaml, "Python has no YAML (python3-yaml)")
-    service, pods = yaml.safe_load_all((EXAMPLES / "kubernetes/statefulset.yaml").read_text())
-    expect(service["spec"]["publishNotReadyAddresses"] and pods["spec"]["serviceName"] == service["metadata"]["name"], "the service")
-    container = pods["spec"]["template"]["spec"]["containers"][0]
-    ports = {port["name"]: port["port"] for port in service["spec"]["ports"]}
-    addresses = {f"{pods['metadata']['name']}-{number}": f"127.0.0.{number + 11}" for number in range(pods["spec"]["replicas"])}
-
-    names = NameServer(stage)
-    # Kubernetes names SRV records _PORT._PROTOCOL.SERVICE.NAMESPACE.
-    full = f"{service['metadata']['name']}.default.svc.cluster.local"
-    names.serve({f"_serf._tcp.{full}": {"SRV": [[0, 33, ports["serf"], f"{pod}.{full}"] for pod in addresses]}}
-                | {f"{pod}.{full}": {"A": [address]} for pod, address in addresses.items()})
-    secrets = stage.directory / "secrets"
-    secrets.mkdir()
-    (secrets / "token").write_text("a token\n")
-    (secrets / "secrets.json").write_text(json.dumps({"encrypt_key": new_key(), "http_read_auth_file": str(secrets / "token")}))
-    agents = []
-    for pod, address in addresses.items():
-        agent = stage.agent("starling", pod, address=address, prefix=names.prefix)
-        # Real pods each have their own loopback interface and state directory.
-        own = {"$(POD_NAME)": pod, "$(POD_IP)": address, "0.0.0.0": address, "/var/lib/starling": str(agent.directory), "/etc/starling": str(secrets)}
-        arguments = container["args"]
-        for old, new in own.items():
-            expect(any(old in argument for argument in arguments), f"no argument has {old}")
-            arguments = [argument.replace(old, new) for argument in arguments]
-        agent.command = [*names.prefix, BINARIES["starling"], "agent", *arguments, f"-rpc-addr={agent.rpc}"]
-        agent.start()
-        agents.append(agent)
-    stage.expect_all_alive(agents)
-    for agent in agents:
-        for probe in ("livenessProbe", "readinessProbe"):
-            url = f"http://{agent.address}:{ports['http']}{container[probe]['httpGet']['path']}"
-            curl = [*names.prefix, "curl", "-s", "--fail", url]
-            if probe == "readinessProbe":  # peers may list the agent before its own join completes
-                stage.wait(f"{url} succeeds", lambda: ((done := stage.run(curl)).returncode == 0, f"curl exited with {done.returncode}"), 15)
-            else:
-                expect_equal(stage.run(curl).returncode, 0, f"curl {url}")
 
 
 @check(90, timing_sensitive=True)

@@ -1,0 +1,87 @@
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "starling.metadata" . }}
+spec:
+  serviceName: {{ include "starling.name" . }}
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: Parallel  # start all pods at once; updates still replace one at a time
+  selector:
+    matchLabels: {{ include "starling.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "starling.labels" . }}
+      annotations: {{ set (deepCopy .Values.podAnnotations) "checksum/config" (toJson .Values.config | sha256sum) | toJson }}
+    spec:
+      terminationGracePeriodSeconds: 20  # time to leave the cluster
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      affinity: {{ toJson .Values.affinity }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "starling.labels" . }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}  # often blocks io_uring; the agent then falls back to sockets
+      containers:
+        - name: starling
+          {{- $repository := required "set image.repository to the registry path of your starling image" .Values.image.repository }}
+          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - -node=$(POD_NAME)
+            - -bind=$(POD_IP)
+            - -http-addr=[::]:7380  # IPv4 too
+            # The pod's search domains supply the cluster domain.
+            - -retry-join={{ include "starling.name" . }}.{{ .Release.Namespace }}.svc
+            {{- range .Values.join }}
+            - {{ printf "-retry-join=%s" . | quote }}
+            {{- end }}
+            - -snapshot=/var/lib/starling/snapshot
+            - -config-file=/etc/starling/config/config.json
+            - -config-file=/etc/starling/secret/secrets.json
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+          ports:
+            - {name: serf-tcp, containerPort: 7946, protocol: TCP}
+            - {name: serf-udp, containerPort: 7946, protocol: UDP}
+            - {name: http, containerPort: 7380, protocol: TCP}
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 10
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/starling}
+            - {name: run, mountPath: /run/starling}
+            - {name: config, mountPath: /etc/starling/config, readOnly: true}
+            - {name: secret, mountPath: /etc/starling/secret, readOnly: true}
+      volumes:
+        - name: state
+          emptyDir: {}  # keeps the snapshot across container restarts
+        - name: run
+          emptyDir: {}  # holds the RPC socket, which port-forward cannot reach
+        - name: config
+          configMap:
+            name: {{ include "starling.name" . }}
+        - name: secret
+          secret:
+            secretName: {{ .Values.secretName | quote }}
+            defaultMode: 288  # 0440
