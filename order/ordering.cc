@@ -41,6 +41,7 @@ class Ordering::Impl {
   void set_time(Now now) { state.now = {std::max(state.now.at, now.at), now.wall_us}; }
 
   void count_peer(const events::Member& member);
+  std::optional<std::string> colliding_list(std::string_view list) const;
   void on_batch(const events::User& event);
   void on_stamped(const events::User& event);
   void dispatch(const ReplyTo& from, Bytes message);
@@ -95,6 +96,18 @@ void Ordering::Impl::count_peer(const events::Member& member) {
   if (sequencer && kind == Peer::live && before != kind) sequencer->on_peer_joined();
 }
 
+// Returns the other topic list that has the group id of `list`. The id is a short hash, so a
+// sequencer could otherwise act for topics that the policy denies it. This member's own list takes
+// precedence, and then the first one received.
+std::optional<std::string> Ordering::Impl::colliding_list(std::string_view list) const {
+  const GroupId id = group_of(list);
+  const Group* const group = state.find_group(id);
+  if (group == nullptr && !sequencer) return std::nullopt;
+  std::string known = list_text(group != nullptr ? group->topics : sequencer->topics());
+  if (known == list || group_of(known) != id) return std::nullopt;
+  return known;
+}
+
 // A rejected batch is not lost: the next valid one shows the hole, and the member fetches it.
 void Ordering::Impl::on_batch(const events::User& event) {
   const Decoded<BatchStamp> stamp = decode_batch_stamp(event.stamp);
@@ -109,12 +122,18 @@ void Ordering::Impl::on_batch(const events::User& event) {
   const auto storage = std::make_shared<const Buffer>(event.payload.begin(), event.payload.end());
   const Decoded<Batch> batch = decode_batch(*storage);
   if (!batch) return reject("malformed");
+  if (const auto other = colliding_list(stamp->topics)) {
+    return reject("the list " + in_quotes(*other) + " has the same group id; change one of them");
+  }
   const GroupId id = group_of(stamp->topics);
   if (!state.groups.contains(id)) {
     // A repeated batch may be old. The leader's own follows at once.
     if (stamp->repeated) return;
     if (state.groups.size() >= OrderState::groups_max) return reject("too many topic lists");
-    state.groups[id] = {.topics = parse_topic_list(stamp->topics), .first = batch->previous};
+    TopicList list = parse_topic_list(stamp->topics);
+    // Another spelling of the list would have another id.
+    if (list_text(list) != stamp->topics) return reject("malformed");
+    state.groups[id] = {.topics = std::move(list), .first = batch->previous};
   }
   Group& group = state.groups.at(id);
   if (stamp->repeated) {

@@ -91,6 +91,12 @@ std::expected<void, std::string> Publisher::publish(Publication event,
                .outcome = {.order = event.order, .timestamp = timestamp}});
     return {};
   }
+  const std::optional<GroupId> owner = state_.directory.owner(event.topic, state_.now.at);
+  const Group* const group = owner ? state_.find_group(*owner) : nullptr;
+  if (group != nullptr && !matched_prefix_length(group->topics, event.topic)) {
+    return std::unexpected("the sequencer's topic list has the same group id as " +
+                           in_quotes(list_text(group->topics)) + "; change one of them");
+  }
   const Duration timeout =
       event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
   Client::Call call{.deadline = state_.now.at + timeout,
@@ -109,7 +115,7 @@ std::expected<void, std::string> Publisher::publish(Publication event,
       .payload = event.payload};
   append_encoded(call.body, entry_bytes_max(entry), [&](Writer& out) { put_entry(entry, out); });
   if (call.optimistic) broadcast_copy(StampKind::tentative, entry, {});
-  add_call(state_.directory.owner(event.topic, state_.now.at), entry.number, std::move(call));
+  add_call(owner, entry.number, std::move(call));
   return {};
 }
 

@@ -32,7 +32,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
 
   Reader in(response.body);
   const Decoded<BatchStamp> stamp = decode_batch_stamp(read_sized(in, stamp_bytes_max));
-  if (!stamp || group_of(stamp->topics) != group ||
+  if (!stamp || stamp->topics != list_text(state_.groups.at(group).topics) ||
       !state_.has_valid_token(TokenKeys::Purpose::fetch, *stamp, in.rest())) {
     return state_.reject("response", "invalid token");
   }

@@ -55,6 +55,23 @@ TEST_F(OrderedMembers, EventOutsideTheTopicsOfItsSequencerIsRejected) {
   EXPECT_TRUE(a.logged.contains("outside the sequencer's topics"));
 }
 
+TEST_F(OrderedMembers, TopicListWithTheIdOfAnotherGroupIsRejected) {
+  ASSERT_EQ(group_of("cash36965"), group_of("logs69196"));
+  Node &a = add(), &leader = add_sequencer({.sequencer_topics = "cash36965"});
+  a.total("before", "cash36965");
+  run(1s);
+  Node& other = add(&separate, {.sequencer_topics = "logs69196"});
+  run(10s);
+  other.total("foreign", "logs69196");
+  ASSERT_FALSE(a.ordering->publish(a.now(), {.order = Order::total, .topic = "logs69196"}, {}, 0));
+  a.total("after", "cash36965");
+  run(10s);
+  EXPECT_EQ(a.got.names, (Texts{"before", "after"}));
+  EXPECT_EQ(a.status().groups.at(0).leader, leader.name);
+  EXPECT_TRUE(a.logged.contains("same group id"));
+  EXPECT_EQ(other.got.names, Texts{"foreign"}) << "a sequencer prefers its own list";
+}
+
 TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
   const SigningKey key = SigningKey::generate();
   const auto trusted = Ed25519Key::from_public(key.open);
