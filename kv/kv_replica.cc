@@ -30,6 +30,8 @@ constexpr std::size_t fanout_max = 32;
 constexpr std::size_t broadcast_bytes_max = 16 << 10;
 constexpr std::size_t broadcasts_max = 16;
 constexpr Duration unchanged_save_interval_max = std::chrono::hours(1);
+// A signed write has its client's time, so it could not replace an entry from the future.
+constexpr std::uint64_t admitted_skew_us_max = 30'000'000;
 
 // The file's age; zero if the clock was set back.
 Duration age_of(const MapFile& file, Timestamp clock) {
@@ -157,8 +159,6 @@ void KvReplica::advance(Instant now) {
 }
 
 bool KvReplica::merge(MapEntry entry, Timestamp clock) {
-  // A signed write has its client's time, so it could not replace an entry from the future.
-  constexpr std::uint64_t admitted_skew_us_max = 30'000'000;
   const Timestamp limit =
       options_.admit ? Timestamp{to_number(clock) + admitted_skew_us_max} : timestamp_limit(clock);
   if (entry.timestamp > limit) {
@@ -236,8 +236,15 @@ std::string KvReplica::snapshot(Time time) {
   advance(time.now);
   unsaved_ = false;
   saved_at_ = time.now;
-  return write_map_file(map_,
-                        {.written = time.clock, .history = history_, .confirmed = confirmed_});
+  // The next start checks the entries against `written`, so a slow clock must not lower it too far.
+  Timestamp written = time.clock;
+  if (options_.admit) {
+    map_.visit(all_keys, [&written](const KeyVersion&, const MapEntry& entry) {
+      if (to_number(entry.timestamp) > to_number(written) + admitted_skew_us_max)
+        written = Timestamp{to_number(entry.timestamp) - admitted_skew_us_max};
+    });
+  }
+  return write_map_file(map_, {.written = written, .history = history_, .confirmed = confirmed_});
 }
 
 // ---- writes -------------------------------------------------------------------------------------
@@ -254,7 +261,8 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
   }();
   if (!entry) {
     const Error::Kind kind = entry.error().kind;
-    if (kind != Error::Kind::invalid && kind != Error::Kind::not_found) ++counters_.writes_refused;
+    if (kind == Error::Kind::full || kind == Error::Kind::busy || kind == Error::Kind::not_ready)
+      ++counters_.writes_refused;
     return entry;
   }
   has_unconfirmed_ = true;

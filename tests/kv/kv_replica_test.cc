@@ -363,6 +363,25 @@ TEST_F(MapSyncAlone, WithAPolicyEntriesFromTheFutureAreRejected) {
   EXPECT_EQ(replica.counters().timestamps_rejected, 1U);
 }
 
+TEST_F(MapSyncAlone, WithAPolicyTheFileSurvivesRestartsWithASlowClock) {
+  const KvReplica::Time correct{time_.now, Timestamp{to_number(time_.clock) + 3'600'000'000}};
+  ASSERT_TRUE(sync_.write({.key = "k", .value = "v", .writer = "a"}, correct));
+  std::string file = sync_.snapshot(correct);
+  for (int restart = 0; restart < 3; ++restart) {
+    KvReplica replica({.name = "a", .admit = [](MapEntry&) { return true; }}, *this, *this,
+                      MapFile::read(file).value(), time_);
+    ASSERT_TRUE(replica.map().find("k")) << restart;
+    file = replica.snapshot(time_);
+  }
+}
+
+TEST_F(MapSyncAlone, OutdatedSignedWriteDoesNotCountAsALimit) {
+  const LwwMap::Write write{.key = "k", .value = "v", .writer = "a", .timestamp = time_.clock};
+  ASSERT_TRUE(sync_.write(write, time_));
+  EXPECT_EQ(sync_.write(write, time_).error().kind, Error::Kind::denied);
+  EXPECT_EQ(sync_.counters().writes_refused, 0U);
+}
+
 TEST_F(MapSyncAlone, EveryAcceptedTimestampCanBeReplaced) {
   for (const Timestamp forged : {key_versions_max, timestamp_limit(time_.clock)}) {
     answered_bytes(false, [&](Writer& out) {
