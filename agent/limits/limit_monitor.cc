@@ -12,7 +12,10 @@ void LimitMonitor::check(Instant now, const starling::Stats& stats, LimitInputs 
   const bool full = stats.members_alive >= members_max_;
   const bool lacked_space = std::exchange(was_full_, full) || full;
   // With failed peers, this agent may be cut off, and the refused members may be alive.
-  const bool alone = stats.members_alive == stats.hosted_alive && stats.members_failed == 0;
+  // Reaping the failed peers does not end the isolation.
+  const bool has_peers = stats.members_alive != stats.hosted_alive;
+  isolated_ = !has_peers && (isolated_ || stats.members_failed > 0);
+  const bool alone = !has_peers && !isolated_;
   for (std::size_t i = 0; i < states_.size(); ++i) {
     const LimitRow& row = limit_table()[i];
     State& state = states_[i];

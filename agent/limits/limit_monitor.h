@@ -22,7 +22,7 @@ class LimitMonitor {
   // replaced with those of `stats`.
   void check(Instant now, const starling::Stats& stats, LimitInputs inputs);
   // Returns the reason why the member list is wrong, or an empty string. It lasts until the table
-  // has space and a later comparison with a peer has reached no limit.
+  // has space and a later comparison with a peer has reached no limit, or all peers have left.
   std::string error() const;
   // Returns the series for /metrics, as of the last check.
   std::string metrics() const;
@@ -38,6 +38,7 @@ class LimitMonitor {
   Log& log_;
   const std::uint32_t members_max_;
   bool was_full_ = false;
+  bool isolated_ = false;  // peers have failed, and none has been alive since
   std::vector<State> states_ = std::vector<State>(limit_table().size());
 };
 

@@ -39,6 +39,8 @@ TEST(LimitMonitor, RefusalLastsUntilAComparisonWithSpace) {
   stats.members_failed = 3;
   EXPECT_FALSE(ready());
   EXPECT_FALSE(ready());
+  stats.members_failed = 0;  // reaped
+  EXPECT_FALSE(ready());
   stats.members_alive = 3;
   EXPECT_FALSE(ready());
   EXPECT_FALSE(ready());
