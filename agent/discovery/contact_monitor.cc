@@ -12,7 +12,8 @@ ContactMonitor::ContactMonitor(MembersMirror& members, const Endpoint& own, Dura
     const events::Member& member = change.event;
     if (member.change) suspected_.erase(change.row);
     if (member.status == MemberStatus::failed && member.change != MemberEventKind::reap) return;
-    // A leave proves contact, so the earlier failures must not become a majority of the rest.
+    // A leave shows that this agent is not isolated. Forget the earlier failures, which could
+    // otherwise outnumber the remaining peers and be mistaken for a loss of contact.
     if (member.change == MemberEventKind::leave && !stale()) unconfirmed_.clear();
     confirmed_.erase(change.row);
     unconfirmed_.erase(change.row);
@@ -129,7 +130,7 @@ void ContactMonitor::evaluate(Instant now, bool periodic) {
       (probes_fail || (2 * silent > peers && (scan ? most_addresses_are_silent() : contact_lost_)));
   if (silent == 0) no_quorum_until_ = {};
   if (contact_lost_) last_lost_ = now;
-  // Suspicions from the outage still expire during the recovery.
+  // Also retain members that fail after contact returns: their suspicions may date from the outage.
   if (!stale()) return;
   for (const auto& [row, at] : std::exchange(unconfirmed_, {})) {
     retained_.insert(row);

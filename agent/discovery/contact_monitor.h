@@ -21,7 +21,8 @@ class ContactMonitor {
   static constexpr int recent_probes = 120;    // lifetime of a suspicion or an unconfirmed failure
   static constexpr int no_quorum_probes = 30;  // lifetime of a quorum probe without a majority
   static constexpr int recovery_probes = 90;   // for members to return: three reconnect intervals
-  static constexpr int minority_probes = 900;  // of contact with a minority, until it is accepted
+  // After this long in contact with only a minority, the monitor releases the retained members.
+  static constexpr int minority_probes = 900;
   // Failed probes of this many addresses in a row indicate isolation, long before most peers are
   // suspected.
   static constexpr int failed_probes_min = 5;

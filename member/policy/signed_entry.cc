@@ -13,7 +13,8 @@ std::string writer_of_proof(std::string_view proof) {
   return std::string(proof_prefix) + base64_encode(proof);
 }
 
-// Returns "" unless the encoding is canonical, because another encoding would be a new version.
+// Returns the proof in `writer`, or "". Only canonical base64 is accepted: replicas compare writers
+// as text, so a peer could otherwise re-encode a proof to store the same write again.
 std::string proof_of_writer(std::string_view writer) {
   if (!writer.starts_with(proof_prefix)) return {};
   std::string proof = base64_decode(writer.substr(proof_prefix.size())).value_or("");

@@ -38,6 +38,7 @@ class Verifier {
   static constexpr std::uint64_t skew_us_max = 30'000'000;
   struct Options {
     // Ids are not persisted, so check() denies the commands that were issued before this time.
+    // check() lowers it if the clock is set back to more than skew_us_max before it.
     std::uint64_t started_us = 0;
     // Unexpired ids per signer, so that one signer cannot block another. Further commands are
     // denied, because evicting an id would allow its replay.

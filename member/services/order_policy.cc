@@ -9,7 +9,8 @@
 namespace starling::member {
 namespace {
 
-// The journal must retain events for longer than this, so it is below Verifier::skew_us_max.
+// How far a client's clock may be ahead of the sequencer's. To detect replays, the journal must
+// retain events for at least this long, so the value is lower than Verifier::skew_us_max.
 constexpr std::uint64_t sequencer_skew_us_max = 5'000'000;
 
 // Like a batch's token, a claim has no domain.
