@@ -233,7 +233,7 @@ void Agent::start_components(const EngineOptions& options) {
           .add_stats = add_stats,
           .on_leave = on_leave,
           .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); },
-          .retains = [this](auto name) { return servers_ && servers_->retains(name); }},
+          .discovery = [this] { return servers_ ? &servers_->discovery() : nullptr; }},
       options, files_, scripts_of(config_.event_handlers));
   router_ = std::make_unique<EventRouter>(
       EventRouter::Parts{.config = config_,
@@ -433,6 +433,7 @@ void Agent::reload() {
   }
   for (const std::string& warning : loaded->warnings) out_.warn(warning);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
+  if (const auto error = backend_->validate_reload(loaded->config)) return out_.err(*error);
   apply_config(loaded->config);
   if (const auto read = rpc_->reload(config_); !read) out_.err("Failed to reload: " + read.error());
   backend_->reload_keys();

@@ -12,7 +12,9 @@
 #include "agent/config/event_rules.h"
 #include "agent/config/keyring_file.h"
 #include "agent/config/services.h"
+#include "agent/config/tag_space.h"
 #include "agent/config/tags_file.h"
+#include "agent/discovery/discovery.h"
 #include "agent/dns/addresses.h"
 #include "agent/members/explain.h"
 #include "agent/members/service_tag.h"
@@ -36,15 +38,6 @@ constexpr const char* go_architecture = "amd64";
 constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
-
-// Returns `tags` as they would be with every service check failing, which is their longest form.
-Tags with_services_down(Tags tags, const Config& config) {
-  for (const auto& [key, value] : service_tags(config.services)) {
-    const auto tag = tags.find(key);
-    if (tag != tags.end() && tag->second.size() < value.size()) tag->second = value;
-  }
-  return tags;
-}
 
 }  // namespace
 
@@ -235,12 +228,11 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
   }
   // A check result is stale after a restart, so it is not stored. The only service tag stored is
   // that of a service that has no check and is down, because an operator set that state.
-  for (const std::string& text : parts_.config.services) {
-    const auto service = read_service(text);
-    const auto tag = service ? tags.find(service_key(*service)) : tags.end();
+  for (const ServiceSpec& service : valid_services(parts_.config.services)) {
+    const auto tag = tags.find(service_key(service));
     if (tag == tags.end()) continue;
     const auto state = service_of(tag->first, tag->second);
-    if (service->check || !state || state->up) tags.erase(tag);
+    if (service.check || !state || state->up) tags.erase(tag);
   }
   const auto detect = tags.find(std::string(detect_tag));
   if (detect != tags.end() && detect->second == own_detect_time(parts_.config)) tags.erase(detect);
@@ -250,14 +242,12 @@ Tags AgentBackend::tags_for_file(Tags tags) const {
 }
 
 void AgentBackend::set_tags(Tags tags, Done done) {
-  auto meta = metadata_of(tags, static_cast<std::uint8_t>(parts_.config.protocol));
-  if (!meta) return done(meta.error());
-  // Reject tags that would exceed the size limit once the checks mark all services down. If a
-  // reload has already caused that excess, still accept changes that leave `longest` unchanged.
-  const Tags longest = with_services_down(tags, parts_.config);
-  if (const auto buffer = metadata_of(longest, static_cast<std::uint8_t>(parts_.config.protocol));
-      !buffer && longest != with_services_down(tags_, parts_.config)) {
-    return done(buffer.error() + " when services are down");
+  const auto fitted = fit_tags(tags, parts_.config);
+  if (!fitted) return done(fitted.error());
+  if (std::exchange(tags, fitted->tags) != fitted->tags) {
+    parts_.log.refused("service-reasons")
+        .warn(
+            "agent: Tags are full, so peers do not see why a check fails; remove or shorten tags");
   }
   // Do not write the tags file when only check results changed: peers must receive those even if
   // the disk is full.
@@ -270,10 +260,29 @@ void AgentBackend::set_tags(Tags tags, Done done) {
     }
   }
   tags_ = std::move(tags);
-  const commands::SetMeta command{.name = {}, .meta = as_bytes(*meta)};
+  const commands::SetMeta command{.name = {}, .meta = as_bytes(fitted->meta)};
   parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timeout waiting for update broadcast"));
   });
+}
+
+std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) const {
+  if (fresh.services == parts_.config.services) return std::nullopt;
+  const Config next = reloaded(parts_.config, fresh);
+  const Tags before = tags_before_rejection_.value_or(own_tags(parts_.config));
+  const auto fitted = fit_tags(reloaded_tags(tags_, before, own_tags(next)), next);
+  if (fitted) return std::nullopt;
+  return "Failed to reload configs: " + fitted.error();
+}
+
+bool AgentBackend::retains(std::string_view name) const {
+  const Discovery* const discovery = parts_.discovery ? parts_.discovery() : nullptr;
+  return discovery != nullptr && discovery->retains(name);
+}
+
+void AgentBackend::update_check(const CheckUpdateRequest& request, Done done) {
+  Discovery* const discovery = parts_.discovery ? parts_.discovery() : nullptr;
+  done(discovery != nullptr ? discovery->update_check(request) : "the agent is starting; retry");
 }
 
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {

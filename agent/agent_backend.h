@@ -31,6 +31,8 @@
 
 namespace starling::agent {
 
+class Discovery;
+
 class AgentBackend : public Backend {
  public:
   // All references must outlive the backend.
@@ -47,7 +49,7 @@ class AgentBackend : public Backend {
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
     // conflict.
     std::function<void(bool name_lost)> on_end;
-    std::function<bool(std::string_view)> retains = {};  // see Backend::retains()
+    std::function<Discovery*()> discovery = {};  // returns nullptr until the servers are open
   };
   // `options` are the engine's options. `scripts` are the event handlers at startup, for stats().
   AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -67,12 +69,12 @@ class AgentBackend : public Backend {
   const Tags& tags() const { return tags_; }
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
   BenchTally& bench_tally() { return bench_participant_.tally(); }
+  // Returns an error if `fresh` changes the services and the resulting tags would not fit.
+  std::optional<std::string> validate_reload(const Config& fresh) const;
 
   MembersMirror& members() override { return parts_.members; }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
-  bool retains(std::string_view name) const override {
-    return parts_.retains && parts_.retains(name);
-  }
+  bool retains(std::string_view name) const override;
   Log& log() override { return parts_.log; }
   void count(std::string_view metric, std::uint64_t times) override {
     parts_.metrics.count(metric, {.sum = static_cast<double>(times), .times = times});
@@ -104,6 +106,7 @@ class AgentBackend : public Backend {
 
   void change_tags(const TagsRequest& request, Done done) override;
   void host_member(const HostMemberRequest& request, Done done) override;
+  void update_check(const CheckUpdateRequest& request, Done done) override;
   void unhost_member(const UnhostMemberRequest& request, Done done) override;
   void change_member_tags(const MemberTagsRequest& request, Done done) override;
 

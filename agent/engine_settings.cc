@@ -9,6 +9,7 @@
 #include "agent/cluster/hosting.h"
 #include "agent/config/keyring_file.h"
 #include "agent/config/shard_choice.h"
+#include "agent/config/tag_space.h"
 #include "agent/config/tags_file.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/serf/event_limits.h"
@@ -206,12 +207,12 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     later[order::since_tag] = "1700000000000000";
     if (!in.config.sequencer_key.empty())
       later[member::sequencer_proof_tag] = std::string(member::sequencer_proof_bytes, 'x');
-    const auto fits = metadata_of(later, options.versions.delegate_current);
+    const auto fits = fit_tags(later, in.config);
     if (!fits) return std::unexpected(fits.error());
   }
-  auto meta = metadata_of(in.files.tags, options.versions.delegate_current);
-  if (!meta) return std::unexpected(meta.error());
-  options.meta = std::move(*meta);
+  auto fitted = fit_tags(in.files.tags, in.config);
+  if (!fitted) return std::unexpected(fitted.error());
+  options.meta = std::move(fitted->meta);
   if (auto invalid = add_hosted(in, options)) return std::unexpected(*invalid);
   return options;
 }

@@ -44,6 +44,7 @@ agent_sources = files(
   'config/option_types.cc',
   'config/acceptor.cc',
   'config/services.cc',
+  'config/tag_space.cc',
   'config/tags_file.cc',
   'dns/addresses.cc',
   'dns/codec.cc',
@@ -114,6 +115,7 @@ servers_lib = static_library('starling_servers', files('servers.cc', 'health.cc'
   include_directories: root, dependencies: [io, order, fmt, re2, nlohmann_json, microhttpd, libcurl],
   cpp_args: agent_arguments)
 discovery_lib = static_library('starling_discovery',
+  'discovery/address_index.cc',
   'discovery/case_index.cc',
   'discovery/check_probe.cc',
   'discovery/contact_monitor.cc',

@@ -72,7 +72,7 @@ class Servers {
   void publish(const HandlerEvent& event) { events_.notify(event); }
   // Adds the HTTP clients, readiness and the state of discovery to the output of `info`.
   void add_stats(Tags& stats) const;
-  bool retains(std::string_view name) const { return discovery_->retains(name); }
+  Discovery& discovery() { return *discovery_; }
   // On SIGHUP, reloads the services and the HTTP tokens, but not the TLS certificate. On failure
   // the error names the invalid file, and the previous value stays in effect.
   std::expected<void, std::string> reload();

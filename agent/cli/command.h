@@ -124,6 +124,7 @@ int refuse(std::string_view message, std::string_view help, Console& console);
 
 Command agent_command();
 Command bench_command();
+Command check_command();
 Command completion_command();
 Command config_command();
 Command decode_command();
@@ -147,6 +148,7 @@ Command query_command();
 Command reachability_command();
 Command render_command();
 Command rtt_command();
+Command services_command();
 Command tags_command();
 Command top_command();
 Command topics_command();

@@ -29,6 +29,7 @@ std::vector<Command> all_commands() {
   std::vector<Command> commands;
   commands.push_back(agent_command());
   commands.push_back(bench_command());
+  commands.push_back(check_command());
   commands.push_back(completion_command());
   commands.push_back(config_command());
   commands.push_back(decode_command());
@@ -53,6 +54,7 @@ std::vector<Command> all_commands() {
   commands.push_back(reachability_command());
   commands.push_back(render_command());
   commands.push_back(rtt_command());
+  commands.push_back(services_command());
   commands.push_back(forwarded_command(swarm_summary));
   commands.push_back(tags_command());
   commands.push_back(top_command());

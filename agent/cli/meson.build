@@ -44,6 +44,8 @@ cli_sources = files(
   'unhost.cc',
   'version.cc',
   'inspect.cc',
+  'check.cc',
+  'services.cc',
 )
 cli_lib = static_library('starling_cli', cli_sources, include_directories: root,
   dependencies: [agent, decode, inspect, render])

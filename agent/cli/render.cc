@@ -7,6 +7,7 @@
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "agent/cli/services.h"
 #include "agent/dns/addresses.h"
 #include "agent/loop/event_loop.h"
 #include "agent/members/filter.h"
@@ -72,29 +73,22 @@ std::string address_text(const IpAddress& address) {
   return plain.bytes().size() == 16 ? "[" + text + "]" : text;
 }
 
-// Returns the instances that are up, sorted by name. The agent filters the members, so that a large
-// member list is not transferred.
+// Returns the instances that are up, sorted by name.
 std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& client,
                                                                      const RenderFlags& options) {
   std::set<ServedInstance> found;
-  std::set<std::string> seen;
-  const auto ask = [&](const std::string& key, const std::string& value) {
-    const MembersFilteredRequest filter{
-        .name = {}, .status = std::string(serving_status), .tags = {{key, value}}};
-    return client.members_filtered(filter, [&](MemberInfo&& member) {
-      const auto tag = member.tags.find(key);
-      const auto offer = tag == member.tags.end() ? std::nullopt : service_of(key, tag->second);
-      if (!seen.insert(member.name).second || (offer && !offer->up)) return;
-      found.insert({.name = std::move(member.name),
-                    .address = address_text(member.address),
-                    .port = offer ? offer->port : std::uint16_t{0},
-                    .tags = std::move(member.tags)});
-    });
-  };
-  auto asked = ask(std::string(service_tag_prefix) + options.service, "\\d+ *( .*)?");
-  for (const std::string& key : options.service_tags) {
-    if (asked) asked = ask(key, "(?i)" + options.service);
-  }
+  const InstanceFilter filter{.service = options.service,
+                              .status = std::string(serving_status),
+                              .value_tags = options.service_tags};
+  const auto asked =
+      visit_instances(client, filter, [&](const MemberInfo& member, const ServiceTag& tag) {
+        if (!tag.up) return;
+        found.insert({.name = member.name,
+                      .address = address_text(tag.endpoint(member.address).address),
+                      .port = tag.port,
+                      .tags = member.tags,
+                      .id = tag.instance_id()});
+      });
   if (!asked) return std::unexpected(asked.error());
   return std::vector<ServedInstance>(found.begin(), found.end());
 }

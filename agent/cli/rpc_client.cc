@@ -324,6 +324,10 @@ std::expected<void, std::string> RpcClient::host_member(const HostMemberRequest&
   return call_plain("host-member", request);
 }
 
+std::expected<void, std::string> RpcClient::update_check(const CheckUpdateRequest& request) {
+  return call_plain("check-update", request);
+}
+
 std::expected<void, std::string> RpcClient::unhost_member(const UnhostMemberRequest& request) {
   return call_plain("unhost-member", request);
 }

@@ -57,6 +57,7 @@ class RpcClient {
   std::expected<void, std::string> tags(const TagsRequest& request);
   std::expected<void, std::string> member_tags(const MemberTagsRequest& request);
   std::expected<void, std::string> host_member(const HostMemberRequest& request);
+  std::expected<void, std::string> update_check(const CheckUpdateRequest& request);
   std::expected<void, std::string> unhost_member(const UnhostMemberRequest& request);
   std::expected<Stats, std::string> stats();
   // Returns sections of key-value pairs; see agent/members/explain.h.

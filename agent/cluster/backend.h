@@ -87,6 +87,10 @@ class Backend {
 
   // The local member and hosted members.
   virtual void change_tags(const TagsRequest& request, Done done) = 0;
+  // Fails unless the id names a local service instance with a TTL check.
+  virtual void update_check(const CheckUpdateRequest& /*request*/, Done done) {
+    done("this agent runs no health checks");
+  }
   virtual void host_member(const HostMemberRequest& request, Done done) = 0;
   virtual void unhost_member(const UnhostMemberRequest& request, Done done) = 0;
   virtual void change_member_tags(const MemberTagsRequest& request, Done done) = 0;

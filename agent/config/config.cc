@@ -96,9 +96,8 @@ Tags own_tags(const Config& config) {
   if (!config.zone.empty()) tags.try_emplace(std::string(zone_tag), config.zone);
   tags.merge(service_tags(config.services));
   // A service with a health check starts as down, even if a configured tag has the same key.
-  for (const std::string& text : config.services) {
-    const auto service = read_service(text);
-    if (service && service->check) tags[service_key(*service)] = service_value(*service, false);
+  for (const ServiceSpec& service : valid_services(config.services)) {
+    if (service.check) tags[service_key(service)] = service_value(service, false);
   }
   return tags;
 }
@@ -198,7 +197,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   for (const std::string& line : config.event_gossip) {
     if (const auto rule = parse_event_rule(line); !rule) return rule.error();
   }
-  if (const auto services = read_services(config.services); !services) return services.error();
+  if (auto error = validate_services(config.services)) return error;
   if (auto error = validate_dns_options(config)) return error;
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;

@@ -360,9 +360,9 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"services",
      &Config::services,
      {"service", "name:port",
-      "Service that this member offers. May be repeated, up to 64\n"
-      "times. In a file, a service can have a health check."},
-     {.objects = true, .takes_effect = TakesEffect::at_reload}},
+      "Service instance of this member: name:port or name:ip:port.\n"
+      "May be repeated. In a file, it can have an id and a check."},
+     {.secret = true, .objects = true, .takes_effect = TakesEffect::at_reload}},
     {"service_tags",
      &Config::service_tags,
      {"", "role",

@@ -1,5 +1,6 @@
 #include "agent/discovery/check_probe.h"
 
+#include <cerrno>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,6 +19,58 @@ ScriptLimits limits_of(const CheckSpec& check) {
   limits.time_limit = check.timeout;
   limits.kill_with_runner = true;
   return limits;
+}
+
+constexpr long check_redirects_max = 10;
+
+using CurlUrl = std::unique_ptr<CURLU, decltype(&curl_url_cleanup)>;
+
+CurlUrl parse_check_url(const char* text) {
+  CurlUrl url(curl_url(), curl_url_cleanup);
+  curl_url_set(url.get(), CURLUPART_URL, text, 0);
+  return url;
+}
+
+// Returns an empty string if the URL is invalid.
+std::string url_part(const CurlUrl& url, CURLUPart part) {
+  char* text = nullptr;
+  if (curl_url_get(url.get(), part, &text, 0) != CURLUE_OK) return "";
+  std::string copy = text;
+  curl_free(text);
+  return copy;
+}
+
+std::string script_reason(const ScriptResult& result) {
+  using End = ScriptResult::End;
+  if (result.end == End::exited) return fmt::format("exit {}", result.status);
+  if (result.end == End::timed_out) return "timeout";
+  return result.end == End::signalled ? "signal" : "error";
+}
+
+std::string transfer_reason(CURLcode result, long os_error) {
+  switch (result) {
+    case CURLE_COULDNT_CONNECT:
+      return os_error == ECONNREFUSED ? "refused" : "connect";
+    case CURLE_OPERATION_TIMEDOUT:
+      return "timeout";
+    case CURLE_COULDNT_RESOLVE_HOST:
+      return "dns";
+    case CURLE_TOO_MANY_REDIRECTS:
+      return "redirect";
+    case CURLE_SSL_CONNECT_ERROR:
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CERTPROBLEM:
+    case CURLE_SSL_CACERT_BADFILE:
+    case CURLE_SSL_CLIENTCERT:
+      return "tls";
+    case CURLE_GOT_NOTHING:
+    case CURLE_PARTIAL_FILE:
+    case CURLE_SEND_ERROR:
+    case CURLE_RECV_ERROR:
+      return "closed";
+    default:
+      return "error";
+  }
 }
 
 }  // namespace
@@ -57,7 +110,9 @@ void CheckProbe::answer(Answer answer) {
 void CheckProbe::run_script() {
   scripts_.run({.command = check_.what, .environment = environment_, .input = {}},
                {.on_slow = {}, .on_input_done = {}, .on_end = [this](const ScriptResult& result) {
-                  answer({.healthy = result.succeeded(), .text = to_text(result)});
+                  answer({.healthy = result.succeeded(),
+                          .text = to_text(result),
+                          .reason = script_reason(result)});
                 }});
 }
 
@@ -79,7 +134,78 @@ void CheckProbe::transfer() {
   curl_easy_setopt(easy_, CURLOPT_WRITEFUNCTION, drop_body);
   curl_easy_setopt(easy_, CURLOPT_TIMEOUT_MS,
                    static_cast<long>(check_.timeout / std::chrono::milliseconds(1)));
+  if (!connects) {
+    set_request();
+    set_tls();
+  }
   curl_multi_add_handle(multi_, easy_);  // arms the timer that starts the transfer
+}
+
+void CheckProbe::set_request() {
+  const HttpCheckOptions& http = check_.http;
+  const bool posts = http.method == "POST" || http.method == "PUT" || !http.body.empty();
+  if (posts) {
+    curl_easy_setopt(easy_, CURLOPT_POSTFIELDSIZE, static_cast<long>(http.body.size()));
+    curl_easy_setopt(easy_, CURLOPT_POSTFIELDS, http.body.c_str());
+  }
+  if (http.method == "HEAD") {
+    curl_easy_setopt(easy_, CURLOPT_NOBODY, 1L);
+  } else if (http.method != (posts ? "POST" : "GET")) {
+    curl_easy_setopt(easy_, CURLOPT_CUSTOMREQUEST, http.method.c_str());
+  }
+  headers_.reset();
+  for (const std::string& header : http.headers)
+    headers_.reset(curl_slist_append(headers_.release(), header.c_str()));
+  curl_easy_setopt(easy_, CURLOPT_HTTPHEADER, headers_.get());
+  curl_easy_setopt(easy_, CURLOPT_FOLLOWLOCATION, http.disable_redirects ? 0L : 1L);
+  curl_easy_setopt(easy_, CURLOPT_MAXREDIRS, check_redirects_max);
+  if (http.headers.empty() && http.body.empty() && http.cert_file.empty()) return;
+  first_host_.clear();
+  curl_easy_setopt(easy_, CURLOPT_PREREQFUNCTION, on_request);
+  curl_easy_setopt(easy_, CURLOPT_PREREQDATA, this);
+}
+
+// libcurl repeats custom headers after a redirect, which could disclose a credential.
+int CheckProbe::on_request(void* self, char*, char*, int, int) {
+  CheckProbe& probe = *static_cast<CheckProbe*>(self);
+  char* text = nullptr;
+  curl_easy_getinfo(probe.easy_, CURLINFO_EFFECTIVE_URL, &text);
+  const CurlUrl url = parse_check_url(text);
+  const std::string host = url_part(url, CURLUPART_HOST);
+  if (probe.first_host_.empty()) probe.first_host_ = host;
+  const bool downgraded =
+      probe.check_.what.starts_with("https") && url_part(url, CURLUPART_SCHEME) != "https";
+  return host == probe.first_host_ && !downgraded ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+}
+
+void CheckProbe::set_tls() {
+  const HttpCheckOptions& http = check_.http;
+  // A resumed session or a cached CA file would hide an expired or replaced certificate.
+  curl_easy_setopt(easy_, CURLOPT_SSL_SESSIONID_CACHE, 0L);
+  curl_easy_setopt(easy_, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+  curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYPEER, http.tls_skip_verify ? 0L : 1L);
+  curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYHOST, http.tls_skip_verify ? 0L : 2L);
+  if (!http.ca_file.empty()) {
+    curl_easy_setopt(easy_, CURLOPT_CAINFO, http.ca_file.c_str());
+    curl_easy_setopt(easy_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  }
+  if (!http.cert_file.empty()) {
+    curl_easy_setopt(easy_, CURLOPT_SSLCERT, http.cert_file.c_str());
+    curl_easy_setopt(easy_, CURLOPT_SSLKEY, http.key_file.c_str());
+  }
+  if (!http.tls_server_name.empty()) set_server_name();
+}
+
+// libcurl takes the server name from the URL, so request that name and connect to the original
+// host.
+void CheckProbe::set_server_name() {
+  const std::string& name = check_.http.tls_server_name;
+  const CurlUrl url = parse_check_url(check_.what.c_str());
+  const std::string route = fmt::format("{}::{}:", name, url_part(url, CURLUPART_HOST));
+  connect_to_.reset(curl_slist_append(nullptr, route.c_str()));
+  curl_easy_setopt(easy_, CURLOPT_CONNECT_TO, connect_to_.get());
+  curl_url_set(url.get(), CURLUPART_HOST, name.c_str(), 0);
+  curl_easy_setopt(easy_, CURLOPT_URL, url_part(url, CURLUPART_URL).c_str());
 }
 
 int CheckProbe::on_socket(CURL*, curl_socket_t socket, int what, void* self, void*) {
@@ -118,14 +244,24 @@ void CheckProbe::drive_transfer(curl_socket_t socket, int events) {
 }
 
 void CheckProbe::end(CURLcode result) {
-  long status = 0;
+  long status = 0, os_error = 0;
+  curl_easy_getinfo(easy_, CURLINFO_OS_ERRNO, &os_error);
   curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &status);
   curl_multi_remove_handle(multi_, easy_);
   curl_easy_cleanup(std::exchange(easy_, nullptr));
-  if (result != CURLE_OK) return answer({.text = curl_easy_strerror(result)});
+  if (result == CURLE_ABORTED_BY_CALLBACK) {
+    return answer({.text = "redirect to another host or to plain HTTP could disclose credentials; "
+                           "check the target URL instead",
+                   .reason = "redirect"});
+  }
+  if (result != CURLE_OK)
+    return answer(
+        {.text = curl_easy_strerror(result), .reason = transfer_reason(result, os_error)});
   if (check_.kind == CheckSpec::Kind::tcp)
     return answer({.healthy = true, .text = "connection accepted"});
-  answer({.healthy = status >= 200 && status < 300, .text = fmt::format("HTTP {}", status)});
+  answer({.healthy = status >= 200 && status < 300,
+          .text = fmt::format("HTTP {}", status),
+          .reason = fmt::format("http {}", status)});
 }
 
 }  // namespace starling::agent

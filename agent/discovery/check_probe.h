@@ -24,6 +24,7 @@ class CheckProbe {
   struct Answer {
     bool healthy = false;
     std::string text;
+    std::string reason = {};  // a failure's code for the tag, at most 8 bytes: "http 503", "exit 1"
   };
   using Done = std::function<void(const Answer&)>;
 
@@ -37,12 +38,18 @@ class CheckProbe {
   void ask(Done done);
 
  private:
+  using CurlList = std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)>;
+
   void run_script();
   void transfer();
+  void set_request();
+  void set_tls();
+  void set_server_name();
   void drive_transfer(curl_socket_t socket, int events);
   void end(CURLcode result);
   void answer(Answer answer);
   static int on_socket(CURL* easy, curl_socket_t socket, int what, void* self, void* unused);
+  static int on_request(void* self, char* peer_ip, char* own_ip, int peer_port, int own_port);
   static int on_timer(CURLM* multi, long milliseconds, void* self);
 
   EventLoop& loop_;
@@ -51,7 +58,9 @@ class CheckProbe {
   Done done_;
   ScriptRunner scripts_;
   CURLM* const multi_;
-  CURL* easy_ = nullptr;  // set during a transfer
+  CurlList headers_{nullptr, curl_slist_free_all}, connect_to_{nullptr, curl_slist_free_all};
+  std::string first_host_;  // the host of the transfer's first request
+  CURL* easy_ = nullptr;    // set during a transfer
   EventLoop::TimerId timer_ = 0;
 };
 

@@ -127,8 +127,9 @@ std::string Discovery::metrics() const {
       "# HELP starling_service_up Whether a local service passes its health check (1) or not "
       "(0).\n# TYPE starling_service_up gauge\n";
   for (const ServiceSpec& service : *services) {
-    const bool up = !service.check || checks_.is_up(service.name);
-    lines += fmt::format("starling_service_up{{service=\"{}\"}} {}\n", service.name, up ? 1 : 0);
+    const bool up = !service.check || checks_.is_up(service.instance_id());
+    lines += fmt::format("starling_service_up{{service=\"{}\",id=\"{}\"}} {}\n", service.name,
+                         service.instance_id(), up ? 1 : 0);
   }
   return lines;
 }

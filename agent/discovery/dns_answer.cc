@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -29,6 +30,16 @@ void add_if_requested(const DnsQuestion& question, const IpAddress& address, Dns
   const bool v4 = address.bytes().size() == 4;
   const bool requested = question.type == (v4 ? DnsType::a : DnsType::aaaa);
   if (requested && answer.space() >= DnsAnswer::address_bytes(v4)) answer.add_address(address);
+}
+
+// Returns the data of the instance's record of this type, or nullopt if it has no such record.
+std::optional<Endpoint> record_endpoint(const ServiceIndex::Instance& instance, DnsType type) {
+  const Endpoint endpoint = instance.endpoint();
+  if (!instance.up || endpoint.address.empty()) return std::nullopt;
+  if (type == DnsType::srv) return endpoint.port == 0 ? std::nullopt : std::optional(endpoint);
+  const bool v4 = endpoint.address.bytes().size() == 4;
+  if (type != (v4 ? DnsType::a : DnsType::aaaa)) return std::nullopt;
+  return Endpoint{endpoint.address, 0};
 }
 
 }  // namespace
@@ -58,6 +69,7 @@ DnsAnswers::DnsAnswers(MembersMirror& members, const ServiceIndex& services, Opt
       services_(services),
       options_(std::move(options)),
       capitals_(members),
+      addresses_(members, options_.contact),
       rng_(options_.seed) {}
 
 std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Requester& requester) {
@@ -72,7 +84,9 @@ std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Requester& request
   const std::string name = to_lower(question->name);
   const bool all = name == options_.domain;
   const auto inside = all ? std::optional<std::string_view>("") : before(name, options_.domain);
-  if (!inside || (question->of_class != dns_class_in && question->of_class != any_class)) {
+  const auto reversed = inside ? std::nullopt : parse_reverse_name(name);
+  if ((!inside && !reversed) ||
+      (question->of_class != dns_class_in && question->of_class != any_class)) {
     answer.set(DnsOutcome::refused);
   } else if (requester.refer_to_stream) {
     answer.truncate();
@@ -82,14 +96,15 @@ std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Requester& request
     const ViewStatus view = options_.view();
     if (view.stale) answer.set_extended_error(DnsExtendedError::stale_answer);
     // A balancer would take the first few instances for all of them.
-    const bool partial = view.loading && inside->ends_with(".service");
-    if (!partial) answer.set(fill(*inside, *question, requester, answer));
+    const bool partial = view.loading && inside && inside->ends_with(".service");
+    if (reversed) answer.set(reverse(*reversed, *question, answer));
+    if (inside && !partial) answer.set(fill(*inside, *question, requester, answer));
     if (!view.incomplete.empty() && (partial || answer.outcome() != DnsOutcome::fine)) {
       answer.set(DnsOutcome::server_failure);
       answer.set_extended_error(DnsExtendedError::not_ready);
       return std::move(answer).finish();
     }
-    if (answer.empty()) answer.add_authority(options_.domain, false);
+    if (inside && answer.empty()) answer.add_authority(options_.domain, false);
   }
   return std::move(answer).finish();
 }
@@ -116,6 +131,17 @@ DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question,
   if (!address) return DnsOutcome::no_such_name;
   add_if_requested(question, *address, answer);
   return DnsOutcome::fine;
+}
+
+DnsOutcome DnsAnswers::reverse(const IpAddress& address, const DnsQuestion& question,
+                               DnsAnswer& answer) const {
+  // Resolvers with QNAME minimization ask for the name of a network first.
+  if (address.empty()) return DnsOutcome::fine;
+  const std::set<std::string> names = addresses_.names_at(address);
+  if (question.type == DnsType::ptr) {
+    for (const std::string& name : names) answer.add_pointer(name + "." + options_.domain);
+  }
+  return names.empty() ? DnsOutcome::no_such_name : DnsOutcome::fine;
 }
 
 // Member names may contain upper-case letters, and a resolver may change the case of a question.
@@ -155,27 +181,21 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
       fmt::format("{} {} {}", options_.own_name, address_label(requester.address), service->name);
   const std::vector<RowSet::Row> rows =
       service->up.choose(candidates_max, hash_bytes(as_bytes(asked), 0));
-  bool all = rows.size() == service->up.size();
-  std::vector<Endpoint> chosen;  // hosted members may share an address
-  for (const RowSet::Row row : rows) {
-    const auto instance = services_.instance(*service, row);
-    if (!instance) continue;
-    const Endpoint endpoint{unmapped(instance->member.endpoint.address),
-                            is_srv ? instance->port : std::uint16_t{0}};
-    if (endpoint.address.empty() || (is_srv && endpoint.port == 0)) continue;
-    const bool v4 = endpoint.address.bytes().size() == 4;
-    if (!is_srv && question.type != (v4 ? DnsType::a : DnsType::aaaa)) continue;
-    if (bytes_of(endpoint.address) > space) {
-      all = false;
-      break;
+  std::set<Endpoint> distinct;  // instances may share an address
+  const auto add_row = [&](RowSet::Row row) {
+    for (const ServiceIndex::Instance& instance : services_.instances(*service, row)) {
+      const auto endpoint = record_endpoint(instance, question.type);
+      if (!endpoint || distinct.contains(*endpoint)) continue;
+      if (bytes_of(endpoint->address) > space) return false;
+      space -= bytes_of(endpoint->address);
+      distinct.insert(*endpoint);
     }
-    space -= bytes_of(endpoint.address);
-    chosen.push_back(endpoint);
-  }
+    return true;
+  };
+  const bool all = std::ranges::all_of(rows, add_row) && rows.size() == service->up.size();
   // Truncation tells a UDP client to retry over TCP, so it is pointless for a TCP client.
   if (!all && !requester.stream) answer.truncate();
-  std::ranges::sort(chosen);
-  chosen.erase(std::ranges::unique(chosen).begin(), chosen.end());
+  std::vector<Endpoint> chosen(distinct.begin(), distinct.end());
   rng_.shuffle(std::span(chosen));
   for (const Endpoint& endpoint : chosen) {
     if (is_srv) {

@@ -4,6 +4,7 @@
 //   _web._tcp.service.DOMAIN   SRV            those instances, in RFC 2782 form
 //   NAME.node.DOMAIN           A, AAAA        a live member
 //   0a000107.addr.DOMAIN       A, AAAA        the address encoded in the name; used as SRV target
+//   7.1.0.10.in-addr.arpa      PTR            the members and services there; also ip6.arpa
 //
 // Performs no I/O. If not all instances fit, the subset depends on the client. HAProxy removes a
 // server as soon as one answer omits it, so each client keeps getting the same instances while they
@@ -15,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/discovery/address_index.h"
 #include "agent/discovery/case_index.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
@@ -34,7 +36,7 @@ class DnsAnswers {
     std::string own_name;
     std::uint64_t seed = 0;
     ViewSource view = complete_view;
-    const ContactMonitor* contact = nullptr;  // if set, must outlive this object
+    ContactMonitor* contact = nullptr;  // if set, must outlive this object
   };
   struct Requester {
     IpAddress address;
@@ -58,12 +60,15 @@ class DnsAnswers {
                   DnsAnswer& answer);
   DnsOutcome service(std::string_view name, const DnsQuestion& question, const Requester& requester,
                      DnsAnswer& answer);
+  DnsOutcome reverse(const IpAddress& address, const DnsQuestion& question,
+                     DnsAnswer& answer) const;
   DnsOutcome node(std::string_view name, const DnsQuestion& question, DnsAnswer& answer) const;
 
   const MembersMirror& members_;
   const ServiceIndex& services_;
   const Options options_;
   CaseIndex capitals_;
+  AddressIndex addresses_;
   Rng rng_;
 };
 

@@ -122,6 +122,18 @@ void DnsAnswer::add_srv(std::uint16_t port, const std::string& host, const IpAdd
       srv_record_bytes(address.bytes().size() == 4, host.size()) - (out_.bytes.size() - before);
 }
 
+void DnsAnswer::add_pointer(const std::string& host) {
+  DnsWriter record;
+  record.name({}, header_bytes);
+  record.begin_data(DnsType::ptr, ttl_seconds_);
+  record.name(host);
+  record.end_data();
+  if (!record.ok) return;
+  if (record.bytes.size() > space()) return truncate();
+  out_.raw(record.bytes);
+  ++answers_;
+}
+
 void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
   constexpr std::string_view server = "ns", owner = "hostmaster";
   constexpr std::size_t bytes =

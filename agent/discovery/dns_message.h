@@ -70,6 +70,9 @@ class DnsAnswer {
   void add_address(const IpAddress& address);
   // Adds an SRV record, and the target's address to the additional section.
   void add_srv(std::uint16_t port, const std::string& host, const IpAddress& address);
+  // Adds a PTR record. Skips an invalid `host`, and truncates the answer if the record does not
+  // fit.
+  void add_pointer(const std::string& host);
   // Adds the SOA record of `domain`, a suffix of the question's name: as the answer, or as the
   // authority record that sets the negative-caching TTL. Omitted if it does not fit.
   void add_authority(std::string_view domain, bool as_answer);

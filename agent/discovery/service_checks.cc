@@ -8,10 +8,22 @@
 
 #include "agent/events/shell.h"
 #include "agent/members/service_tag.h"
+#include "member/base/go_text.h"
 #include "member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {
+
+constexpr std::size_t logged_output_bytes_max = 256;
+
+bool has_ttl_check(const ServiceSpec& service) {
+  return service.check->kind == CheckSpec::Kind::ttl;
+}
+
+bool is_same_instance(const ServiceSpec& one, const ServiceSpec& other) {
+  return service_key(one) == service_key(other) && one.port == other.port &&
+         one.address == other.address;
+}
 
 // Returns the service's tag value, or an empty string.
 std::string_view value_in(const Tags& tags, const ServiceSpec& service) {
@@ -40,6 +52,8 @@ ServiceChecks::ServiceChecks(EventLoop& loop, Log& log, ChangeTags change_tags,
 
 ServiceChecks::~ServiceChecks() {
   loop_.cancel(timer_);
+  loop_.cancel(reasons_timer_);
+  for (const auto& [name, verdict] : services_) loop_.cancel(verdict.ttl_timer);
   if (!worker_.running()) return;
   worker_loop_.post([this] { worker_loop_.stop(); });
   worker_.join();
@@ -66,59 +80,60 @@ void ServiceChecks::set(const std::vector<ServiceSpec>& services) {
   std::vector<std::string> unproven;
   for (const ServiceSpec& service : services) {
     if (!service.check) continue;
-    Verdict& verdict = now[service.name];
-    const auto before = services_.find(service.name);
-    if (before != services_.end() && before->second.service.port == service.port) {
+    Verdict& verdict = now[service.instance_id()];
+    const auto before = services_.find(service.instance_id());
+    if (before != services_.end() && is_same_instance(before->second.service, service)) {
       verdict = before->second;
     } else if (is_up_in(tags_, service)) {
-      unproven.push_back(service.name);
+      unproven.push_back(service.instance_id());
     }
+    if (!verdict.service.check || !has_ttl_check(verdict.service))
+      verdict.reported_at = EventLoop::now();
     verdict.service = service;
   }
-  // Delete the tags of removed services here. A configuration reload removes only tags that still
-  // have their configured value, and a check may have changed that value.
+  // Delete the tags of removed services.
   TagsRequest gone;
   for (const auto& [name, verdict] : services_) {
-    const auto same_name = [&name](const ServiceSpec& each) { return each.name == name; };
-    if (std::ranges::none_of(services, same_name)) {
-      gone.delete_tags.push_back(service_key(verdict.service));
-    }
+    loop_.cancel(verdict.ttl_timer);
+    const std::string key = service_key(verdict.service);
+    if (std::ranges::find(services, key, service_key) == services.end())
+      gone.delete_tags.push_back(key);
   }
   if (!gone.delete_tags.empty()) change_tags_(gone, [](const std::string&) {});
   if (now.empty() && services_.empty()) return;
   services_ = now;
   publish(unproven);
+  for (auto& [name, verdict] : services_) {
+    if (!has_ttl_check(verdict.service)) continue;
+    arm_ttl(verdict);
+    now.erase(name);
+  }
   if (!start_worker())
     return log_.err("agent: Failed to start health check thread; services stay down");
-  worker_loop_.post([this, now = std::move(now), round = ++round_] {
-    worker_round_ = round;
-    const std::vector<std::string> environment = own_environment();
-    std::erase_if(checked_, [&](const auto& entry) {
-      const auto kept = now.find(entry.first);
-      const bool same = kept != now.end() && *kept->second.service.check == entry.second->check &&
-                        kept->second.up == entry.second->state.up();
-      if (!same) worker_loop_.cancel(entry.second->timer);
-      return !same;
-    });
-    for (const auto& [name, verdict] : now) {
-      if (checked_.contains(name)) continue;
-      const CheckSpec& check = *verdict.service.check;
-      checked_[name] =
-          std::unique_ptr<Checked>(new Checked{.check = check,
-                                               .probe = {worker_loop_, check, environment},
-                                               .state = CheckedState(verdict.up)});
-      checked_[name]->probe.ask([this, service = name,
-                                 up = verdict.up](const CheckProbe::Answer& first) {
-        // A check that fails from the start causes no state change, so log it here.
-        if (!up && !first.healthy) {
-          loop_.post([&log = log_, service, text = first.text] {
-            log.routine("service-check").warn("agent: Service {} is not up yet: {}", service, text);
-          });
-        }
-        on_answer(service, first);
-      });
-    }
+  worker_loop_.post([this, now = std::move(now), round = ++round_] { replace_probes(now, round); });
+}
+
+void ServiceChecks::replace_probes(const std::map<std::string, Verdict>& services,
+                                   std::uint64_t round) {
+  worker_round_ = round;
+  const std::vector<std::string> environment = own_environment();
+  std::erase_if(checked_, [&](const auto& entry) {
+    const auto kept = services.find(entry.first);
+    const bool same = kept != services.end() &&
+                      *kept->second.service.check == entry.second->check &&
+                      kept->second.up == entry.second->state.up();
+    if (!same) worker_loop_.cancel(entry.second->timer);
+    return !same;
   });
+  for (const auto& [name, verdict] : services) {
+    if (checked_.contains(name)) continue;
+    const CheckSpec& check = *verdict.service.check;
+    checked_[name] =
+        std::unique_ptr<Checked>(new Checked{.check = check,
+                                             .probe = {worker_loop_, check, environment},
+                                             .state = CheckedState(verdict.up)});
+    ask(name);
+  }
 }
 
 void ServiceChecks::ask(const std::string& name) {
@@ -128,11 +143,11 @@ void ServiceChecks::ask(const std::string& name) {
 
 void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer& answer) {
   Checked& checked = *checked_.at(name);
-  if (checked.state.take(answer.healthy, checked.check)) {
-    loop_.post([this, here = std::weak_ptr(lifetime_), name, round = worker_round_,
-                up = checked.state.up(), text = answer.text] {
-      if (here.expired() || round != round_) return;
-      on_change(services_.at(name).service, up, text);
+  const bool changed = checked.state.take(answer.healthy, checked.check);
+  // While the service is down, each failure may have a new reason.
+  if (changed || (!checked.state.up() && !answer.healthy)) {
+    loop_.post([this, here = std::weak_ptr(lifetime_), name, round = worker_round_, answer] {
+      if (!here.expired() && round == round_) on_result(name, answer);
     });
   }
   const Duration pause = checked.state.is_contradicted()
@@ -141,13 +156,69 @@ void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer&
   checked.timer = worker_loop_.after(pause, [this, name] { ask(name); });
 }
 
-void ServiceChecks::on_change(const ServiceSpec& service, bool up, const std::string& text) {
-  log_.routine("service-check")
-      .info("agent: Service {} is {}: {}", service.name, up ? "up" : "down", text);
-  Verdict& verdict = services_.at(service.name);
-  verdict.up = up;
-  verdict.pending = true;
-  schedule_publish();
+std::string ServiceChecks::update(const CheckUpdateRequest& request) {
+  const bool passing = request.status == "passing";
+  if (!passing && request.status != "critical") return "status must be passing or critical";
+  const auto found = services_.find(to_lower(request.id));
+  if (found == services_.end() || !has_ttl_check(found->second.service)) {
+    return fmt::format("no TTL check for service id {}; use the agent that defines the service",
+                       go_quote(request.id.substr(0, logged_output_bytes_max)));
+  }
+  found->second.reported_at = EventLoop::now();
+  arm_ttl(found->second);
+  const std::string output = go_quote(request.output.substr(0, logged_output_bytes_max));
+  on_result(
+      found->first,
+      {.healthy = passing, .text = "reported by a client: output=" + output, .reason = "reported"});
+  return "";
+}
+
+void ServiceChecks::arm_ttl(Verdict& verdict) {
+  loop_.cancel(verdict.ttl_timer);
+  const Duration ttl = std::min(verdict.service.check->ttl, Instant::max() - verdict.reported_at);
+  verdict.ttl_timer =
+      loop_.at(verdict.reported_at + ttl, [this, name = verdict.service.instance_id()] {
+        on_result(name, {.text = "TTL expired", .reason = "ttl"});
+      });
+}
+
+void ServiceChecks::on_result(const std::string& name, const CheckProbe::Answer& result) {
+  Verdict& verdict = services_.at(name);
+  const std::string before = std::exchange(verdict.reason, result.healthy ? "" : result.reason);
+  if (std::exchange(verdict.up, result.healthy) != result.healthy) {
+    log_.routine("service-check")
+        .info("agent: Service {} is {}: {}", name, verdict.up ? "up" : "down", result.text);
+    verdict.pending = true;
+    schedule_publish();
+  } else if (verdict.reason != before) {
+    log_.routine("service-check")
+        .warn("agent: Service {} is {}: {}", name, before.empty() ? "not up yet" : "still down",
+              result.text);
+    schedule_reasons();
+  }
+}
+
+void ServiceChecks::schedule_reasons() {
+  if (reasons_timer_ != 0) return;
+  // The short delay collects the first results of all checks into one broadcast.
+  const Instant due = std::max(reasons_published_ + options_.tags_interval,
+                               EventLoop::now() + options_.recheck_interval);
+  reasons_timer_ = loop_.at(due, [this] {
+    reasons_timer_ = 0;
+    publish_reasons();
+  });
+}
+
+void ServiceChecks::publish_reasons() {
+  if (changes_in_flight_ > 0) return schedule_reasons();
+  std::vector<std::string> names;
+  for (const auto& [name, verdict] : services_) {
+    const std::string_view value = value_in(tags_, verdict.service);
+    if (verdict.up || !is_marked_down(service_key(verdict.service), value)) continue;
+    if (value != verdict.tag_value()) names.push_back(name);
+  }
+  if (!names.empty()) reasons_published_ = EventLoop::now();
+  publish(names);
 }
 
 void ServiceChecks::on_tags_changed(const Tags& tags) {
@@ -159,7 +230,7 @@ void ServiceChecks::on_tags_changed(const Tags& tags) {
     if (!is_up_in(tags_, verdict.service)) {
       // If an operator drains the service while its change to up is still unpublished, keep the
       // drain.
-      const bool drained = !value.empty() && value != service_value(verdict.service, false);
+      const bool drained = !value.empty() && !is_marked_down(service_key(verdict.service), value);
       if (drained && verdict.up) verdict.pending = false;
     } else if (!verdict.up) {
       log_.routine("service-check")
@@ -183,8 +254,8 @@ void ServiceChecks::publish_pending() {
   std::vector<std::string> names;
   for (auto& [name, verdict] : services_) {
     if (!std::exchange(verdict.pending, false)) continue;
-    const bool shown = changes_in_flight_ == 0 && value_in(tags_, verdict.service) ==
-                                                      service_value(verdict.service, verdict.up);
+    const bool shown =
+        changes_in_flight_ == 0 && value_in(tags_, verdict.service) == verdict.tag_value();
     if (!shown) names.push_back(name);
   }
   if (!names.empty()) last_published_ = EventLoop::now();
@@ -195,7 +266,7 @@ void ServiceChecks::publish(const std::vector<std::string>& names) {
   TagsRequest change;
   for (const auto& [name, verdict] : services_) {
     if (std::ranges::find(names, name) == names.end()) continue;
-    change.tags[service_key(verdict.service)] = service_value(verdict.service, verdict.up);
+    change.tags[service_key(verdict.service)] = verdict.tag_value();
   }
   if (change.tags.empty()) return;
   ++changes_in_flight_;

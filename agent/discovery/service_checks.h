@@ -4,6 +4,8 @@
 // successes and down after `fall` consecutive failures. While results contradict the state, the
 // check repeats after one second. To keep a flapping check from flooding the cluster, state changes
 // are published at most once per `tags_interval`, batched across services.
+// A new reason for a failure has a separate limit, so that it never delays a state change. TTL
+// checks run on the control thread and follow each report. Services are keyed by instance id.
 //
 // Operators may also edit these tags. A state change is therefore written only once, and a later
 // manual edit stays, with one exception: a tag that shows a failing service as up is corrected.
@@ -55,12 +57,14 @@ class ServiceChecks {
   ServiceChecks& operator=(const ServiceChecks&) = delete;
 
   // Replaces the checked services. A new service starts as down; if its tag marks it as up, the tag
-  // is corrected. A known service with an unchanged port keeps its state until its check
-  // contradicts it.
+  // is corrected. A known service with an unchanged tag key and endpoint keeps its state until its
+  // check contradicts it.
   void set(const std::vector<ServiceSpec>& services);
   // Call with the agent's current tags. A service that was manually set to up while its check fails
   // is set to down again immediately.
   void on_tags_changed(const Tags& tags);
+  // Applies the result of a TTL check and restarts its timer. Returns an error, or "" on success.
+  std::string update(const CheckUpdateRequest& request);
   // Returns the state of a checked service. The tags may lag behind it.
   bool is_up(const std::string& name) const {
     const auto service = services_.find(name);
@@ -78,13 +82,21 @@ class ServiceChecks {
   struct Verdict {
     ServiceSpec service;
     bool up = false;
-    bool pending = false;  // not yet published in the tags
+    bool pending = false;      // not yet published in the tags
+    std::string reason = {};   // why the check fails
+    Instant reported_at = {};  // the start of the current TTL period
+    EventLoop::TimerId ttl_timer = 0;
+    std::string tag_value() const { return service_value(service, up, reason); }
   };
   bool start_worker();
+  void replace_probes(const std::map<std::string, Verdict>& services, std::uint64_t round);
   void ask(const std::string& name);
   void on_answer(const std::string& name, const CheckProbe::Answer& answer);
 
-  void on_change(const ServiceSpec& service, bool up, const std::string& text);
+  void arm_ttl(Verdict& verdict);
+  void on_result(const std::string& name, const CheckProbe::Answer& result);
+  void schedule_reasons();
+  void publish_reasons();
   void schedule_publish();
   void publish_pending();
   void publish(const std::vector<std::string>& names);
@@ -98,7 +110,8 @@ class ServiceChecks {
   int changes_in_flight_ = 0;  // tag changes in flight, which `tags_` may not show yet
   std::uint64_t round_ = 0;    // incremented by set(); results of earlier rounds are ignored
   Instant last_published_{};   // when pending states were last published
-  EventLoop::TimerId timer_ = 0;
+  Instant reasons_published_{};
+  EventLoop::TimerId timer_ = 0, reasons_timer_ = 0;
   // lifetime token for callbacks that the worker posts
   std::shared_ptr<int> lifetime_ = std::make_shared<int>();
 

@@ -1,7 +1,5 @@
 #include "agent/discovery/service_index.h"
 
-#include <algorithm>
-
 namespace starling::agent {
 
 ServiceIndex::ServiceIndex(MembersMirror& members, Options options)
@@ -25,16 +23,16 @@ std::optional<MemberView> ServiceIndex::member_at(RowSet::Row row) const {
   return found;
 }
 
-std::optional<ServiceIndex::Instance> ServiceIndex::instance(const Service& service,
-                                                             RowSet::Row row) const {
+std::vector<ServiceIndex::Instance> ServiceIndex::instances(const Service& service,
+                                                            RowSet::Row row) const {
+  std::vector<Instance> found;
   const auto member = member_at(row);
-  if (!member) return std::nullopt;
+  if (!member) return found;
   for (const ServiceTag& tag : services_of(member->tags, options_.value_tags)) {
-    if (tag.name == service.name) {
-      return Instance{.member = *member, .port = tag.port, .up = service.up.contains(row)};
-    }
+    if (tag.name != service.name) continue;
+    found.push_back({.member = *member, .tag = tag, .up = tag.up && service.up.contains(row)});
   }
-  return std::nullopt;
+  return found;
 }
 
 // Reindexes one row. The row of a reaped member is empty, so its services are removed.
@@ -52,7 +50,9 @@ ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, RowSet::Row
   for (const ServiceTag& tag : services_of(member.tags, options_.value_tags)) {
     Service& service = services_[tag.name];
     service.name = tag.name;
-    offer.emplace_back(&service, tag.up && serving);
+    Counts& counts = offer[&service];
+    ++counts.instances;
+    if (tag.up && serving) ++counts.up;
   }
   return offer;
 }
@@ -67,16 +67,19 @@ void ServiceIndex::replace(RowSet::Row row, Offer offer) {
   HeldOffer* const now = offer.empty() ? nullptr : &*offers_.try_emplace(std::move(offer)).first;
   if (now != nullptr) {
     ++now->second;
-    for (const auto& [service, up] : now->first) {
+    for (const auto& [service, counts] : now->first) {
       service->rows.insert(row);
-      up ? service->up.insert(row) : service->up.erase(row);
+      service->instances += counts.instances;
+      service->instances_up += counts.up;
+      counts.up > 0 ? service->up.insert(row) : service->up.erase(row);
     }
   }
   of_row_[row] = now;
   if (before == nullptr) return;
-  for (const auto& [service, up] : before->first) {
-    const auto same = [service](const auto& entry) { return entry.first == service; };
-    if (now != nullptr && std::ranges::any_of(now->first, same)) continue;
+  for (const auto& [service, counts] : before->first) {
+    service->instances -= counts.instances;
+    service->instances_up -= counts.up;
+    if (now != nullptr && now->first.contains(service)) continue;
     service->rows.erase(row);
     service->up.erase(row);
     if (service->rows.empty()) services_.erase(services_.find(service->name));

@@ -31,12 +31,14 @@ class ServiceIndex {
   struct Service {
     std::string name;
     RowSet rows;  // members that offer the service and have not left
-    RowSet up;    // the subset that is alive or retained, and not marked down or draining
+    RowSet up;    // the subset that is alive or retained, and has an instance that is up
+    std::size_t instances = 0, instances_up = 0;
   };
   struct Instance {
     MemberView member;
-    std::uint16_t port = 0;  // 0: unspecified
+    ServiceTag tag;
     bool up = false;
+    Endpoint endpoint() const { return tag.endpoint(member.endpoint.address); }
   };
 
   // `members` must outlive the index.
@@ -47,12 +49,16 @@ class ServiceIndex {
   // Looks up a lower-case name. Returns nullptr if no member offers it. Valid until members change.
   const Service* find(std::string_view name) const;
   const std::map<std::string, Service, std::less<>>& all() const { return services_; }
-  // Returns the instance in a row of service.rows. Valid until members change.
-  std::optional<Instance> instance(const Service& service, RowSet::Row row) const;
+  // Returns the instances in a row of service.rows. Valid until members change.
+  std::vector<Instance> instances(const Service& service, RowSet::Row row) const;
 
  private:
-  // A member's services, each with its up state. Equal offers are interned and reference-counted.
-  using Offer = std::vector<std::pair<Service*, bool>>;
+  struct Counts {
+    std::uint32_t instances = 0, up = 0;
+    friend auto operator<=>(const Counts&, const Counts&) = default;
+  };
+  // A member's services. Equal offers are interned and reference-counted.
+  using Offer = std::map<Service*, Counts>;
   using HeldOffer = std::pair<const Offer, std::uint32_t>;
 
   std::optional<MemberView> member_at(RowSet::Row row) const;

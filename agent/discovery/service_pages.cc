@@ -27,7 +27,7 @@ class InstancesWalk {
       : services_(services), name_(std::move(name)), row_(row) {}
 
   // Calls visit(const ServiceIndex::Instance&), which returns whether to continue. Returns false at
-  // the end.
+  // the end. The cursor is a row, so all instances of a member are visited together.
   template <class Visit>
   bool visit_batch(Visit&& visit) {
     const ServiceIndex::Service* const service = services_.find(name_);
@@ -38,8 +38,10 @@ class InstancesWalk {
       const auto row = service->rows.next(row_);
       if (!row) return false;
       row_ = *row + 1;
-      const auto instance = services_.instance(*service, *row);
-      if (instance && !visit(*instance)) break;
+      bool proceed = true;
+      for (const auto& instance : services_.instances(*service, *row))
+        proceed = visit(instance) && proceed;
+      if (!proceed) break;
     }
     return true;
   }
@@ -60,10 +62,14 @@ class InstancesBody : public HttpBody {
       const MemberView& member = instance.member;
       out += std::exchange(first_, false) ? "\n{\"name\": " : ",\n{\"name\": ";
       append_json(out, member.name);
-      out += fmt::format(R"(, "address": "{}", "port": {}, "up": {}, "status": "{}"}})",
-                         format_address(unmapped(member.endpoint.address)), instance.port,
-                         instance.up, to_text(member.status));
-      return --left_ > 0 && out.size() < piece_bytes;
+      out += fmt::format(
+          R"(, "id": "{}", "address": "{}", "port": {}, "up": {}, "status": "{}", "state": )",
+          instance.tag.instance_id(), format_address(instance.endpoint().address),
+          instance.tag.port, instance.up, to_text(member.status));
+      append_json(out, instance.tag.up ? std::string_view("up") : instance.tag.state);
+      out += '}';
+      if (left_ > 0) --left_;
+      return left_ > 0 && out.size() < piece_bytes;
     });
     if (more && left_ > 0) return Then::more;
     out += "\n]";
@@ -87,7 +93,7 @@ class ServicesBody : public HttpBody {
       if (out.size() >= piece_bytes) return Then::more;
       out += last_.empty() ? "\n" : ",\n";
       out += fmt::format(R"({{"name": "{}", "instances": {}, "up": {}}})", at->first,
-                         at->second.rows.size(), at->second.up.size());
+                         at->second.instances, at->second.instances_up);
       last_ = at->first;
     }
     out += "\n]}\n";
@@ -109,13 +115,17 @@ std::string label_of(std::string_view key) {
   return label;
 }
 
-std::string target_json(const MemberView& member, std::uint16_t port, std::string_view service) {
+// `service` has only a port if the target is the member itself.
+std::string target_json(const MemberView& member, const ServiceTag& service) {
   std::string out = "{\"targets\": [\"";
-  out += format_endpoint({unmapped(member.endpoint.address), port});
+  out += format_endpoint(service.endpoint(member.endpoint.address));
   out += "\"], \"labels\": {\"__meta_starling_name\": ";
   append_json(out, member.name);
   out += fmt::format(R"(, "__meta_starling_status": "{}")", to_text(member.status));
-  if (!service.empty()) out += fmt::format(R"(, "__meta_starling_service": "{}")", service);
+  if (!service.name.empty()) {
+    out += fmt::format(R"(, "__meta_starling_service": "{}", "__meta_starling_service_id": "{}")",
+                       service.name, service.instance_id());
+  }
   std::map<std::string, std::string> labels;  // two keys may become one label
   for (const auto& [key, value] : decode_tags(member.tags)) labels[label_of(key)] = value;
   for (const auto& [label, value] : labels) {
@@ -129,18 +139,17 @@ std::string target_json(const MemberView& member, std::uint16_t port, std::strin
 // members with the smallest name hashes, so every agent returns the same ones.
 class TargetsBody : public HttpBody {
  public:
-  using OnTarget = std::function<void(const MemberView& member, std::uint16_t port)>;
+  using OnTarget = std::function<void(const MemberView& member, const ServiceTag& service)>;
   using Batch = std::function<bool(const OnTarget&)>;  // returns false after the last batch
 
-  TargetsBody(Batch batch, std::string service, std::size_t sample)
-      : batch_(std::move(batch)), service_(std::move(service)), sample_(sample) {}
+  TargetsBody(Batch batch, std::size_t sample) : batch_(std::move(batch)), sample_(sample) {}
   Then read(std::string& out) override {
-    const bool more = batch_([&](const MemberView& member, std::uint16_t port) {
-      if (member.status == MemberStatus::left || port == 0) return;
-      if (sample_ == 0) return append(out, target_json(member, port, service_));
-      const std::uint64_t rank = to_number(hash_name(member.name));
+    const bool more = batch_([&](const MemberView& member, const ServiceTag& service) {
+      if (member.status == MemberStatus::left || service.port == 0) return;
+      if (sample_ == 0) return append(out, target_json(member, service));
+      const std::uint64_t rank = to_number(hash_name(std::string(member.name) + service.id));
       if (smallest_.size() == sample_ && rank >= smallest_.front().first) return;
-      smallest_.emplace_back(rank, target_json(member, port, service_));
+      smallest_.emplace_back(rank, target_json(member, service));
       std::ranges::push_heap(smallest_);
       if (smallest_.size() <= sample_) return;
       std::ranges::pop_heap(smallest_);
@@ -159,7 +168,6 @@ class TargetsBody : public HttpBody {
   }
 
   const Batch batch_;
-  const std::string service_;
   const std::size_t sample_;                                     // 0: all
   std::vector<std::pair<std::uint64_t, std::string>> smallest_;  // a max-heap
   bool first_ = true;
@@ -228,7 +236,7 @@ void ServicePages::targets(const HttpRequest& request, const HttpDone& done) con
     batch = [members = std::make_shared<MemberCursor>(std::move(*cursor)),
              port](const TargetsBody::OnTarget& on_target) {
       return members->visit_batch([&](const MemberView& member) {
-        on_target(member, port);
+        on_target(member, {.name = {}, .port = port});
         return true;
       });
     };
@@ -237,14 +245,14 @@ void ServicePages::targets(const HttpRequest& request, const HttpDone& done) con
              walk = std::make_shared<InstancesWalk>(services_, service, 0)](
                 const TargetsBody::OnTarget& on_target) {
       return walk->visit_batch([&](const ServiceIndex::Instance& instance) {
-        if (members->accepts(instance.member)) on_target(instance.member, instance.port);
+        if (members->accepts(instance.member)) on_target(instance.member, instance.tag);
         return true;
       });
     };
   }
   const std::size_t sample =
       std::min<std::uint64_t>(sample_max, request.number("sample", 0, UINT32_MAX));
-  done({.rest = std::make_unique<TargetsBody>(std::move(batch), service, sample)});
+  done({.rest = std::make_unique<TargetsBody>(std::move(batch), sample)});
 }
 
 }  // namespace starling::agent

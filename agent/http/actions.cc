@@ -258,6 +258,14 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
         if (reject_if_invalid(fields, done)) return;
         backend.change_tags(tags, respond_when_done(done));
       });
+  add("/v1/check", "Reports the result of a local TTL check.",
+      [&backend](Fields& fields, const HttpDone& done) {
+        const CheckUpdateRequest update{.id = fields.text("id", true),
+                                        .status = fields.text("status", true),
+                                        .output = fields.text("output")};
+        if (reject_if_invalid(fields, done)) return;
+        backend.update_check(update, respond_when_done(done));
+      });
   add("/v1/join", "Joins a cluster through the given addresses.",
       [&backend](Fields& fields, const HttpDone& done) {
         const JoinRequest join{.existing = fields.list("addresses"),

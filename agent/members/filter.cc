@@ -1,5 +1,6 @@
 #include "agent/members/filter.h"
 
+#include "agent/members/service_tag.h"
 #include "member/mirror/mirror.h"
 
 namespace starling::agent {
@@ -7,6 +8,14 @@ namespace {
 
 // Budget for all expressions of one request; enough for an alternation of hundreds of names.
 constexpr std::size_t filter_instructions_max = 16'384;
+
+bool any_tag_matches(const Tags& tags, const std::string& prefix, const BoundedRegex& expression) {
+  for (auto tag = tags.lower_bound(prefix); tag != tags.end() && tag->first.starts_with(prefix);
+       ++tag) {
+    if (expression.partial_match(tag->second)) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -51,6 +60,10 @@ bool MemberFilter::matches(const MemberView& member) {
 bool MemberFilter::match_tags(std::string_view encoded) const {
   const Tags present = decode_tags(encoded);
   for (const auto& [key, expression] : tags_) {
+    if (key.starts_with(service_tag_prefix) && key.ends_with('*')) {
+      if (!any_tag_matches(present, key.substr(0, key.size() - 1), expression)) return false;
+      continue;
+    }
     const auto tag = present.find(key);
     const std::string& value = tag == present.end() ? std::string() : tag->second;
     if (!expression.partial_match(value)) return false;

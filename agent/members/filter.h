@@ -1,6 +1,7 @@
 // Selects the members that match a members-filtered request. protocol/serf section 17.
 //
 // As in Serf, each expression is anchored as ^EXPR$ without a group: `a|b` means `^a|b$`.
+// A key of the form `svc.PREFIX*` matches if any tag with that prefix does.
 // Expressions that exceed the RegexBudget are invalid. Use one filter per scan of the members.
 #pragma once
 

@@ -72,6 +72,13 @@ struct UnhostMemberRequest {
   std::string name;
 };
 
+// The result of a TTL check.
+struct CheckUpdateRequest {
+  std::string id;      // the id of a local service instance
+  std::string status;  // "passing" or "critical"
+  std::string output;  // logged if the state changes
+};
+
 struct MemberTagsRequest {
   std::string member;
   Tags tags;

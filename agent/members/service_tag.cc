@@ -1,9 +1,13 @@
 #include "agent/members/service_tag.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 #include "agent/base/member_names.h"
+#include "core/base/endpoint.h"
 #include "member/base/go_text.h"
 #include "wire/msgpack.h"
 
@@ -18,24 +22,65 @@ bool is_valid_service_name(std::string_view name) {
   return !name.empty() && name.size() <= bytes_max && std::ranges::all_of(name, fits);
 }
 
+Endpoint ServiceTag::endpoint(const IpAddress& member_address) const {
+  return {address.empty() ? unmapped(member_address) : address, port};
+}
+
+std::optional<IpAddress> parse_service_address(std::string_view text) {
+  std::array<std::byte, 16> raw{};
+  const bool v6 = text.contains(':');
+  if (text.contains('\0') ||
+      ::inet_pton(v6 ? AF_INET6 : AF_INET, std::string(text).c_str(), raw.data()) != 1)
+    return std::nullopt;
+  const IpAddress address = unmapped(IpAddress(Bytes(raw).first(v6 ? 16 : 4)));
+  const auto is_zero = [](std::byte octet) { return octet == std::byte{}; };
+  if (std::ranges::all_of(address.bytes(), is_zero)) return std::nullopt;
+  return address;
+}
+
+std::optional<Endpoint> parse_service_endpoint(std::string_view text) {
+  Endpoint endpoint;
+  if (const std::size_t colon = text.rfind(':'); colon != std::string_view::npos) {
+    const std::string_view host = text.substr(0, colon);
+    const bool bracketed = host.starts_with('[') && host.ends_with(']');
+    const auto address = parse_service_address(bracketed ? host.substr(1, host.size() - 2) : host);
+    if (!address || bracketed != host.contains(':')) return std::nullopt;
+    endpoint.address = *address;
+    text.remove_prefix(colon + 1);
+  }
+  const char* const end = text.data() + text.size();
+  const auto [read_to, error] = std::from_chars(text.data(), end, endpoint.port);
+  if (error != std::errc() || read_to != end || endpoint.port == 0) return std::nullopt;
+  return endpoint;
+}
+
 std::optional<ServiceTag> service_of(std::string_view key, std::string_view value) {
   if (!key.starts_with(service_tag_prefix)) return std::nullopt;
-  const std::string_view name = key.substr(service_tag_prefix.size());
-  std::uint16_t port = 0;
-  const char* const end = value.data() + value.size();
-  const auto [read_to, error] = std::from_chars(value.data(), end, port);
-  if (error != std::errc() || port == 0 || !is_valid_service_name(name)) return std::nullopt;
-  if (read_to != end && *read_to != ' ') return std::nullopt;
+  key.remove_prefix(service_tag_prefix.size());
+  const std::string_view name = key.substr(0, key.find('.'));
+  const std::string_view id = name == key ? std::string_view() : key.substr(name.size() + 1);
+  if (!is_valid_service_name(name) || (name != key && !is_valid_service_name(id)))
+    return std::nullopt;
+  const std::string_view first_word = value.substr(0, value.find(' '));
+  const auto endpoint = parse_service_endpoint(first_word);
+  if (!endpoint) return std::nullopt;
+  const std::string state(trim_space(value.substr(first_word.size())));
   return ServiceTag{.name = to_lower(name),
-                    .port = port,
-                    .up = trim_space({read_to, static_cast<std::size_t>(end - read_to)}).empty()};
+                    .port = endpoint->port,
+                    .up = state.empty(),
+                    .id = to_lower(id),
+                    .address = endpoint->address,
+                    .state = state};
 }
 
 std::vector<ServiceTag> services_of(std::string_view encoded_tags,
                                     std::span<const std::string> value_tags) {
   std::vector<ServiceTag> services;
   const auto add = [&](ServiceTag service) {
-    const auto same = std::ranges::find(services, service.name, &ServiceTag::name);
+    const auto same = std::ranges::find_if(services, [&](const ServiceTag& other) {
+      return other.name == service.name &&
+             (other.port == 0 || service.port == 0 || other.instance_id() == service.instance_id());
+    });
     if (same == services.end()) {
       services.push_back(std::move(service));
     } else if (same->port == 0) {

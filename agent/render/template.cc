@@ -43,6 +43,7 @@ std::expected<std::string, std::string> render_template(
       tags.set(key_of(key), sanitize_for_template(value));
     mustache::data one;
     one.set("name", sanitize_for_template(instance.name));
+    one.set("id", sanitize_for_template(instance.id));
     one.set("address", instance.address);
     if (instance.port != 0) one.set("port", std::to_string(instance.port));
     one.set("tags", tags);

@@ -22,10 +22,11 @@ struct ServedInstance {
   std::string address;     // "10.0.0.1", "[2001:db8::1]"
   std::uint16_t port = 0;  // 0: unspecified, and absent in templates
   Tags tags;
+  std::string id = {};  // unique within the member
   friend auto operator<=>(const ServedInstance&, const ServedInstance&) = default;
 };
 
-// The template can use `service`, `count`, `stale` and `instances`. Each instance has `name`,
+// The template can use `service`, `count`, `stale` and `instances`. Each instance has `name`, `id`,
 // `address`, `port`, `tags` (such as tags.svc_web or tags.zone) and `last`, which is true for the
 // final instance. Returns an error if the template is invalid.
 std::expected<std::string, std::string> render_template(

@@ -10,6 +10,7 @@
 // These commands are starling extensions, which a Serf agent rejects with "Unsupported command":
 //   host-member    {"Name", "Tags", "Advertise"}     responds once the member is alive locally;
 //                                                    with "Pid", it fails when that process exits
+//   check-update   {"ID", "Status", "Output"}        reports the result of a TTL check
 //   unhost-member  {"Name"}                          responds once the member has left
 //   member-tags    {"Member", "Tags", "DeleteTags"}  like tags, for one hosted member
 //   hosted         no body                           responds like members
@@ -112,6 +113,11 @@ inline constexpr auto form_of<HostMemberRequest> =
 template <>
 inline constexpr auto form_of<UnhostMemberRequest> =
     form("unhost-member", field("Name", &UnhostMemberRequest::name));
+
+template <>
+inline constexpr auto form_of<CheckUpdateRequest> = form(
+    "check-update", field("ID", &CheckUpdateRequest::id),
+    field("Status", &CheckUpdateRequest::status), field("Output", &CheckUpdateRequest::output));
 
 template <>
 inline constexpr auto form_of<MemberTagsRequest> = form(

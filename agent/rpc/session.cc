@@ -85,7 +85,7 @@ struct RpcSession::Command {
 };
 
 std::span<const RpcSession::Command> RpcSession::all_commands() {
-  static constexpr std::array<Command, 33> commands{{
+  static constexpr std::array<Command, 34> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
@@ -105,6 +105,7 @@ std::span<const RpcSession::Command> RpcSession::all_commands() {
       Command::bare<&RpcSession::leave>("leave"),
       Command::with_body<&Backend::change_tags>("tags"),
       Command::with_body<&Backend::host_member>("host-member"),
+      Command::with_body<&Backend::update_check>("check-update"),
       Command::with_body<&Backend::unhost_member>("unhost-member"),
       Command::with_body<&Backend::change_member_tags>("member-tags"),
       Command::bare<&RpcSession::hosted>("hosted").answered(),

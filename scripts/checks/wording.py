@@ -69,6 +69,7 @@ def text_files(root):
 
 def retired_in(line):
     """Yields a complaint for each retired word in a line, including the parts of identifiers."""
+    line = line.replace("CURLOPT_NOBODY", "")  # libcurl's name for a HEAD request
     for match in RETIRED_WORD.finditer(WORD_BOUNDARY.sub(" ", line)):
         yield f"{match[0]!r} is a retired word; write {list(RETIRED.values())[match.lastindex - 1]}"
 

@@ -23,7 +23,8 @@ TEST(AgentBackend, ChangeTagsUpdatesOnlyTheGivenKeys) {
   }));
   const TagsRequest large{.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}};
   EXPECT_EQ(f.answer(&Backend::change_tags, large),
-            "Encoded length of tags exceeds limit of 512 bytes");
+            "Encoded length of tags exceeds limit of 512 bytes: 607 are needed; remove or shorten "
+            "tags, or move large values to the KV store");
   EXPECT_EQ(f.service.tags(), (Tags{{"x", "1"}}));
 }
 
@@ -36,11 +37,6 @@ TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
   ASSERT_EQ(set("svc.web", "80"), "");
   std::string filler(512, 'x');
   while (!set("filling", filler).empty()) filler.pop_back();
-  EXPECT_EQ(set("svc.web", "80 down"), "");
-
-  // This also works after a reload configured a longer port that does not fit.
-  f.config.services = {R"({"name": "web", "port": 8080, "check": {"tcp": "127.0.0.1:80"}})"};
-  EXPECT_EQ(set("svc.web", "80"), "");
   EXPECT_EQ(set("svc.web", "80 down"), "");
 }
 

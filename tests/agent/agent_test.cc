@@ -133,7 +133,8 @@ TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
   auto client = a.connect();
   ASSERT_TRUE(client);
   EXPECT_EQ(client->tags({.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}}).error(),
-            "Encoded length of tags exceeds limit of 512 bytes");
+            "Encoded length of tags exceeds limit of 512 bytes: 607 are needed; remove or shorten "
+            "tags, or move large values to the KV store");
   EXPECT_EQ(
       client->event({.name = "e", .payload = std::string(600, 'x'), .gossip = "count"}).error(),
       "user event exceeds configured limit of 512 bytes before encoding");
@@ -181,6 +182,7 @@ std::vector<std::function<void(std::string& out, std::uint64_t sequence)>> all_r
   with("monitor", MonitorRequest{.log_level = "trace"});
   with("stop", StopRequest{.stop = 1});
   with("tags", TagsRequest{.tags = {{"t", "1"}}, .delete_tags = {}});
+  with("check-update", CheckUpdateRequest{.id = "x", .status = "passing", .output = ""});
   with("host-member", HostMemberRequest{.name = "h", .tags = {}, .advertise = ""});
   with("unhost-member", UnhostMemberRequest{.name = "unknown"});  // a real leave takes 1 s
   with("member-tags", MemberTagsRequest{.member = "h", .tags = {{"t", "1"}}, .delete_tags = {}});
@@ -274,9 +276,10 @@ TEST(Agent, StartupErrorsNameTheCause) {
   EXPECT_EQ(error_of({"-node", "b", "-bind", other_bind, "-protocol", "9"}),
             "==> Failed to start the starling agent: Protocol version '9' too high. Must be in "
             "range: [2, 5]\n");
-  EXPECT_EQ(error_of({"-node", "b", "-bind", other_bind, "-tag", "x=" + std::string(600, 'y')}),
-            "==> Failed to start the starling agent: Encoded length of tags exceeds limit of 512 "
-            "bytes\n");
+  EXPECT_EQ(
+      error_of({"-node", "b", "-bind", other_bind, "-tag", "x=" + std::string(600, 'y')}),
+      "==> Failed to start the starling agent: Encoded length of tags exceeds limit of 512 "
+      "bytes: 607 are needed; remove or shorten tags, or move large values to the KV store\n");
   EXPECT_EQ(error_of({"-node", "b", "-bind", other_bind, "-host-members", "/nope"}),
             "==> Failed to setup the starling agent: host_members: open /nope: no such file or "
             "directory\n");

@@ -178,6 +178,8 @@ discovery_test = executable('discovery_test',
   'discovery/service_pages_test.cc',
   'dns/codec_test.cc',
   'members/service_tag_test.cc',
+  'config/tag_space_test.cc',
+  'discovery/address_index_test.cc',
   dependencies: [agent, gtest, json], cpp_args: test_arguments)
 test('discovery', discovery_test)
 load_test = executable('load_test',
@@ -195,6 +197,8 @@ load_test = executable('load_test',
 test('load', load_test, timeout: 120)
 render_test = executable('render_test',
   'cli/render_test.cc',
+  'cli/check_test.cc',
+  'cli/services_test.cc',
   'render/debouncer_test.cc',
   'render/swap_test.cc',
   'render/template_test.cc',

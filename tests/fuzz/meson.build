@@ -51,6 +51,7 @@ fuzz_targets = {
   'saved_state': declare_dependency(dependencies: core, sources: files('../../capi/saved_state.cc')),
   'serf_messages': wire,
   'serf_state': wire,
+  'service': agent,
   'signed_command': member,
   'snapshot': agent,
   'stamp': wire,

@@ -200,6 +200,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.respond(cluster.coordinates(int(parameters["sample"])))
         elif url.path in ("/v1/history", "/v1/suspicions"):
             self.respond(getattr(cluster, url.path.removeprefix("/v1/"))())
+        elif url.path == "/v1/services":
+            self.respond({"services": []})
         elif url.path == "/v1/agent":
             self.respond({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2})
         else:

@@ -34,7 +34,7 @@ const std::map<std::string, ArgumentList>& rpc_commands() {
       {"join", {"x"}},        {"keys", {}},          {"kv", {"list"}},      {"leave", {}},
       {"members", {}},        {"monitor", {}},       {"query", {"uptime"}}, {"reachability", {}},
       {"rtt", {"x"}},         {"tags", {}},          {"top", {}},           {"topics", {}},
-      {"trace", {}},          {"unhost", {"x"}},
+      {"trace", {}},          {"unhost", {"x"}},     {"check", {"x"}},      {"services", {}},
   };
   return all;
 }

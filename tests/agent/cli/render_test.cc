@@ -8,8 +8,8 @@ namespace {
 
 // Runs `render` against a fake agent. The first list holds the members with the tag svc.web, the
 // second those with the role.
-Outcome render(const std::vector<std::vector<MemberView>>& lists,
-               std::vector<std::string> arguments) {
+Outcome render(std::vector<std::vector<MemberView>> lists, std::vector<std::string> arguments) {
+  lists.emplace_back();  // the members with a tag svc.web.ID
   std::string responses;
   append(responses, ResponseHeader{.error = "", .sequence = 1});
   append(responses, ResponseHeader{.error = "", .sequence = 2});

@@ -16,8 +16,8 @@ std::string validate(std::string_view text) {
 
 TEST(Services, ParsesNameAndPort) {
   EXPECT_EQ(read_service("Web:8080"), (ServiceSpec{.name = "web", .port = 8080, .check = {}}));
-  EXPECT_EQ(service_tags(std::vector<std::string>{"web:8080", "nonsense"}),
-            (Tags{{"svc.web", "8080"}}));
+  EXPECT_EQ(service_tags(std::vector<std::string>{"web:8080", "web:[fd00::1]:81"}),
+            (Tags{{"svc.web", "8080"}, {"svc.web.web-81", "[fd00::1]:81"}}));
 }
 
 TEST(Services, ParsesObjectWithCheck) {
@@ -73,13 +73,33 @@ TEST(Services, RejectsInvalidServices) {
         R"({"name": "a", "port": 80, "check": {"script": "true", "rise": 0}})"}) {
     EXPECT_NE(validate(text), "") << text;
   }
-  EXPECT_FALSE(read_services(std::vector<std::string>{"a:1", "A:2"}));
+  EXPECT_FALSE(read_services(std::vector<std::string>{"a:1", "A:1"}));
   std::vector<std::string> many;
   for (std::size_t i = 0; i <= own_services_max; ++i)
     many.push_back("s" + std::to_string(i) + ":1");
   EXPECT_FALSE(read_services(many));
   many.pop_back();
   EXPECT_TRUE(read_services(many));
+}
+
+TEST(Services, CheckErrorsNameTheProblemWithoutQuotingValues) {
+  const Tags errors{
+      {R"("grpc": "secret")", "grpc_health_probe"},
+      {R"("h2ping": "secret")", "unsupported check field"},
+      {R"("ttl": "1s", "interval": "1s")", "no other fields"},
+      {R"("args": "secret")", "list of strings"},
+      {R"("tcp": "a:1", "body": "secret")", "need an http check"},
+      {R"("http": "http://a", "header": {"A": "secret"})", "must have the form"},
+      {R"("http": "http://a", "header": {"A": ["secret\r\nB: c"]})", "control character"},
+      {R"("http": "http://a", "method": "GET /")", "method must be"},
+      {R"("http": "http://a", "tls_skip_verify": 1)", "true or false"},
+      {R"("http": "http://a", "cert_file": "a")", "set together"},
+      {R"("http": "http://a", "ca_file": "/nonexistent")", "not readable"}};
+  for (const auto& [fields, expected] : errors) {
+    const std::vector<std::string> texts{R"({"name": "a", "port": 1, "check": {)" + fields + "}}"};
+    const std::string error = validate_services(texts).value_or("");
+    EXPECT_TRUE(error.contains(expected) && !error.contains("secret")) << fields << ": " << error;
+  }
 }
 
 }  // namespace

@@ -101,9 +101,9 @@ TEST_F(ServiceChecksTest, PublishesScriptAndTcpResultsInTags) {
   checks->set(services);
   EXPECT_TRUE(wait_until([&] { return tags == Tags{{"svc.script", "80"}, {"svc.port", "80"}}; }));
   std::remove(file.c_str());
-  EXPECT_TRUE(wait_until([&] { return tags["svc.script"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.script"] == "80 down exit 1"; }));
   listen_socket->close();
-  EXPECT_TRUE(wait_until([&] { return tags["svc.port"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.port"] == "80 down refused"; }));
   EXPECT_FALSE(tags.contains("svc.never"));
 
   // Removing a service deletes its tag.
@@ -119,7 +119,7 @@ TEST_F(ServiceChecksTest, ChangedCheckStartsFromPreviousState) {
   EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
   EXPECT_TRUE(checks->is_up("web"));
-  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down exit 1"; }));
 }
 
 // A state change that races with a reload is detected again.
@@ -137,7 +137,7 @@ TEST_F(ServiceChecksTest, ReloadLosesNoStateChange) {
   const auto times = [&] { return std::filesystem::file_size(asked); };
   for (const auto before = times(); times() < before + 6;) std::this_thread::sleep_for(1ms);
   checks->set(services);
-  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down exit 1"; }));
   std::remove(asked.c_str());
 }
 
@@ -149,7 +149,7 @@ TEST_F(ServiceChecksTest, RetriesRejectedTagChange) {
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
   EXPECT_TRUE(wait_until([&] { return changes >= 2; }));
   full = false;
-  EXPECT_TRUE(wait_until([&] { return tags == Tags{{"svc.web", "80 down"}}; }));
+  EXPECT_TRUE(wait_until([&] { return tags == Tags{{"svc.web", "80 down exit 1"}}; }));
 }
 
 TEST_F(ServiceChecksTest, OversizedTagDoesNotBlockOthers) {
@@ -160,7 +160,7 @@ TEST_F(ServiceChecksTest, OversizedTagDoesNotBlockOthers) {
   checks->set({large, service("web", CheckSpec::Kind::script, "exit 0")});
   EXPECT_TRUE(wait_until([&] { return checks->is_up("large"); }));
   checks->set({large, service("web", CheckSpec::Kind::script, "exit 1")});
-  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down exit 1"; }));
 }
 
 TEST_F(ServiceChecksTest, DrainEndsAfterUnpublishedShortFailure) {
@@ -213,7 +213,7 @@ TEST_F(ServiceChecksTest, ManualUpIsRevertedWhenCheckFailsAgain) {
   tags["svc.web"] = "80";
   checks->on_tags_changed(tags);
   checks->set({service("web", CheckSpec::Kind::script, "exit 1")});
-  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down"; }));
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down exit 1"; }));
 }
 
 // The tags change at most once per interval, whatever the check returns.
@@ -229,6 +229,30 @@ TEST_F(ServiceChecksTest, RateLimitsTagChangesOfFlappingCheck) {
   for (int i = 0; i < 50; ++i) loop.run_once(10ms);
   EXPECT_EQ(changes, 1);
   std::remove(file.c_str());
+}
+
+TEST_F(ServiceChecksTest, PublishedReasonDoesNotDelayRecovery) {
+  const auto checks = make(10min);
+  set_web_by_hand(*checks, "80 down");
+  set_web_check(*checks, false);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80 down exit 1"; }));
+  set_web_check(*checks, true);
+  EXPECT_TRUE(wait_until([&] { return tags["svc.web"] == "80"; }));
+}
+
+TEST_F(ServiceChecksTest, ReloadKeepsTtlStateAndDoesNotExtendIt) {
+  const auto checks = make(1ms);
+  ServiceSpec web = service("web", CheckSpec::Kind::ttl, "");
+  web.check->ttl = 100ms;
+  checks->set({web});
+  EXPECT_NE(checks->update({.id = "web", .status = "warning", .output = ""}), "");
+  EXPECT_EQ(checks->update({.id = "web", .status = "passing", .output = ""}), "");
+  checks->set({web});
+  EXPECT_TRUE(checks->is_up("web"));
+  EXPECT_TRUE(wait_until([&] {
+    checks->set({web});
+    return tags["svc.web"] == "80 down ttl";
+  }));
 }
 
 }  // namespace

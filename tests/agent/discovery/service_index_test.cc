@@ -14,7 +14,7 @@ std::vector<std::string> names_in(const ServiceIndex& index, std::string_view se
   if (found == nullptr) return names;
   const RowSet& rows = up ? found->up : found->rows;
   for (auto row = rows.next(0); row; row = rows.next(*row + 1)) {
-    names.emplace_back(index.instance(*found, *row).value().member.name);
+    names.emplace_back(index.instances(*found, *row).at(0).member.name);
   }
   std::ranges::sort(names);
   return names;
@@ -76,6 +76,8 @@ TEST(ServiceIndex, AgreesWithFullScan) {
     std::ranges::sort(up);
     EXPECT_EQ(names_in(index, service, false), all);
     EXPECT_EQ(names_in(index, service, true), up);
+    EXPECT_EQ(index.find(service)->instances, all.size());
+    EXPECT_EQ(index.find(service)->instances_up, up.size());
     EXPECT_GT(up.size(), 10U);
   }
 }

@@ -54,6 +54,7 @@ TEST_F(ServicePagesTest, ListsInstancesInPages) {
   ASSERT_EQ(all["instances"].size(), 4U);
   EXPECT_FALSE(all.contains("next"));
   EXPECT_EQ(all["instances"][1], Json::parse(R"({"name": "b", "address": "10.0.0.1", "port": 8081,
+                                                 "id": "web", "state": "down",
                                                  "up": false, "status": "alive"})"));
   Json pages_read = Json::array();
   for (std::string from = "0"; !from.empty();) {
@@ -71,6 +72,7 @@ TEST_F(ServicePagesTest, PrometheusTargetsIncludeDownAndFailed) {
   EXPECT_EQ(targets_of(web), (Targets{"10.0.0.1:8080", "10.0.0.1:8081", "10.0.0.1:8082"}));
   EXPECT_EQ(web[0]["labels"], Json::parse(R"({"__meta_starling_name": "a",
       "__meta_starling_status": "alive", "__meta_starling_service": "web",
+      "__meta_starling_service_id": "web",
       "__meta_starling_tag_svc_web": "8080", "__meta_starling_tag_zone_1": "\"x\""})"));
   EXPECT_EQ(targets_of(ask("/v1/sd/prometheus?service=web&status=failed")),
             Targets{"10.0.0.1:8082"});

@@ -17,18 +17,21 @@ TEST(ServiceTag, ParsesNameAndPort) {
 }
 
 TEST(ServiceTag, WordAfterPortMarksInstanceDown) {
-  const ServiceTag out{.name = "web", .port = 8080, .up = false};
-  EXPECT_EQ(service_of("svc.web", "8080 down"), out);
-  EXPECT_EQ(service_of("svc.web", "8080 draining"), out);
+  for (const std::string state : {"down", "draining", "down http 503"}) {
+    EXPECT_EQ(service_of("svc.web", "8080 " + state),
+              (ServiceTag{.name = "web", .port = 8080, .up = false, .state = state}));
+  }
 }
 
 TEST(ServiceTag, RejectsMalformedTags) {
-  for (const std::string value : {"", "0", "65536", "-1", "web", "8080down", " 8080", "+80"}) {
+  for (const std::string value :
+       {"", "0", "65536", "-1", "web", "8080down", " 8080", "+80", "host:80", "::1:80",
+        "[10.0.0.1]:80", "0.0.0.0:80", ":80", "[:80"}) {
     EXPECT_EQ(service_of("svc.web", value), std::nullopt) << value;
   }
   EXPECT_EQ(service_of("web", "8080"), std::nullopt);
   EXPECT_EQ(service_of("svc.", "8080"), std::nullopt);
-  EXPECT_EQ(service_of("svc.a.b", "8080"), std::nullopt);
+  EXPECT_EQ(service_of("svc.a.b.c", "8080"), std::nullopt);
   EXPECT_EQ(service_of("svc." + std::string(64, 'a'), "8080"), std::nullopt);
 }
 
@@ -42,9 +45,19 @@ TEST(ServiceTag, ARoleIsAServiceWithoutAPort) {
             (All{{.name = "db"}}));
   // The entry with a port takes precedence.
   EXPECT_EQ(services_of(encode_tags({{"role", "db"}, {"svc.db", "5432 down"}}), roles),
-            (All{{.name = "db", .port = 5432, .up = false}}));
+            (All{{.name = "db", .port = 5432, .up = false, .state = "down"}}));
   EXPECT_EQ(services_of(encode_tags({{"zrole", "db"}, {"svc.db", "5432"}}), {}),
             (All{{.name = "db", .port = 5432}}));
+}
+
+TEST(ServiceTag, InstancesHaveOwnIdsAndAddresses) {
+  const std::array<std::string, 1> roles{"role"};
+  EXPECT_EQ(
+      services_of(encode_tags({{"role", "web"}, {"svc.web.A", "10.0.0.2:80"}, {"svc.web.b", "81"}}),
+                  roles),
+      (std::vector<ServiceTag>{
+          {.name = "web", .port = 80, .id = "a", .address = IpAddress::v4(10, 0, 0, 2)},
+          {.name = "web", .port = 81, .id = "b"}}));
 }
 
 }  // namespace

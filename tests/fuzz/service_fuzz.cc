@@ -1,0 +1,30 @@
+// Fuzzes service tags, service definitions and reverse DNS names. A valid definition must produce a
+// tag that peers parse as the same instance.
+#include "agent/config/services.h"
+#include "agent/discovery/address_index.h"
+#include "agent/members/service_tag.h"
+#include "tests/fuzz/fuzz.h"
+
+namespace starling {
+namespace {
+
+void check_service(Bytes input) {
+  using namespace agent;
+  const std::string_view text = as_text(input);
+  parse_reverse_name(text);
+  const std::size_t equals = text.find('=');
+  if (equals != std::string_view::npos) {
+    const auto tag = service_of(text.substr(0, equals), text.substr(equals + 1));
+    CHECK(!tag || (tag->port != 0 && is_valid_service_name(tag->instance_id())));
+  }
+  const auto service = read_service(text);
+  if (!service) return;
+  const auto tag = service_of(service_key(*service), service_value(*service, false, "ttl"));
+  CHECK(tag && !tag->up && tag->instance_id() == service->instance_id());
+  CHECK(tag->address == service->address && tag->port == service->port);
+}
+
+}  // namespace
+}  // namespace starling
+
+FUZZ_TARGET(starling::check_service)
