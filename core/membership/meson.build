@@ -1,15 +1,17 @@
 core_sources += files(
-  'address_claims.cc',
   'alive.cc',
   'dead.cc',
-  'eviction.cc',
-  'hosting.cc',
   'incarnation.cc',
-  'leave.cc',
   'member_fetch.cc',
   'membership.cc',
-  'reap.cc',
-  'remove.cc',
   'status.cc',
   'suspect.cc',
+)
+core_control_sources += files(
+  'address_claims.cc',
+  'eviction.cc',
+  'hosting.cc',
+  'leave.cc',
+  'reap.cc',
+  'remove.cc',
 )
