@@ -52,7 +52,8 @@ bool has_flag(const FlagSet& flags, std::string_view flag, std::span<const std::
   return flags.value(flag).has_value() && std::ranges::any_of(arguments, is_form);
 }
 
-// Escapes the terminal control characters in a JSON text.
+}  // namespace
+
 std::string printable_json(std::string_view json) {
   std::string out;
   while (!json.empty()) {
@@ -67,8 +68,6 @@ std::string printable_json(std::string_view json) {
   }
   return out;
 }
-
-}  // namespace
 
 RpcFlags::RpcFlags()
     : address(from_environment("SERF_RPC_ADDR", default_rpc_address())),

@@ -89,6 +89,8 @@ struct RequestFlags {
   FormatFlag format;
 };
 
+// Escapes the terminal control characters in a JSON text.
+std::string printable_json(std::string_view json);
 // Prints one line of JSON. Invalid UTF-8 is replaced. Terminal control characters are escaped,
 // which does not change the decoded value.
 void print_json(std::ostream& out, const nlohmann::ordered_json& value);

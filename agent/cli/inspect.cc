@@ -137,7 +137,10 @@ Row inspected_row(const inspect::Report& report, const std::string& name,
 }
 
 void print_inspection(const inspect::Report& report, const Console& console) {
-  if (console.json) return print_json(console.out, inspect::report_json(report));
+  if (console.json) {
+    console.out << printable_json(inspect::report_json(report)) << "\n" << std::flush;
+    return;
+  }
   Columns columns;
   columns.add({{"NAME"}, {"ADDRESS"}, {"STATUS"}, {"VERSIONS"}, {"UDP"}, {"TCP"}, {"METADATA"}});
   for (const auto& [name, record] : report.members)

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/http/member_json.h"
 #include "agent/http/metrics_page.h"
 #include "member/base/address_text.h"
 #include "member/base/go_text.h"
@@ -118,17 +119,21 @@ Json problem_json(const Problem& problem) {
   return {{"kind", problem.kind}, {"subject", problem.subject}, {"detail", problem.detail}};
 }
 
-Json report_json(const Report& report) {
-  Json json{{"members", Json::array()}, {"views", Json::array()}, {"problems", Json::array()}};
-  for (const auto& [name, record] : report.members)
-    json["members"].push_back(record_json(report, name, record));
+std::string report_json(const Report& report) {
+  // Members are serialized one at a time: a tree of JSON metadata can take 20 times its text.
+  std::string members;
+  for (const auto& [name, record] : report.members) {
+    if (!members.empty()) members += ',';
+    members += line_of(record_json(report, name, record));
+  }
+  Json views = Json::array(), problems = Json::array();
   for (const View& view : report.views) {
     if (view.error.empty())
-      json["views"].push_back({{"addr", view.address}, {"members", view.table.size()}});
+      views.push_back({{"addr", view.address}, {"members", view.table.size()}});
   }
-  for (const Problem& problem : report.problems())
-    json["problems"].push_back(problem_json(problem));
-  return json;
+  for (const Problem& problem : report.problems()) problems.push_back(problem_json(problem));
+  return fmt::format(R"({{"members":[{}],"views":{},"problems":{}}})", members, line_of(views),
+                     line_of(problems));
 }
 
 std::string report_metrics(const Report& report) {

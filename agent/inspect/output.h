@@ -24,7 +24,7 @@ std::string address_of(const Record& record);
 // docs/guides/inspect.md describes the fields and the series.
 Json record_json(const Report& report, const std::string& name, const Record& record);
 Json problem_json(const Problem& problem);
-Json report_json(const Report& report);
+std::string report_json(const Report& report);  // one line
 std::string report_metrics(const Report& report);
 
 struct Change {

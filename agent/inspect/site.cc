@@ -72,7 +72,7 @@ void Site::add_routes(const std::string& title) {
     done({.body = report_metrics(report_), .type = "text/plain; version=0.0.4; charset=utf-8"});
   });
   get("/v1/inspect", "Returns the latest report.",
-      [this](const auto&, const HttpDone& done) { done(json_response(report_json(report_))); });
+      [this](const auto&, const HttpDone& done) { done({.body = report_json(report_) + "\n"}); });
   get("/v1/members/NAME", "Returns a member and its problems.",
       [this](const HttpRequest& request, const HttpDone& done) { done(member(request.name)); });
   get("/v1/agent", "Names the inspected cluster.", [title](const auto&, const HttpDone& done) {

@@ -15,7 +15,7 @@ void check_response(Bytes input) {
   if (!reader.error().empty()) return;
   Report report;
   report.set_views({reader.take_view()});
-  CHECK(Json::accept(line_of(report_json(report))));
+  CHECK(Json::accept(report_json(report)));
   CHECK(ChangeTracker().update(report).size() >= report.members.size());
 }
 
