@@ -9,6 +9,9 @@
 namespace starling::agent::cli {
 namespace {
 
+// A wider cell shifts the rest of its own row, so that one hostile name cannot inflate every row.
+constexpr std::size_t aligned_width_max = 600;
+
 // Writes lines, trimming whitespace from both ends of the whole output.
 class TrimmingWriter {
  public:
@@ -45,7 +48,8 @@ void Columns::add(const Row& row) {
   for (std::size_t i = 0; i < row.size(); ++i) {
     const std::string shown = printable(row[i].text);
     const std::string_view text = trim_space(shown);
-    widths_[i] = std::max(widths_[i], width_of(text));
+    if (const std::size_t width = width_of(text); width <= aligned_width_max)
+      widths_[i] = std::max(widths_[i], width);
     Header header;
     header.bytes = static_cast<std::uint32_t>(text.size());
     header.color = row[i].color;
@@ -66,7 +70,8 @@ void Columns::print(std::ostream& out, bool colored) const {
     rest.remove_prefix(sizeof header + text.size());
     line += colored ? paint(text, header.color) : std::string(text);
     if (!header.last) {
-      line.append(widths_[column++] - width_of(text) + 2, ' ');
+      const std::size_t width = widths_[column++];
+      line.append(width - std::min(width, width_of(text)) + 2, ' ');
       continue;
     }
     line += '\n';

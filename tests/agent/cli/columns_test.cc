@@ -51,6 +51,16 @@ TEST(Columns, CellsCannotForgeRows) {
   EXPECT_EQ(out.str(), "a\\nb  alive\\x1b[A  x");
 }
 
+TEST(Columns, HugeCellDoesNotWidenOtherRows) {
+  const std::string huge(60'000, 'h');
+  Columns columns;
+  columns.add({{huge}, {"x"}});
+  columns.add({{"a"}, {"y"}});
+  std::ostringstream out;
+  columns.print(out, false);
+  EXPECT_TRUE(out.str() == huge + "  x\na  y");
+}
+
 TEST(Columns, NoRowsPrintNothing) {
   EXPECT_EQ(format_columns({}, false), "");
 }
