@@ -166,16 +166,22 @@ void CheckProbe::set_request() {
 }
 
 // libcurl repeats custom headers after a redirect, which could disclose a credential.
-int CheckProbe::on_request(void* self, char*, char*, int, int) {
+int CheckProbe::on_request(void* self, char*, char*, int port, int) {
   CheckProbe& probe = *static_cast<CheckProbe*>(self);
   char* text = nullptr;
   curl_easy_getinfo(probe.easy_, CURLINFO_EFFECTIVE_URL, &text);
   const CurlUrl url = parse_check_url(text);
   const std::string host = url_part(url, CURLUPART_HOST);
-  if (probe.first_host_.empty()) probe.first_host_ = host;
+  if (probe.first_host_.empty()) {
+    probe.first_host_ = host;
+    probe.first_port_ = port;
+  }
+  // Another port may belong to another user.
+  const bool same_server = host == probe.first_host_ &&
+                           (port == probe.first_port_ || (probe.first_port_ == 80 && port == 443));
   const bool downgraded =
       probe.check_.what.starts_with("https") && url_part(url, CURLUPART_SCHEME) != "https";
-  return host == probe.first_host_ && !downgraded ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+  return same_server && !downgraded ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
 void CheckProbe::set_tls() {
@@ -250,8 +256,9 @@ void CheckProbe::end(CURLcode result) {
   curl_multi_remove_handle(multi_, easy_);
   curl_easy_cleanup(std::exchange(easy_, nullptr));
   if (result == CURLE_ABORTED_BY_CALLBACK) {
-    return answer({.text = "redirect to another host or to plain HTTP could disclose credentials; "
-                           "check the target URL instead",
+    return answer({.text =
+                       "redirect to another server or to plain HTTP could disclose credentials; "
+                       "check the target URL instead",
                    .reason = "redirect"});
   }
   if (result != CURLE_OK)

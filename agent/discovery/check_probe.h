@@ -60,7 +60,8 @@ class CheckProbe {
   CURLM* const multi_;
   CurlList headers_{nullptr, curl_slist_free_all}, connect_to_{nullptr, curl_slist_free_all};
   std::string first_host_;  // the host of the transfer's first request
-  CURL* easy_ = nullptr;    // set during a transfer
+  int first_port_ = 0;
+  CURL* easy_ = nullptr;  // set during a transfer
   EventLoop::TimerId timer_ = 0;
 };
 

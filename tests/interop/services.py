@@ -65,10 +65,10 @@ class HealthHandler(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def serve(stage, context=None):
-    server = http.server.ThreadingHTTPServer((stage.addresses.take(), 8443), HealthHandler)
+def serve(stage, context=None, address=None, port=8443):
+    server = http.server.ThreadingHTTPServer((address or stage.addresses.take(), port), HealthHandler)
     server.requests, server.handle_error = 0, lambda *_: None
-    server.url = f"{'https' if context else 'http'}://{server.server_address[0]}:8443"
+    server.url = f"{'https' if context else 'http'}://{server.server_address[0]}:{port}"
     server.socket.listen(64)
     if context:
         server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
@@ -127,6 +127,7 @@ def service_http_checks_use_options_and_report_reasons(stage):
     contexts[1].verify_mode = ssl.CERT_REQUIRED
     plain, tls, mutual = (serve(stage, context).url for context in (None, *contexts))
     other = serve(stage)
+    other_port = serve(stage, address=other.server_address[0], port=8444).url
     header, trust = {"header": {"X-Key": [SECRET]}}, {"ca_file": cert, "tls_server_name": "api.test"}
     cases = {
         "put": (f"{plain}/private", header | {"method": "PUT", "body": "ping"}, "up"),
@@ -135,6 +136,7 @@ def service_http_checks_use_options_and_report_reasons(stage):
         "follow": (f"{plain}/redirect?/200", header, "up"),
         "stay": (f"{plain}/redirect?/200", {"disable_redirects": True}, "down http 302"),
         "leak": (f"{plain}/redirect?{other.url}/200", header, "down redirect"),
+        "port": (f"{other_port}/redirect?{other.url}/200", header, "down redirect"),
         "closed": (f"http://{stage.addresses.take()}:1/", {}, "down refused"),
         "no-ca": (f"{tls}/200", {"tls_server_name": "api.test"}, "down tls"),
         "no-name": (f"{tls}/200", {"ca_file": cert}, "down tls"),
