@@ -144,7 +144,7 @@ class BroadcastChecker::StreamJudge {
 BroadcastChecker::BroadcastChecker(std::vector<bool> serf_peers, std::size_t event_slots)
     : serf_peers_(std::move(serf_peers)), event_slots_(event_slots), logs_(serf_peers_.size()) {
   for (std::size_t i = 0; i < serf_peers_.size(); ++i) {
-    name_hashes_.push_back(to_number(hash_name(name_of(NodeId{static_cast<std::uint16_t>(i)}))));
+    name_hashes_.push_back(to_number(hash_name(name_of(node_id(i)))));
   }
 }
 
@@ -307,7 +307,7 @@ BroadcastChecker::Verdict BroadcastChecker::judge(Instant now, std::span<const P
     }
     for (const auto& [process, consumer] : consumers_) {
       if (serf_peers_[index_of(process.node)]) continue;
-      StreamJudge judge(*this, now, process, NodeId{static_cast<std::uint16_t>(sender)}, verdict);
+      StreamJudge judge(*this, now, process, node_id(sender), verdict);
       judge.judge_deliveries();
       judge.judge_end(running, known);
     }

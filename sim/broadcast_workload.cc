@@ -90,9 +90,7 @@ BroadcastWorkload::Burst BroadcastWorkload::pick_burst(NodeId node) {
 }
 
 void BroadcastWorkload::schedule_for(Duration length) {
-  const auto pick_node = [&] {
-    return NodeId{static_cast<std::uint16_t>(random_.below(senders_.size()))};
-  };
+  const auto pick_node = [&] { return node_id(random_.below(senders_.size())); };
   std::vector<NodeId> senders(random_.between(1, 4));
   std::ranges::generate(senders, pick_node);
   const Instant begin = world_.now();

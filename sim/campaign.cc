@@ -124,7 +124,7 @@ class Run {
   std::size_t nodes() const { return world_.options().nodes; }
   std::size_t members() const { return world_.options().nodes + world_.options().hosted_members; }
   const SwimOptions& swim() const { return world_.options().swim; }
-  NodeId pick_node() { return NodeId{static_cast<std::uint16_t>(random_.below(nodes()))}; }
+  NodeId pick_node() { return node_id(random_.below(nodes())); }
 
   void add_broadcast() {
     Random random = Random(result_.seed).fork("broadcast");
@@ -142,7 +142,7 @@ class Run {
     const bool may_join_late = (!faultless_ || store_bytes == WorldOptions{}.log_store_bytes) &&
                                nodes() > world_.options().contacts && members() == nodes();
     if (random.chance(0.4) && may_join_late) {
-      late_joiner_ = NodeId{static_cast<std::uint16_t>(nodes() - 1)};
+      late_joiner_ = node_id(nodes() - 1);
     }
   }
 
@@ -337,7 +337,7 @@ class Run {
 
   void check_crash() {
     NodeId node = pick_node();
-    if (node == left_) node = NodeId{static_cast<std::uint16_t>((index_of(node) + 1) % nodes())};
+    if (node == left_) node = node_id((index_of(node) + 1) % nodes());
     world_.report().add(Count::crashes);
     std::vector<NodeId> gone = hosted_members_of(node);
     gone.push_back(node);

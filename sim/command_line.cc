@@ -173,7 +173,8 @@ std::expected<CommandLine, std::string> read_command_line(
     } else if (argument == "--first") {
       line.first_seed = line.probe.first_seed = line.stalls.seed = *number;
     } else if (argument == "--nodes") {
-      if (*number < 2 || *number > nodes_max) return std::unexpected("--nodes must be 2 to 4096");
+      if (*number < 2 || *number > checked_nodes_max)
+        return std::unexpected("--nodes must be 2 to 4096");
       line.run.nodes = line.probe.nodes = line.stalls.nodes = *number;
     } else if (argument == "--shards") {
       if (*number < 1 || *number > shards_max) return std::unexpected("--shards must be 1 to 32");

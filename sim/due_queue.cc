@@ -22,7 +22,7 @@ void DueQueue::collect(Instant now, std::vector<NodeId>& nodes) const {
 
 void DueQueue::collect_below(std::size_t entry, Instant now, std::vector<NodeId>& nodes) const {
   if (tree_[entry] > now) return;
-  if (entry >= leaves_) return nodes.push_back(NodeId{static_cast<std::uint16_t>(entry - leaves_)});
+  if (entry >= leaves_) return nodes.push_back(node_id(entry - leaves_));
   collect_below(2 * entry, now, nodes);
   collect_below(2 * entry + 1, now, nodes);
 }

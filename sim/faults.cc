@@ -108,10 +108,10 @@ Fault sample_fault(FaultKind kind, Random& random, std::size_t nodes, Duration l
   fault.begin = random.between(Duration::zero(), length);
   const Duration lasts = random.across(std::chrono::milliseconds(50), length);
   fault.end = ends(kind) ? std::min(fault.begin + lasts, length) : fault.begin;
-  fault.node = NodeId{static_cast<std::uint16_t>(random.below(nodes))};
+  fault.node = node_id(random.below(nodes));
   // Pick a different node: one of the following ones, wrapping around.
   fault.other = NodeId{
-      static_cast<std::uint16_t>((index_of(fault.node) + 1 + random.below(nodes - 1)) % nodes)};
+      static_cast<std::uint32_t>((index_of(fault.node) + 1 + random.below(nodes - 1)) % nodes)};
   fault.amount = scale_amount(kind, random.unit());
   const std::uint64_t groups = random.between(kind == FaultKind::zone_cut ? 3 : 2, 3);
   const bool isolated =

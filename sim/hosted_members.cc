@@ -13,7 +13,7 @@ constexpr Duration host_retry_delay = std::chrono::seconds(1);
 SimHostedMembers::SimHostedMembers(World& world, std::size_t nodes, std::size_t count)
     : world_(world), nodes_(nodes), hosted_members_(count) {
   for (std::size_t i = 0; i < count; ++i) {
-    hosted_members_[i].home = NodeId{static_cast<std::uint16_t>(i % nodes)};
+    hosted_members_[i].home = node_id(i % nodes);
   }
 }
 

@@ -24,9 +24,7 @@ class SimHostedMembers {
 
   std::size_t count() const { return hosted_members_.size(); }
   bool is_hosted_member(NodeId member) const { return index_of(member) >= nodes_; }
-  NodeId member(std::size_t number) const {
-    return NodeId{static_cast<std::uint16_t>(nodes_ + number)};
-  }
+  NodeId member(std::size_t number) const { return node_id(nodes_ + number); }
   // Returns the node that hosts the member or is about to.
   NodeId home_of(NodeId hosted_member) const {
     return hosted_members_[index_of(hosted_member) - nodes_].home;

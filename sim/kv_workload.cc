@@ -149,7 +149,7 @@ std::vector<KvWorkload::Replica*> KvWorkload::replicas() {
 
 void KvWorkload::schedule_for(Duration length) {
   for (int i = 0; i < kv_writes_per_run; ++i) {
-    const NodeId node{static_cast<std::uint16_t>(random_.below(world_.options().nodes))};
+    const NodeId node = node_id(random_.below(world_.options().nodes));
     world_.at_instant(world_.now() + random_.between(Duration::zero(), length),
                       [this, node] { write(node); });
   }

@@ -20,14 +20,14 @@ void Links::heal(std::uint32_t number) {
 }
 
 void Links::open_again(NodeId from, NodeId to) {
-  std::uint16_t& closed = blocked_[at(from, to)];
-  if (closed > 0) --closed;  // heal_all() may already have reset it
+  const auto closed = blocked_.find(at(from, to));
+  if (closed != blocked_.end()) blocked_.erase(closed);  // heal_all() may have removed it
 }
 
 void Links::heal_all() {
   partitions_.clear();
   rules_.clear();
-  std::fill(blocked_.begin(), blocked_.end(), std::uint16_t{0});
+  blocked_.clear();
 }
 
 bool Links::partitioned(NodeId a, NodeId b) const {

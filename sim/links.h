@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "core/base/time.h"
@@ -45,12 +46,7 @@ class Links {
  public:
   // `seed` determines the base latencies, independently of calls to latency().
   Links(std::size_t nodes, const LatencyModel& model, std::uint64_t seed)
-      : nodes_(nodes),
-        model_(model),
-        seed_(seed),
-        powered_off_(nodes),
-        blocked_(nodes * nodes),
-        moves_(nodes) {}
+      : nodes_(nodes), model_(model), seed_(seed), powered_off_(nodes), moves_(nodes) {}
 
   std::size_t nodes() const { return nodes_; }
 
@@ -70,7 +66,7 @@ class Links {
   void add_rule(std::uint32_t number, LinkRule rule);
   void heal(std::uint32_t number);
   // Drops all traffic in one direction. Calls nest: each needs one open_again().
-  void close(NodeId from, NodeId to) { ++blocked_[at(from, to)]; }
+  void close(NodeId from, NodeId to) { blocked_.insert(at(from, to)); }
   void open_again(NodeId from, NodeId to);
   // Powers the machine off or on. While off, it sends and receives nothing, not even resets.
   void set_powered_off(NodeId node, bool dark) { powered_off_[index_of(node)] = dark; }
@@ -78,10 +74,10 @@ class Links {
   void heal_all();
 
   bool open(NodeId from, NodeId to) const {
-    return blocked_[at(from, to)] == 0 && !dark(from) && !dark(to) && !partitioned(from, to);
+    return !blocked(from, to) && !dark(from) && !dark(to) && !partitioned(from, to);
   }
   bool dark(NodeId node) const { return powered_off_[index_of(node)]; }
-  bool blocked(NodeId from, NodeId to) const { return blocked_[at(from, to)] != 0; }
+  bool blocked(NodeId from, NodeId to) const { return blocked_.contains(at(from, to)); }
   bool partitioned(NodeId a, NodeId b) const;
   // Returns what the rules do to one datagram or segment. Independent of open().
   LinkAction action(NodeId from, NodeId to, LinkProtocol protocol) const;
@@ -104,7 +100,7 @@ class Links {
   LatencyModel model_;
   std::uint64_t seed_;
   std::vector<bool> powered_off_;
-  std::vector<std::uint16_t> blocked_;
+  std::multiset<std::size_t> blocked_;  // one at() for each call of close()
   std::vector<std::uint8_t> moves_;
   std::vector<Partition> partitions_;
   std::vector<std::pair<std::uint32_t, LinkRule>> rules_;

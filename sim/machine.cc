@@ -15,18 +15,16 @@ constexpr std::size_t burst_max = 32;
 constexpr std::size_t events_drained_max = 1u << 20;
 }  // namespace
 
-Machine::Machine(NodeId id, std::size_t tx_buffer_bytes, MachineOutput& output, double short_polls)
-    : id_(id),
-      output_(output),
-      short_polls_(short_polls),
-      buffers_(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)),
-      tx_buffers_(Shard::tx_buffers_preferred) {
-  received_.reserve(burst_max);
+PollBuffers::PollBuffers(std::size_t tx_buffer_bytes)
+    : storage(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)) {
   // Initialize once: a shard sets only the address and length of each tx buffer that it uses.
-  for (std::size_t i = 0; i < tx_buffers_.size(); ++i) {
-    tx_buffers_[i] = {.to = {}, .buffer = buffers_[i], .bytes = 0, .user_data = i};
+  for (std::size_t i = 0; i < storage.size(); ++i) {
+    tx.push_back({.to = {}, .buffer = storage[i], .bytes = 0, .user_data = i});
   }
 }
+
+Machine::Machine(NodeId id, PollBuffers& buffers, MachineOutput& output, double short_polls)
+    : id_(id), output_(output), short_polls_(short_polls), buffers_(buffers) {}
 
 void Machine::start(const EngineOptions& options, Instant now) {
   CHECK(!running());
@@ -148,17 +146,18 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
   Shard& shard = engine.shards()[number];
   ShardSlot& slot = slots_[number];
   slot.dirty = false;
-  received_.clear();
+  ++polls_;
+  buffers_.rx.clear();
   for (const Datagram& each : slot.rx_queue) {
-    if (stalled() || received_.size() == burst_max) break;
-    received_.push_back({each.source, each.bytes, each.order});
+    if (stalled() || buffers_.rx.size() == burst_max) break;
+    buffers_.rx.push_back({each.source, each.bytes, each.order});
   }
   const bool scarce = random.chance(short_polls_);
   const std::size_t few = 1 + random.below(8);
-  const std::size_t tx_buffers = scarce ? few : tx_buffers_.size();
-  const PollResult result = shard.poll(now, received_, std::span(tx_buffers_).first(tx_buffers));
-  CHECK(result.rx_consumed <= received_.size() && result.tx_count <= tx_buffers);
-  for (const TxPacket& packet : std::span(tx_buffers_).first(result.tx_count)) {
+  const std::size_t tx_buffers = scarce ? few : buffers_.tx.size();
+  const PollResult result = shard.poll(now, buffers_.rx, std::span(buffers_.tx).first(tx_buffers));
+  CHECK(result.rx_consumed <= buffers_.rx.size() && result.tx_count <= tx_buffers);
+  for (const TxPacket& packet : std::span(buffers_.tx).first(result.tx_count)) {
     CHECK(packet.bytes <= packet.buffer.size());
     const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
     if (!stalled()) {

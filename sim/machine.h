@@ -25,11 +25,23 @@ class MachineOutput {
   virtual void on_event(NodeId from, const Event& event) = 0;
 };
 
+// The buffers of one poll. Machines are polled one at a time, so all of them share one instance.
+struct PollBuffers {
+  // `tx_buffer_bytes` is the size that EngineOptions requires.
+  explicit PollBuffers(std::size_t tx_buffer_bytes);
+  PollBuffers(const PollBuffers&) = delete;
+  PollBuffers& operator=(const PollBuffers&) = delete;
+
+  std::vector<std::vector<std::byte>> storage;
+  std::vector<TxPacket> tx;
+  std::vector<RxPacket> rx;
+};
+
 class Machine {
  public:
-  // `tx_buffer_bytes` is the size that EngineOptions requires. `short_polls` is the share of polls
-  // in which the transport offers only a few tx buffers.
-  Machine(NodeId id, std::size_t tx_buffer_bytes, MachineOutput& output, double short_polls = 0.05);
+  // `buffers` and `output` must outlive the machine. `short_polls` is the share of polls in which
+  // the transport offers only a few tx buffers.
+  Machine(NodeId id, PollBuffers& buffers, MachineOutput& output, double short_polls = 0.05);
 
   bool running() const { return process_ != nullptr; }
   bool paused() const { return paused_ > 0; }
@@ -63,6 +75,10 @@ class Machine {
   bool application_slow() const { return application_slow_; }
   // Returns the number of datagrams that the most recently polled shard has not consumed.
   std::size_t unread() const { return unread_; }
+  // Returns the number of shard polls, over all processes that the machine has run.
+  std::uint64_t polls() const { return polls_; }
+  // See Process::resident_bytes(). Returns 0 without a process.
+  std::size_t resident_bytes() const { return running() ? process_->resident_bytes() : 0; }
 
   // Returns Instant::max() if the machine only waits for input.
   Instant next_due() const;
@@ -98,9 +114,8 @@ class Machine {
   std::uint32_t stalled_ = 0;
   std::vector<std::pair<Endpoint, std::vector<std::byte>>> unsent_;  // held back during a stall
   std::vector<ShardSlot> slots_;
-  std::vector<std::vector<std::byte>> buffers_;
-  std::vector<TxPacket> tx_buffers_;
-  std::vector<RxPacket> received_;
+  PollBuffers& buffers_;
+  std::uint64_t polls_ = 0;
 };
 
 }  // namespace starling::sim

@@ -13,13 +13,18 @@
 
 namespace starling::sim {
 
-enum class NodeId : std::uint16_t {};
+enum class NodeId : std::uint32_t {};
+constexpr NodeId node_id(std::size_t index) {
+  return static_cast<NodeId>(index);
+}
 constexpr std::size_t index_of(NodeId node) {
   return static_cast<std::size_t>(node);
 }
 
 inline constexpr std::uint16_t node_port = 7946;
-inline constexpr std::size_t nodes_max = 4096;
+inline constexpr std::size_t nodes_max = 1u << 22;
+// The limit with WorldOptions::checked, because the checkers store a row for each pair of nodes.
+inline constexpr std::size_t checked_nodes_max = 4096;
 
 // One run of a node.
 struct ProcessId {
@@ -34,10 +39,12 @@ inline std::string name_of(NodeId node) {
   return "n" + std::string(digits.size() < 3 ? 3 - digits.size() : 0, '0') + digits;
 }
 // Returns the address 10.<home>.<high byte of id>.<low byte of id>:7946. `home` is the number of
-// times that the node has changed its address; see Links::move.
+// times that the node has changed its address; see Links::move. The first octet increases by one
+// for every 65,536 nodes.
 inline Endpoint endpoint_of(NodeId node, std::uint8_t home = 0) {
-  const auto number = static_cast<std::uint16_t>(node);
-  return {IpAddress::v4(10, home, static_cast<std::uint8_t>(number >> 8),
+  const std::size_t number = index_of(node);
+  return {IpAddress::v4(static_cast<std::uint8_t>(10 + (number >> 16)), home,
+                        static_cast<std::uint8_t>(number >> 8),
                         static_cast<std::uint8_t>(number & 0xff)),
           node_port};
 }
@@ -46,9 +53,10 @@ inline std::optional<NodeId> node_at(const Endpoint& endpoint, std::size_t nodes
   const Bytes octets = endpoint.address.bytes();
   if (octets.size() != 4 || endpoint.port != node_port) return std::nullopt;
   const auto octet = [&](std::size_t at) { return std::to_integer<std::size_t>(octets[at]); };
-  const std::size_t number = octet(2) * 256 + octet(3);
-  if (octet(0) != 10 || number >= nodes) return std::nullopt;
-  return NodeId{static_cast<std::uint16_t>(number)};
+  if (octet(0) < 10) return std::nullopt;
+  const std::size_t number = (octet(0) - 10) << 16 | octet(2) << 8 | octet(3);
+  if (number >= nodes) return std::nullopt;
+  return node_id(number);
 }
 
 }  // namespace starling::sim

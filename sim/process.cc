@@ -1,6 +1,10 @@
 #include "sim/process.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <vector>
 
 #include "wire/base/check.h"
 
@@ -13,11 +17,22 @@ Process::Process(const EngineOptions& options, Instant start) {
   const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
   void* const pages = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
   CHECK(pages != MAP_FAILED);
+  // A transparent huge page would commit 2 MiB for the first byte touched.
+  madvise(pages, bytes, MADV_NOHUGEPAGE);
   memory_ = {static_cast<std::byte*>(pages), Unmap{bytes}};
   std::expected<Engine, std::string> engine =
       Engine::create(options, {memory_.get(), bytes}, start);
   CHECK(engine.has_value());
   engine_.emplace(std::move(*engine));
+}
+
+std::size_t Process::resident_bytes() const {
+  const auto page_bytes = static_cast<std::size_t>(sysconf(_SC_PAGESIZE));
+  const std::size_t bytes = memory_.get_deleter().bytes;
+  std::vector<unsigned char> pages((bytes + page_bytes - 1) / page_bytes);
+  CHECK(mincore(memory_.get(), bytes, pages.data()) == 0);
+  const auto resident = std::ranges::count_if(pages, [](unsigned char page) { return page & 1; });
+  return static_cast<std::size_t>(resident) * page_bytes;
 }
 
 void Process::Unmap::operator()(std::byte* memory) const {

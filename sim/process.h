@@ -1,6 +1,7 @@
 // One running process of a node: a production engine with its own zeroed memory.
 //
 // The memory is mapped at start and unmapped at exit, so that any dangling pointer into it faults.
+// The kernel merges adjacent mappings, so vm.max_map_count bounds only the gaps between processes.
 // Owned by the world; single-threaded.
 #pragma once
 
@@ -17,6 +18,8 @@ class Process {
   Process(const EngineOptions& options, Instant start);
 
   Engine& engine() { return *engine_; }
+  // Returns the size of the pages of the engine's block that have been read or written.
+  std::size_t resident_bytes() const;
 
  private:
   struct Unmap {

@@ -76,11 +76,9 @@ class ReplayRun {
     return options;
   }
 
-  NodeId from_end(std::size_t count) const {
-    return NodeId{static_cast<std::uint16_t>(clock_errors_.size() - count)};
-  }
+  NodeId from_end(std::size_t count) const { return node_id(clock_errors_.size() - count); }
   NodeId random_member() {
-    const NodeId node{static_cast<std::uint16_t>(random_.below(index_of(departed_) + 1))};
+    const NodeId node = node_id(random_.below(index_of(departed_) + 1));
     return node == departed_ ? newcomer_ : node;
   }
   void wait(Duration time) { world_.run_until(world_.now() + time); }

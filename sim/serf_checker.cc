@@ -44,7 +44,7 @@ SerfChecker::SerfChecker(std::size_t nodes, Violations& violations)
       delivered_(nodes),
       gaps_(nodes) {
   for (std::size_t i = 0; i < nodes; ++i) {
-    const NodeId node{static_cast<std::uint16_t>(i)};
+    const NodeId node = node_id(i);
     on_address(node, endpoint_of(node));
   }
 }

@@ -57,6 +57,9 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
         CHECK(!self.writing && !self.finishing);  // one write at a time per stream
         self.writing = true;
         self.rest = op.bytes;
+        if (write_hook_) {
+          write_hook_(node, connections_.at(number).sides[other(side)].node, op.bytes.size());
+        }
         pump(now, number, side);
         break;
       case StreamOp::Kind::close:
@@ -345,10 +348,20 @@ bool Streams::has_unread(std::uint64_t number, std::uint8_t side, NodeId node) c
   });
 }
 
+std::vector<Streams::SideId> Streams::live_sides(NodeId node) const {
+  std::vector<SideId> sides;
+  for (auto each = by_id_.lower_bound({node, StreamId{}});
+       each != by_id_.end() && each->first.node == node; ++each) {
+    sides.push_back(each->second);
+  }
+  std::ranges::sort(sides);
+  return sides;
+}
+
 std::optional<NodeId> Streams::kept_peer(NodeId node) const {
-  for (const auto& [number, connection] : connections_) {
-    const Side& dialer = connection.sides[0];
-    if (dialer.node == node && dialer.live && dialer.kept) return connection.sides[1].node;
+  for (const auto& [number, side] : live_sides(node)) {
+    const auto& sides = connections_.at(number).sides;
+    if (side == 0 && sides[0].kept) return sides[1].node;
   }
   return std::nullopt;
 }
@@ -357,26 +370,22 @@ void Streams::set_running(Instant now, NodeId node, bool running) {
   running_[index_of(node)] = running;
   if (running) return;
   paused_[index_of(node)] = false;
-  std::vector<std::uint64_t> numbers;
-  for (auto& [number, connection] : connections_) {
-    for (const std::uint8_t side : {std::uint8_t{0}, std::uint8_t{1}}) {
-      Side& self = connection.sides[side];
-      if (self.node != node || !self.live) continue;
-      const Side& peer = connection.sides[other(side)];
-      // A powered-off machine sends nothing. Its peers rely on their own deadlines.
-      if (peer.live && !links_.dark(node)) {
-        if (has_unread(number, side, node)) {
-          schedule(now + latency(self, peer), number, other(side), ActionKind::reset, ECONNRESET);
-        } else {
-          send_fin(now, number, side);
-        }
+  for (const auto& [number, side] : live_sides(node)) {
+    Connection& connection = connections_.at(number);
+    Side& self = connection.sides[side];
+    const Side& peer = connection.sides[other(side)];
+    // A powered-off machine sends nothing. Its peers rely on their own deadlines.
+    if (peer.live && !links_.dark(node)) {
+      if (has_unread(number, side, node)) {
+        schedule(now + latency(self, peer), number, other(side), ActionKind::reset, ECONNRESET);
+      } else {
+        send_fin(now, number, side);
       }
-      release(self);
-      numbers.push_back(number);
     }
+    release(self);
+    erase_if_over(number);
   }
   held_[index_of(node)].clear();
-  for (const std::uint64_t number : numbers) erase_if_over(number);
 }
 
 void Streams::set_paused(Instant now, NodeId node, bool paused) {

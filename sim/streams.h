@@ -11,7 +11,8 @@
 
 #include <array>
 #include <cstdint>
-#include <deque>
+#include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <span>
@@ -38,9 +39,13 @@ struct StreamDelivery {
 
 class Streams {
  public:
+  using WriteHook = std::function<void(NodeId from, NodeId to, std::size_t bytes)>;
+
   Streams(Links& links, Random random, Report& report);
 
   StreamConditions& conditions() { return conditions_; }
+  // The hook sees every write when it is submitted.
+  void set_write_hook(WriteHook hook) { write_hook_ = std::move(hook); }
 
   void submit(Instant now, NodeId node, std::span<const StreamOp> ops);
 
@@ -96,7 +101,7 @@ class Streams {
     bool kept = false;
     bool fin_early = false;  // the peer's FIN has overtaken a segment that is retransmitted
     Bytes rest{};            // unsent bytes of the current write, in the shard's memory
-    std::deque<std::vector<std::byte>> flight{};  // chunks in flight to the other side
+    std::list<std::vector<std::byte>> flight{};  // chunks in flight to the other side
     std::size_t flight_bytes = 0;
     Instant last_arrival{};
   };
@@ -109,6 +114,10 @@ class Streams {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
+  using SideId = std::pair<std::uint64_t, std::uint8_t>;  // a connection and one of its sides
+
+  // Returns the sides that the node's shard knows, oldest connection first.
+  std::vector<SideId> live_sides(NodeId node) const;
   void schedule(Instant at, std::uint64_t connection, std::uint8_t side, ActionKind what,
                 int error_number = 0, std::uint8_t attempts = 0);
   bool arrives(Instant now, const Action& action, const Connection& connection);
@@ -132,12 +141,13 @@ class Streams {
   Random random_;
   Report& report_;
   StreamConditions conditions_;
+  WriteHook write_hook_;
   std::uint64_t order_ = 0;
   std::uint64_t connections_made_ = 0;
   std::uint32_t accepted_made_ = 0;
   std::vector<Action> actions_;  // a heap, earliest first
   std::map<std::uint64_t, Connection> connections_;
-  std::map<Key, std::pair<std::uint64_t, std::uint8_t>> by_id_;
+  std::map<Key, SideId> by_id_;
   std::vector<bool> running_;
   std::vector<bool> paused_;
   std::vector<std::vector<Action>> held_;

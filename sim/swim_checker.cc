@@ -31,7 +31,7 @@ SwimChecker::SwimChecker(const SwimLimits& limits, std::size_t nodes, Violations
 
 void SwimChecker::on_start(NodeId node) {
   for (std::size_t i = 0; i < nodes_; ++i) {
-    const NodeId subject{static_cast<std::uint16_t>(i)};
+    const NodeId subject = node_id(i);
     view(node, subject) = {};
     last_refutation(node, subject) = {};
   }

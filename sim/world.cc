@@ -31,22 +31,23 @@ World::World(const WorldOptions& options, TraceSink sink)
       hosted_members_(*this, options.nodes, options.hosted_members),
       records_(options.nodes),
       trace_(start_, std::move(sink), engine_options(NodeId{0})),
+      buffers_(engine_options(NodeId{0}).tx_buffer_bytes()),
       due_(options.nodes) {
   CHECK(options.nodes >= 1 && options.nodes + options.hosted_members <= nodes_max);
   if (options.checked) {
+    CHECK(options.nodes + options.hosted_members <= checked_nodes_max);
     checkers_.emplace(engine_options(NodeId{0}), options.nodes + options.hosted_members, report_);
   }
-  const std::size_t space = engine_options(NodeId{0}).tx_buffer_bytes();
   for (const NodeId node : all_nodes()) {
-    machines_.push_back(std::make_unique<Machine>(node, space, static_cast<MachineOutput&>(*this),
-                                                  options.short_polls));
+    machines_.push_back(std::make_unique<Machine>(
+        node, buffers_, static_cast<MachineOutput&>(*this), options.short_polls));
   }
 }
 
 std::vector<NodeId> World::all_nodes() const {
   std::vector<NodeId> all;
   for (std::size_t i = 0; i < options_.nodes; ++i) {
-    all.push_back(NodeId{static_cast<std::uint16_t>(i)});
+    all.push_back(node_id(i));
   }
   return all;
 }
@@ -281,8 +282,8 @@ void World::try_join(NodeId node, std::uint32_t node_generation) {
   // The first contact is random. Later attempts go round-robin.
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
   if (of.join_attempts == 0) of.join_attempts = joining_.below(contacts);
-  NodeId contact{static_cast<std::uint16_t>(of.join_attempts++ % contacts)};
-  if (contact == node) contact = NodeId{static_cast<std::uint16_t>(of.join_attempts++ % contacts)};
+  NodeId contact = node_id(of.join_attempts++ % contacts);
+  if (contact == node) contact = node_id(of.join_attempts++ % contacts);
   if (contact == node) return;  // there is no other contact
   if (command(node, commands::Join{.at = links_.endpoint(contact), .announce = true})) {
     of.join_request_id = request_ids_;
@@ -337,7 +338,7 @@ void World::check_partition(NodeId node, std::uint32_t node_generation) {
   if (!of.joined || of.leaving) return;
   const std::size_t contacts = std::min(options_.contacts, options_.nodes);
   for (std::size_t i = 0; i < contacts; ++i) {
-    const NodeId contact{static_cast<std::uint16_t>(of.partition_checks++ % contacts)};
+    const NodeId contact = node_id(of.partition_checks++ % contacts);
     const Endpoint address = links_.endpoint(contact);
     if (contact == node || has_live_member_at(node, address)) continue;
     command(node, commands::Join{.at = address});

@@ -63,6 +63,7 @@ class World : private MachineOutput {
   // Returns the default options for the node's engine.
   EngineOptions engine_options(NodeId node) const;
 
+  const Machine& machine(NodeId node) const { return *machines_[index_of(node)]; }
   bool running(NodeId node) const { return machines_[index_of(node)]->running(); }
   bool paused(NodeId node) const { return machines_[index_of(node)]->paused(); }
   bool stalled(NodeId node) const { return machines_[index_of(node)]->stalled(); }
@@ -184,6 +185,7 @@ class World : private MachineOutput {
   std::vector<NodeRecord> records_;
   std::optional<Checkers> checkers_;
   Trace trace_;
+  PollBuffers buffers_;
   std::vector<std::unique_ptr<Machine>> machines_;
   DueQueue due_;
   std::vector<NodeId> touched_;  // machines whose entry in `due_` may be stale

@@ -159,7 +159,7 @@ void match_serf_share(WorldOptions& options) {
   const auto count = [&] {
     long serf_peers = 0;
     for (std::size_t i = 0; i < options.nodes; ++i) {
-      serf_peers += is_serf_peer(options, NodeId{static_cast<std::uint16_t>(i)}) ? 1 : 0;
+      serf_peers += is_serf_peer(options, node_id(i)) ? 1 : 0;
     }
     return serf_peers;
   };
@@ -189,8 +189,8 @@ WorldOptions world_options(const Experiment& experiment, std::uint64_t seed) {
 }  // namespace
 
 std::optional<std::string> validate_for_engines(const Experiment& experiment) {
-  if (experiment.members > nodes_max) {
-    return "engines support at most " + std::to_string(nodes_max) + " members";
+  if (experiment.members > checked_nodes_max) {
+    return "engines support at most " + std::to_string(checked_nodes_max) + " members";
   }
   if (experiment.event_bytes > event_bytes_max) {
     return "engines support events of at most " + std::to_string(event_bytes_max) + " bytes";

@@ -47,7 +47,8 @@ class MachineTest : public testing::Test {
   }
 
   Recorder recorder_;
-  Machine machine_{a, EngineOptions{}.tx_buffer_bytes(), recorder_};
+  PollBuffers buffers_{EngineOptions{}.tx_buffer_bytes()};
+  Machine machine_{a, buffers_, recorder_};
   Links links_{2, {}, 1};
   Report report_;
   Network network_{links_, Random(1), true, report_};
