@@ -9,12 +9,17 @@ namespace {
 
 constexpr std::uint32_t members = 1'000'000;
 
+const DigestKernels& kernels_of(std::int64_t vector) {
+  return vector != 0 ? fastest_digest_kernels() : scalar_digest_kernels();
+}
+
 struct Table {
   test::ArenaBlock block;
   DigestTable digest;
-  explicit Table(std::uint32_t coded_symbols)
+  explicit Table(std::uint32_t coded_symbols,
+                 const DigestKernels& kernels = fastest_digest_kernels())
       : block(DigestTable::footprint(coded_symbols) + cache_line_bytes),
-        digest(block.arena(), DigestKey(), coded_symbols) {}
+        digest(block.arena(), DigestKey(), coded_symbols, kernels) {}
 };
 
 std::vector<DigestTerm> sample_terms(std::uint32_t count) {
@@ -48,7 +53,7 @@ void digest_rebuild(benchmark::State& state) {
   const std::array<std::byte, 64> meta{};
   const Rows rows(static_cast<std::size_t>(state.range(0)),
                   Bytes(meta).first(static_cast<std::size_t>(state.range(1))));
-  Table table(static_cast<std::uint32_t>(state.range(2)));
+  Table table(static_cast<std::uint32_t>(state.range(2)), kernels_of(state.range(3)));
   const Meter meter(state, members);
   for (auto _ : state) {
     table.digest.clear();
@@ -114,7 +119,7 @@ void digest_term(benchmark::State& state) {
 void digest_fold_512(benchmark::State& state) {
   Table table(0);
   const std::array<const DigestTable*, 1> tables{&table.digest};
-  const DigestSum sum(tables);
+  const DigestSum sum(tables, &table.digest);
   std::array<std::uint8_t, 512> sums;
   const Meter meter(state, 1);
   for (auto _ : state) {
@@ -123,13 +128,52 @@ void digest_fold_512(benchmark::State& state) {
   }
 }
 
+void kernel_encode(benchmark::State& state) {
+  Table table(32'768, kernels_of(state.range(0)));
+  const std::vector<DigestTerm> terms = sample_terms(65'536);
+  for (auto _ : state) {
+    table.digest.clear();
+    for (std::size_t i = 0; i < terms.size(); i += 64)
+      table.digest.add_to_coded_symbols(std::span(terms).subspan(i, 64));
+  }
+}
+
+void kernel_sum_groups(benchmark::State& state) {
+  const DigestKernels& kernels = kernels_of(state.range(0));
+  const auto group = static_cast<std::size_t>(state.range(1));
+  const Table table(0);
+  std::array<std::uint64_t, 256> out{};
+  for (auto _ : state)
+    kernels.sum_groups(table.digest.sums().first(out.size() * group), group, out);
+}
+
+void kernel_add_coded(benchmark::State& state) {
+  const DigestKernels& kernels = kernels_of(state.range(0));
+  alignas(cache_line_bytes) std::array<CodedSymbol, 1024> coded{}, out{};
+  for (auto _ : state) kernels.add_coded(coded, out);
+}
+
+void kernel_compare(benchmark::State& state) {
+  const DigestKernels& kernels = kernels_of(state.range(0));
+  std::array<std::byte, 1024> ours{}, theirs{};
+  Rng(6).fill(theirs);
+  for (std::byte& sum : theirs) sum &= std::byte{1};
+  for (auto _ : state) {
+    std::array<std::byte, 1024 / 8> bitmap{};
+    benchmark::DoNotOptimize(kernels.compare(ours, theirs, bitmap));
+  }
+}
+
+BENCHMARK(kernel_encode)->ArgName("vector")->Arg(0)->Arg(1);
+BENCHMARK(kernel_sum_groups)->ArgNames({"vector", "group"})->ArgsProduct({{0, 1}, {1, 8}});
+BENCHMARK(kernel_add_coded)->ArgName("vector")->Arg(0)->Arg(1);
+BENCHMARK(kernel_compare)->ArgName("vector")->Arg(0)->Arg(1);
 BENCHMARK(digest_rebuild)
-    ->ArgNames({"name", "meta", "symbols"})
-    ->Args({4, 0, 0})
-    ->Args({16, 0, 0})
-    ->Args({16, 32, 0})
-    ->Args({16, 0, 4096})
-    ->Args({16, 0, 65'536})
+    ->ArgNames({"name", "meta", "symbols", "vector"})
+    ->Args({4, 0, 0, 1})
+    ->Args({16, 0, 0, 1})
+    ->Args({16, 32, 0, 1})
+    ->ArgsProduct({{16}, {0}, {4096, 65'536}, {0, 1}})
     ->Unit(benchmark::kMillisecond);
 BENCHMARK(digest_hash_32_bytes)->Unit(benchmark::kMillisecond);
 BENCHMARK(digest_term);

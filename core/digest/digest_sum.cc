@@ -34,14 +34,31 @@ std::uint64_t DigestSum::sum(Bucket first, std::uint32_t buckets) const {
   return total;
 }
 
+void DigestSum::sum_groups(std::size_t first_group, std::uint32_t group,
+                           std::span<std::uint64_t> out) const {
+  std::ranges::fill(out, std::uint64_t{0});
+  for (const DigestTable* table : tables_) {
+    if (table == own_) {
+      kernels().sum_groups(own_->sums().subspan(first_group * group, out.size() * group), group,
+                           out);
+      continue;
+    }
+    for (std::size_t i = 0; i < out.size(); ++i)
+      out[i] += table->sum(Bucket{static_cast<std::uint16_t>((first_group + i) * group)}, group);
+  }
+}
+
 template <class Number>
 void DigestSum::fold_to(std::uint32_t log2, std::uint32_t first_group, std::uint32_t shift,
                         std::span<Number> out) const {
   CHECK(log2 <= bucket_bits && first_group + out.size() <= std::size_t{1} << log2);
   const std::uint32_t group = 1U << (bucket_bits - log2);
-  for (std::size_t i = 0; i < out.size(); ++i) {
-    const auto first = static_cast<std::uint16_t>((first_group + i) * group);
-    out[i] = static_cast<Number>(sum(Bucket{first}, group) >> shift);
+  std::array<std::uint64_t, 256> buffer;
+  for (std::size_t done = 0; done < out.size(); done += buffer.size()) {
+    const auto sums = std::span(buffer).first(std::min(buffer.size(), out.size() - done));
+    sum_groups(first_group + done, group, sums);
+    for (std::size_t i = 0; i < sums.size(); ++i)
+      out[done + i] = static_cast<Number>(sums[i] >> shift);
   }
 }
 
@@ -61,9 +78,15 @@ Root DigestSum::copy_coded_symbols(std::uint32_t first, std::span<CodedSymbol> o
   for (int copies = 0; copies < copies_max; ++copies) {
     std::ranges::fill(out, CodedSymbol{});
     root = {};
+    if (own_ != nullptr) {
+      CHECK(first + out.size() <= own_->coded_symbols().size());
+      kernels().add_coded(own_->coded_symbols().subspan(first, out.size()), out);
+      root = own_->root();
+    }
     bool whole = true;
-    for (const DigestTable* table : tables_)
-      whole &= table->sum_coded_symbols_into(first, out, root);
+    for (const DigestTable* table : tables_) {
+      if (table != own_) whole &= table->sum_coded_symbols_into(first, out, root);
+    }
     if (whole) break;
   }
   return root;

@@ -14,12 +14,15 @@ namespace starling {
 class DigestSum {
  public:
   // Requires at least one table. All tables must have the same key and number of coded symbols. The
-  // span and the tables must outlive this object.
-  explicit DigestSum(std::span<const DigestTable* const> tables) : tables_(tables) {
+  // span and the tables must outlive this object. `own` is the table that only the calling thread
+  // modifies, if any. It is read with vector loads; the others need atomic loads.
+  explicit DigestSum(std::span<const DigestTable* const> tables, const DigestTable* own = nullptr)
+      : tables_(tables), own_(own) {
     CHECK(!tables.empty());
   }
 
   const DigestKey& key() const { return tables_.front()->key(); }
+  const DigestKernels& kernels() const { return tables_.front()->kernels(); }
   Root root() const;
   std::uint32_t count() const { return root().count; }
   // Sum of the weights in `buckets` buckets from `first` on.
@@ -40,11 +43,13 @@ class DigestSum {
   Root copy_coded_symbols(std::uint32_t first, std::span<CodedSymbol> out) const;
 
  private:
+  void sum_groups(std::size_t first_group, std::uint32_t group, std::span<std::uint64_t> out) const;
   template <class Number>
   void fold_to(std::uint32_t log2, std::uint32_t first_group, std::uint32_t shift,
                std::span<Number> out) const;
 
   std::span<const DigestTable* const> tables_;
+  const DigestTable* own_;
 };
 
 }  // namespace starling

@@ -4,10 +4,6 @@ namespace starling {
 
 namespace {
 
-// Number of source symbols whose index walks are interleaved. Each walk is a dependency chain of
-// slow divisions and square roots, and interleaving hides that latency.
-constexpr std::size_t interleaved_walks = 4;
-
 // Only the table's owner writes. It makes the version odd and then stores each word with release. A
 // reader that loads a new word with acquire therefore sees an odd or later version afterwards. The
 // owner reads its own writes with plain loads.
@@ -78,33 +74,37 @@ class DigestTable::Change {
   std::uint32_t version_;
 };
 
-DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols)
+DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols,
+                         const DigestKernels& kernels)
     : key_(key),
-      leaves_(arena.make_zeroed<Leaf>(bucket_count)),
+      kernels_(kernels),
+      sums_(arena.make<std::uint64_t>(bucket_count)),
+      counts_(arena.make<std::uint32_t>(bucket_count)),
       coded_symbols_(arena.make_zeroed<CodedSymbol>(coded_symbols)) {
   CHECK(coded_symbols <= coded_symbols_limit);
 }
 
 std::size_t DigestTable::footprint(std::uint32_t coded_symbols) {
   Footprint sum;
-  sum.make_zeroed<Leaf>(bucket_count);
+  sum.make<std::uint64_t>(bucket_count);
+  sum.make<std::uint32_t>(bucket_count);
   sum.make_zeroed<CodedSymbol>(coded_symbols);
   return sum.total();
 }
 
 inline void DigestTable::add_to_leaf(const DigestTerm& term) {
-  Leaf& leaf = leaves_[to_number(bucket_of(term.symbol))];
-  put(leaf.sum, leaf.sum + term.weight);
-  ++leaf.count;
+  const std::size_t bucket = to_number(bucket_of(term.symbol));
+  put(sums_[bucket], sums_[bucket] + term.weight);
+  ++counts_[bucket];
   const Root before = root();
   put_root({before.sum + term.weight, before.count + 1});
 }
 
 inline void DigestTable::remove_from_leaf(const DigestTerm& term) {
-  Leaf& leaf = leaves_[to_number(bucket_of(term.symbol))];
-  DCHECK(leaf.count > 0);
-  put(leaf.sum, leaf.sum - term.weight);
-  --leaf.count;
+  const std::size_t bucket = to_number(bucket_of(term.symbol));
+  DCHECK(counts_[bucket] > 0);
+  put(sums_[bucket], sums_[bucket] - term.weight);
+  --counts_[bucket];
   const Root before = root();
   put_root({before.sum - term.weight, before.count - 1});
 }
@@ -146,15 +146,7 @@ void DigestTable::add_to_coded_symbols(std::span<const DigestTerm> terms) {
 }
 
 void DigestTable::accumulate_all(std::span<const DigestTerm> terms) {
-  if (coded_symbols_.empty()) return;
-  for (; terms.size() >= interleaved_walks; terms = terms.subspan(interleaved_walks)) {
-    std::array<Signed, interleaved_walks> symbols;
-    for (std::size_t i = 0; i < interleaved_walks; ++i) symbols[i].symbol = terms[i].symbol;
-    accumulate_interleaved(key_, symbols, coded_symbols_);
-  }
-  for (const DigestTerm& term : terms) {
-    accumulate_interleaved<1>(key_, {{{term.symbol, Sign::in}}}, coded_symbols_);
-  }
+  if (!coded_symbols_.empty()) kernels_.encode(key_, terms, coded_symbols_);
 }
 
 void DigestTable::drop_coded_symbols() {
@@ -176,10 +168,8 @@ void DigestTable::clear_coded_symbols() {
 
 void DigestTable::clear() {
   const Change change(*this);
-  for (Leaf& leaf : leaves_) {
-    put(leaf.sum, std::uint64_t{0});
-    leaf.count = 0;
-  }
+  for (std::uint64_t& sum : sums_) put(sum, std::uint64_t{0});
+  for (std::uint32_t& count : counts_) count = 0;
   clear_coded_symbols();
   put_root({});
 }
@@ -191,7 +181,7 @@ void DigestTable::rekey(const DigestKey& key) {
 
 std::uint64_t DigestTable::sum(Bucket first, std::uint32_t buckets) const {
   std::uint64_t total = 0;
-  for (Leaf& leaf : leaves_.subspan(to_number(first), buckets)) total += get(leaf.sum);
+  for (std::uint64_t& sum : sums_.subspan(to_number(first), buckets)) total += get(sum);
   return total;
 }
 

@@ -15,6 +15,7 @@
 #include <span>
 
 #include "core/base/arena.h"
+#include "core/digest/kernels.h"
 #include "core/digest/rateless.h"
 #include "core/digest/symbol.h"
 
@@ -34,12 +35,14 @@ class DigestTable {
 
   // `coded_symbols` is the number of coded symbols to store, from 0 to coded_symbols_limit. The
   // cost of a row change grows with its logarithm: a change updates about 15 of 4096 coded symbols.
-  DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols);
+  DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols,
+              const DigestKernels& kernels = fastest_digest_kernels());
   static std::size_t footprint(std::uint32_t coded_symbols);
   DigestTable(const DigestTable&) = delete;
   DigestTable& operator=(const DigestTable&) = delete;
 
   const DigestKey& key() const { return key_; }
+  const DigestKernels& kernels() const { return kernels_; }
 
   // Whether a change also updates the coded symbols, or only the sums.
   enum class InCodedSymbols : bool { no, yes };
@@ -49,7 +52,10 @@ class DigestTable {
   void replace(const DigestTerm& before, const DigestTerm& after,
                InCodedSymbols coded_symbols = InCodedSymbols::yes);
   // Prefetches the bucket that a change of this member's row writes. For batch processing.
-  void prefetch(NameHash hash) const { prefetch_to_write(&leaves_[to_number(bucket_of(hash))]); }
+  void prefetch(NameHash hash) const {
+    prefetch_to_write(&sums_[to_number(bucket_of(hash))]);
+    prefetch_to_write(&counts_[to_number(bucket_of(hash))]);
+  }
   // Faster than repeated add() if the table has coded symbols.
   void add_all(std::span<const DigestTerm> terms);
 
@@ -74,7 +80,9 @@ class DigestTable {
     return {root_sum_.load(std::memory_order_acquire), root_count_.load(std::memory_order_acquire)};
   }
   std::uint32_t count() const { return root().count; }
-  std::uint32_t count(Bucket bucket) const { return leaves_[to_number(bucket)].count; }
+  std::uint32_t count(Bucket bucket) const { return counts_[to_number(bucket)]; }
+  // The sum of the weights in each bucket.
+  std::span<const std::uint64_t> sums() const { return sums_; }
   // Any thread. Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
@@ -90,11 +98,6 @@ class DigestTable {
   bool sum_coded_symbols_into(std::uint32_t first, std::span<CodedSymbol> out, Root& root) const;
 
  private:
-  struct Leaf {
-    std::uint64_t sum = 0;
-    std::uint32_t count = 0;
-  };
-
   // The write guard of a seqlock. A reader whose read overlaps the lifetime of a Change detects
   // that its copy may be inconsistent.
   class Change;
@@ -110,7 +113,9 @@ class DigestTable {
   void clear_coded_symbols();
 
   DigestKey key_;
-  std::span<Leaf> leaves_;
+  const DigestKernels& kernels_;
+  std::span<std::uint64_t> sums_;
+  std::span<std::uint32_t> counts_;
   std::span<CodedSymbol> coded_symbols_;
   std::atomic<std::uint64_t> root_sum_{0};
   std::atomic<std::uint32_t> root_count_{0};

@@ -39,12 +39,14 @@ struct CodedSymbol {
 // exactly.
 class CodedSymbolWalk {
  public:
+  static constexpr std::uint64_t multiplier = 0xda942042e4dd58b5;
+
   // `hash` is DigestKey::hash of the source symbol.
   explicit CodedSymbolWalk(std::uint64_t hash) : state_(hash | 1) {}
 
   std::uint64_t index() const { return index_; }
   void next() {
-    state_ *= 0xda942042e4dd58b5;
+    state_ *= multiplier;
     // Inverse transform sampling from a uniform value in (0, 1]. The probability of skipping the
     // indices i+1 to i+k is approximately (i+1)(i+2) / ((i+k+1)(i+k+2)).
     const double uniform =

@@ -144,12 +144,8 @@ void Responder::send_differing(const SyncDigest& message, bool whole) {
   const std::span<std::uint8_t> sums = std::span(ours).first(message.sums.size());
   digest_.fold(message.fold_log2, message.first_bucket, message.byte, sums);
   std::array<std::byte, bucket_count / 8> bitmap{};
-  std::uint32_t differing = 0;
-  for (std::size_t i = 0; i < sums.size(); ++i) {
-    if (sums[i] == std::to_integer<std::uint8_t>(message.sums[i])) continue;
-    bitmap[i / 8] |= std::byte{0x80} >> (i % 8);
-    ++differing;
-  }
+  const std::uint32_t differing =
+      digest_.kernels().compare(std::as_bytes(sums), message.sums, bitmap);
   const auto groups = static_cast<std::uint16_t>(sums.size());
   std::array<CodedSymbol, request_coded_symbols_max> buffer;
   const std::span<CodedSymbol> coded_symbols =

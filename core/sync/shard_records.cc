@@ -14,7 +14,7 @@ ShardRecords::ShardRecords(SyncState& sync, Instant now)
     : sync_(sync),
       shard_(sync.shard),
       now_(now),
-      digest_(shard_.view->digests(shard_.id, tables_)) {}
+      digest_(shard_.view->digests(shard_.id, tables_), &shard_.digests->digest) {}
 
 void ShardRecords::for_each_in_buckets(Bucket first, std::uint32_t buckets,
                                        const RecordVisitor& visit) const {

@@ -69,7 +69,7 @@ class MemberBag : public RecordSource {
   ArenaBlock block_;
   std::unique_ptr<DigestTable> digest_;
   std::array<const DigestTable*, 1> tables_{digest_.get()};
-  DigestSum sum_{tables_};
+  DigestSum sum_{tables_, tables_.front()};
   std::vector<std::vector<BagRow>> buckets_;
   std::vector<std::string> metas_;
   Send send_;
