@@ -2,6 +2,7 @@
 
 #include <intel-ipsec-mb.h>
 #include <openssl/crypto.h>
+#include <sys/mman.h>
 
 #include <cstring>
 #include <vector>
@@ -12,12 +13,16 @@ namespace starling {
 namespace {
 
 struct FreeManager {
-  void operator()(IMB_MGR* manager) const { free_mb_mgr(manager); }
+  void operator()(IMB_MGR* manager) const { munmap(manager, imb_get_mb_mgr_size()); }
 };
 using Manager = std::unique_ptr<IMB_MGR, FreeManager>;
 
+// A manager is large and short-lived. On the heap, its pages would stay resident after it is freed.
 Manager make_manager() {
-  Manager manager(alloc_mb_mgr(0));
+  void* const pages = mmap(nullptr, imb_get_mb_mgr_size(), PROT_READ | PROT_WRITE,
+                           MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (pages == MAP_FAILED) return nullptr;
+  Manager manager(imb_set_pointers_mb_mgr(pages, 0, 1));
   if (manager) init_mb_mgr_auto(manager.get(), nullptr);
   return manager;
 }

@@ -187,8 +187,6 @@ Decoded<std::size_t> lzw_decode(LzwDecoder& decoder, Bytes input, MutableBytes o
 // --- encoder ---------------------------------------------------------------------------------
 
 LzwEncoder::LzwEncoder() {
-  slots_.fill(0);
-  entries_.fill({0, 0});
   reset();
 }
 
@@ -270,6 +268,8 @@ inline std::size_t LzwEncoder::compress(Bytes input, MutableBytes output, std::s
 LzwEncoder::Step LzwEncoder::encode(Bytes input, MutableBytes output, bool last) {
   Step step;
   if (stage_ == Stage::begin) {
+    if (!slots_cleared_) slots_.fill(0);
+    slots_cleared_ = true;
     state_.emit(clear_code);
     stage_ = Stage::run;
   }

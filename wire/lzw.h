@@ -121,10 +121,13 @@ class LzwEncoder {
 
   std::size_t compress(Bytes input, MutableBytes output, std::size_t& produced);
 
+  // Left uninitialized, so that unused pages stay untouched. The first encode() clears slots_, and
+  // an entry is written before State::high makes it valid.
   std::array<std::uint16_t, 1U << slot_bits> slots_;
   std::array<Entry, codes_max> entries_;
   State state_;
   Stage stage_;
+  bool slots_cleared_ = false;
 };
 
 // One-shot functions for datagrams. Both reset the codec first. lzw_decode() fails with too_large

@@ -24,7 +24,7 @@ std::size_t DetectorState::footprint(const EngineOptions& options) {
   Footprint need;
   need.bytes(detector_record_bytes(options));
   need.make<std::uint32_t>(prober_index_size(capacity));
-  need.make<ProbeRelay>(capacity.relays_max);
+  need.make_zeroed<ProbeRelay>(capacity.relays_max);
   need.make_zeroed<AwaitedAck>(AwaitedAck::entries);
   need.add(HeartbeatTable::footprint(capacity.heartbeat_targets_max, capacity.members_max));
   need.make_zeroed<Deaths::Death>(Deaths::recent_max);
@@ -48,7 +48,7 @@ DetectorState::DetectorState(Arena& arena, ShardState& its_shard, const Detector
       timers(shard.options.capacity, first_timer),
       record_scratch(arena.bytes(detector_record_bytes(shard.options))),
       probing{.prober_of = arena.make<std::uint32_t>(prober_index_size(shard.options.capacity)),
-              .relays = arena.make<ProbeRelay>(shard.options.capacity.relays_max)},
+              .relays = arena.make_zeroed<ProbeRelay>(shard.options.capacity.relays_max)},
       awaited_acks(arena.make_zeroed<AwaitedAck>(AwaitedAck::entries)),
       heartbeats(arena, shard.options.capacity.heartbeat_targets_max,
                  shard.options.capacity.members_max, shard.options.seed),

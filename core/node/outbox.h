@@ -23,7 +23,8 @@ inline constexpr std::uint32_t liveness_connections_max = 64;
 
 class Outbox {
  public:
-  Outbox(Arena& arena, std::size_t stream_ops_max) : ops_(arena.make<StreamOp>(stream_ops_max)) {}
+  Outbox(Arena& arena, std::size_t stream_ops_max)
+      : ops_(arena.make_zeroed<StreamOp>(stream_ops_max)) {}
 
   void lend(std::span<TxPacket> tx_buffers) {
     tx_buffers_ = tx_buffers;

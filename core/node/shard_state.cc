@@ -195,10 +195,10 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   const std::uint32_t members = capacity.members_max;
   Footprint need;
   need.add(TimerWheel::footprint(first_component_timer + component_timers));
-  need.make<StreamOp>(stream_ops_max(capacity));
+  need.make_zeroed<StreamOp>(stream_ops_max(capacity));
   need.add(Reporter::footprint(report_limits(capacity)));
   need.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits));
-  need.make<Bytes>(parts_per_poll);
+  need.make_zeroed<Bytes>(parts_per_poll);
   need.bytes(scratch_bytes);
   need.bytes(scratch_bytes);
   need.add(MemberTable::footprint(members, capacity.slab_bytes()));
@@ -251,7 +251,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
                            .timed = options.environment.wall_us != nullptr}},
       envelope_decoder(options.envelope_limits,
                        arena.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits))),
-      parts(arena.make<Bytes>(parts_per_poll)),
+      parts(arena.make_zeroed<Bytes>(parts_per_poll)),
       packet_scratch(arena.bytes(scratch_bytes)),
       user_scratch(arena.bytes(scratch_bytes)),
       members(arena, options.capacity.members_max, options.capacity.slab_bytes(),

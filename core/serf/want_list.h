@@ -27,11 +27,11 @@ class WantList {
   static constexpr std::uint32_t requests_before_backoff = 4;
 
   explicit WantList(Arena& arena)
-      : ids_(arena.make<EventId>(events_max)), entries_(arena.make<Entry>(events_max)) {}
+      : ids_(arena.make<EventId>(events_max)), entries_(arena.make_zeroed<Entry>(events_max)) {}
   static std::size_t footprint() {
     Footprint need;
     need.make<EventId>(events_max);
-    need.make<Entry>(events_max);
+    need.make_zeroed<Entry>(events_max);
     return need.total();
   }
 

@@ -5,9 +5,10 @@
 // member counts as joined until its leave intent arrives. Owned by SyncState.
 #pragma once
 
-#include <array>
 #include <cstdint>
+#include <span>
 
+#include "core/base/arena.h"
 #include "core/base/hash.h"
 
 namespace starling {
@@ -15,6 +16,9 @@ namespace starling {
 class LeftListed {
  public:
   static constexpr std::size_t table_size = 4096;
+
+  explicit LeftListed(Arena& arena) : entries_(arena.make_zeroed<Entry>(table_size)) {}
+  static std::size_t footprint() { return table_size * sizeof(Entry); }
 
   // `merge` identifies the merge and is never 0. Entries of other merges are overwritten.
   void add(std::uint32_t merge, NameHash hash) {
@@ -27,7 +31,7 @@ class LeftListed {
   }
   bool contains(std::uint32_t merge, NameHash hash) const {
     for (std::size_t step = 0; step < steps_max; ++step) {
-      const Entry& entry = const_cast<LeftListed*>(this)->at(hash, step);
+      const Entry& entry = at(hash, step);
       if (entry.merge == merge && entry.hash == hash) return true;
     }
     return false;
@@ -39,10 +43,10 @@ class LeftListed {
     NameHash hash{};
     std::uint32_t merge = 0;
   };
-  Entry& at(NameHash hash, std::size_t step) {
+  Entry& at(NameHash hash, std::size_t step) const {
     return entries_[(static_cast<std::size_t>(to_number(hash)) + step) % table_size];
   }
-  std::array<Entry, table_size> entries_{};
+  std::span<Entry> entries_;
 };
 
 }  // namespace starling

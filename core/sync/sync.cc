@@ -107,7 +107,8 @@ SyncState::SyncState(const ComponentSetup& setup, MembershipState& its_membershi
       event_gossip(its_event_gossip),
       timer{setup.first_timer},
       sessions(setup.arena, shard.options, shard.policy, shard.cipher),
-      merging{.left = setup.arena.make<std::uint32_t>(shard.options.capacity.members_max)} {
+      merging{.left = setup.arena.make<std::uint32_t>(shard.options.capacity.members_max),
+              .left_unknown = LeftListed(setup.arena)} {
   if (!shard.alone()) {
     local_state_gather.part_buffer =
         setup.arena.bytes(Sessions::local_state_bytes_max(shard.options));
@@ -118,6 +119,7 @@ SyncState::SyncState(const ComponentSetup& setup, MembershipState& its_membershi
 ComponentNeeds sync_needs(const EngineOptions& options) {
   Footprint need;
   need.add(Sessions::footprint(options));
+  need.add(LeftListed::footprint());
   need.make<std::uint32_t>(options.capacity.members_max);
   if (options.shards > 1) need.bytes(Sessions::local_state_bytes_max(options));
   if (DigestState::possible(options)) need.add(DigestSyncState::footprint(options));

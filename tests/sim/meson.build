@@ -91,3 +91,6 @@ test('sim_smoke_broadcast', starling_sim, timeout: 300,
 # A shorter campaign with several shards per node.
 test('sim_smoke_shards', starling_sim, timeout: 300,
   args: ['--first', '101', '--quiet', '--shards', '3', '--seeds', whole ? '25' : '10'])
+# A separate process, because memory that other tests have freed would lower the measurement.
+test('sim_resident_memory',
+  executable('resident_memory_test', 'resident_memory_test.cc', dependencies: [sim_world, gtest]), timeout: 300)
