@@ -61,6 +61,7 @@ if not get_option('agent')
   subdir_done()
 endif
 subdir('order/journals')
+subdir('fleet')
 subdir('sim')
 subdir('agent')
 subdir('tools')

@@ -1,7 +1,5 @@
 #include "sim/checkers.h"
 
-#include <charconv>
-
 #include "core/api/detection.h"
 #include "sim/bounds.h"
 
@@ -13,16 +11,6 @@ SwimLimits limits_of(const SwimOptions& swim, std::size_t nodes) {
   return {.suspicion_min = suspicion_min(swim),
           .suspicion_max = suspicion_max(swim, nodes) + declaration_delay_max(swim),
           .reap_after = swim.gossip_to_the_dead_time};
-}
-
-std::optional<NodeId> node_named(std::string_view name, std::size_t nodes) {
-  if (name.size() < 4 || name[0] != 'n') return std::nullopt;
-  std::uint16_t number = 0;
-  const char* const end = name.data() + name.size();
-  const auto [stop, error] = std::from_chars(name.data() + 1, end, number);
-  if (error != std::errc{} || stop != end || number >= nodes) return std::nullopt;
-  const NodeId node{number};
-  return name == name_of(node) ? std::optional(node) : std::nullopt;
 }
 
 // Returns true for traces that refer to the SWIM state of a named member.
@@ -86,7 +74,7 @@ void Checkers::on_slow_application(NodeId node) {
 }
 
 std::optional<NodeId> Checkers::subject_of(Instant now, NodeId observer, std::string_view name) {
-  const std::optional<NodeId> subject = node_named(name, nodes_);
+  const std::optional<NodeId> subject = node_with_name(name, nodes_);
   if (!subject) violations_.add(Rule::unknown_name, now, observer, std::string(name));
   return subject;
 }
@@ -125,10 +113,11 @@ struct Checkers::Check {
   }
   void operator()(const events::Query& event) { checkers.queries_.on_query(now, observer, event); }
   void operator()(const events::QueryAck& event) {
-    checkers.queries_.on_ack(now, observer, node_named(event.from, checkers.nodes_), event);
+    checkers.queries_.on_ack(now, observer, node_with_name(event.from, checkers.nodes_), event);
   }
   void operator()(const events::QueryResponse& event) {
-    checkers.queries_.on_response(now, observer, node_named(event.from, checkers.nodes_), event);
+    checkers.queries_.on_response(now, observer, node_with_name(event.from, checkers.nodes_),
+                                  event);
   }
   void operator()(const events::QueryDone& event) {
     checkers.queries_.on_done(now, observer, event);
@@ -157,7 +146,7 @@ void Checkers::on_trace(Instant now, NodeId observer, const events::Trace& event
   if (!about_a_member(event.kind)) return;
   const std::optional<NodeId> subject = subject_of(now, observer, event.name);
   if (!subject) return;
-  if (!event.from.empty() && !node_named(event.from, nodes_)) {
+  if (!event.from.empty() && !node_with_name(event.from, nodes_)) {
     violations_.add(Rule::unknown_name, now, observer, std::string(event.from));
   }
   swim_.on_trace(now, observer, *subject, event);

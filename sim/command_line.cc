@@ -47,6 +47,8 @@ std::string_view usage() {
          "                             With --serf-envelope, the attack succeeds.\n"
          "starling_sim --matrix        Measure the failure detector on degraded networks.\n"
          "                             Exits with 1 if it misses a goal.\n"
+         "starling_sim --fleet         Run a large fleet, flat or in cells, through failures,\n"
+         "                             events and a partition. Exits with 1 if it misses a goal.\n"
          "\n"
          "  --first SEED     First seed of a campaign or measurement (default 1).\n"
          "  --without A,B    Disable kinds of fault: loss duplicate reorder corrupt one_way\n"
@@ -87,7 +89,21 @@ std::string_view usage() {
          "  --json FILE          Write all runs to FILE.\n"
          "  --summary            Print a Markdown table by size range and mode.\n"
          "  --trace              Print the events of the failure detector.\n"
-         "  --quiet              Do not print a line for each run.\n";
+         "  --quiet              Do not print a line for each run.\n"
+         "\n"
+         "Options of --fleet:\n"
+         "  --cells N            Number of cells (default 6). 1 selects a flat cluster.\n"
+         "  --cell-size N        Agents per cell, 10 to 16384 (default 32).\n"
+         "  --full-cells N       Run N cells in full, at least 2, and only the bridges of the\n"
+         "                       other cells (default: run all cells in full).\n"
+         "  --reduced-size N     Bridges that run in each other cell, 1 to 3 (default 3).\n"
+         "  --scenarios LIST     idle, events, failure, rack, bridges, partition, growth,\n"
+         "                       cross-zone (default: all).\n"
+         "  --idle SECONDS       Length of the scenario idle (default 30).\n"
+         "  --partition SECONDS  Length of the partition, at least 30 (default 120).\n"
+         "  --loss PERCENT       Datagram loss once the fleet has formed (default 0).\n"
+         "  --uncompressed       Disable compression, which saves a third of the CPU time.\n"
+         "  --seeds N            Number of seeds (default 1), from --first (default 1).\n";
 }
 
 std::expected<CommandLine, std::string> read_command_line(
@@ -96,6 +112,13 @@ std::expected<CommandLine, std::string> read_command_line(
   CommandLine line;
   const auto has = [&](std::string_view flag) { return std::ranges::count(arguments, flag) > 0; };
   if (has("--help") || has("-h")) return line;
+  if (has("--fleet")) {
+    std::expected<FleetRunOptions, std::string> options = read_fleet_options(arguments);
+    if (!options) return std::unexpected(options.error());
+    line.task = Task::fleet;
+    line.fleet = std::move(*options);
+    return line;
+  }
   if (has("--matrix")) {
     std::expected<matrix::Options, std::string> options = matrix::read_options(arguments);
     if (!options) return std::unexpected(options.error());

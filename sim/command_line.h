@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "sim/campaign.h"
+#include "sim/fleet/options.h"
 #include "sim/matrix/options.h"
 #include "sim/probe.h"
 #include "sim/stalls.h"
@@ -24,6 +25,7 @@ struct CommandLine {
     stalls,
     replay,
     matrix,
+    fleet,
     help
   };
   Task task = Task::help;
@@ -37,6 +39,7 @@ struct CommandLine {
   ProbeOptions probe;
   StallOptions stalls;
   matrix::Options matrix;
+  FleetRunOptions fleet;
   std::string json;  // output file for measurements; empty: standard output
 };
 

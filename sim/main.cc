@@ -1,4 +1,6 @@
 // starling_sim: traces, campaigns and measurements of simulated clusters. See usage().
+#include <sys/resource.h>
+
 #include <csignal>
 #include <cstdio>
 #include <string>
@@ -6,6 +8,7 @@
 
 #include "sim/campaign.h"
 #include "sim/command_line.h"
+#include "sim/fleet/campaign.h"
 #include "sim/matrix/goals.h"
 #include "sim/matrix/output.h"
 #include "sim/matrix/runner.h"
@@ -172,12 +175,30 @@ int measure_stalls(const CommandLine& line) {
   return sum.at_healthy == 0 ? 0 : 1;
 }
 
+void print_now(std::string_view line) {
+  std::puts(std::string(line).c_str());
+  std::fflush(stdout);
+}
+
+int run_fleet_campaign(const FleetRunOptions& options) {
+  std::size_t goals = 0, missed = 0;
+  for (std::uint64_t done = 0; done < options.seeds; ++done) {
+    current_seed = options.first_seed + done;
+    const FleetVerdict verdict = run_fleet(options, current_seed, print_now);
+    goals += verdict.goals;
+    missed += verdict.missed.size();
+  }
+  rusage used{};
+  getrusage(RUSAGE_SELF, &used);
+  std::printf("%zu goals checked, %zu missed; the simulator used %ld s of CPU time and %ld MiB\n",
+              goals, missed, static_cast<long>(used.ru_utime.tv_sec + used.ru_stime.tv_sec),
+              used.ru_maxrss / 1024);
+  return missed == 0 ? 0 : 1;
+}
+
 int measure_matrix(matrix::Options options) {
   // A scenario runs in a child process, which exits without flushing.
-  options.on_trace = [](std::string_view line) {
-    std::puts(std::string(line).c_str());
-    std::fflush(stdout);
-  };
+  options.on_trace = print_now;
   const auto results = matrix::run(options, [&](const matrix::Result& result) {
     if (!options.quiet) std::puts(matrix::to_line(result).c_str());
     std::fflush(stdout);
@@ -221,6 +242,8 @@ int run(std::span<const std::string_view> arguments) {
       return measure_stalls(*line);
     case CommandLine::Task::matrix:
       return measure_matrix(line->matrix);
+    case CommandLine::Task::fleet:
+      return run_fleet_campaign(line->fleet);
     case CommandLine::Task::help:
       break;
   }

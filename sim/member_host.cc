@@ -38,12 +38,10 @@ void MemberHost::request_poll(Instant due) {
 }
 
 void MemberHost::resolve(member::Lookup lookup) {
-  for (const NodeId node : world_.all_nodes()) {
-    if (name_of(node) != lookup.target) continue;
-    return lookup.done(
-        member::JoinTarget{.text = lookup.target, .endpoints = {world_.links().endpoint(node)}});
-  }
-  lookup.done(std::unexpected("no such host"));
+  const std::optional<NodeId> node = node_with_name(lookup.target, world_.options().nodes);
+  if (!node) return lookup.done(std::unexpected("no such host"));
+  lookup.done(
+      member::JoinTarget{.text = lookup.target, .endpoints = {world_.links().endpoint(*node)}});
 }
 
 bool MemberHost::hosts(std::string_view name) {

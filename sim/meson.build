@@ -55,6 +55,8 @@ campaign_sources = files(
   'order_consumer.cc',
   'order_workload.cc',
   'ordering_host.cc',
+  'fleet/layout.cc',
+  'fleet/options.cc',
   'matrix/cluster.cc',
   'matrix/goals.cc',
   'matrix/options.cc',
@@ -68,5 +70,11 @@ campaigns_lib = static_library('starling_campaigns', campaign_sources, include_d
 sim = declare_dependency(link_with: campaigns_lib, include_directories: root,
   dependencies: [sim_world, kv, order])
 
+# The campaigns of `starling_sim --fleet`.
+fleet_campaigns_lib = static_library('starling_fleet_campaigns',
+  files('fleet/campaign.cc', 'fleet/checker.cc', 'fleet/cluster.cc', 'fleet/meter.cc'),
+  dependencies: [sim, fleet], override_options: simulated_options)
+fleet_campaigns = declare_dependency(link_with: fleet_campaigns_lib, dependencies: [sim, fleet])
+
 # The program behind scripts/sim. It is not part of starling itself.
-starling_sim = executable('starling_sim', 'main.cc', dependencies: [sim])
+starling_sim = executable('starling_sim', 'main.cc', dependencies: [fleet_campaigns])

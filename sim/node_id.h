@@ -4,6 +4,7 @@
 // counts the processes that it has started.
 #pragma once
 
+#include <charconv>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -37,6 +38,13 @@ struct ProcessId {
 inline std::string name_of(NodeId node) {
   std::string digits = std::to_string(index_of(node));
   return "n" + std::string(digits.size() < 3 ? 3 - digits.size() : 0, '0') + digits;
+}
+// The inverse of name_of(), for the first `nodes` nodes.
+inline std::optional<NodeId> node_with_name(std::string_view name, std::size_t nodes) {
+  std::size_t number = nodes;
+  if (!name.empty()) std::from_chars(name.data() + 1, name.data() + name.size(), number);
+  if (number >= nodes || name != name_of(node_id(number))) return std::nullopt;
+  return node_id(number);
 }
 // Returns the address 10.<home>.<high byte of id>.<low byte of id>:7946. `home` is the number of
 // times that the node has changed its address; see Links::move. The first octet increases by one

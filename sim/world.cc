@@ -476,6 +476,7 @@ void World::poll_ready() {
   due_.collect(now_, ready_);
   polling_.shuffle(std::span(ready_));
   for (const NodeId node : ready_) {
+    if (!running(node)) continue;  // the application of an earlier node has stopped it
     const std::uint32_t polls = touch(node).poll(now_, polling_, network_, polls_max);
     if (checkers_) checkers_->api().on_polls(now_, node, polls);
     // A shard that never idles would stop the clock forever.

@@ -32,6 +32,10 @@ enum class DirectMessageKind : std::uint8_t {
   // `starling bench`.
   bench_call = 34,
   bench_reply = 35,
+  // Fleet messages, which carry EngineOptions::fleet_label; see fleet/messages.h.
+  contacts_request = 64,
+  contacts = 65,
+  channel_frame = 66,
 };
 
 // Maximum size of a direct message. Leaves space in a packet for a label and encryption.

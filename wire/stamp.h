@@ -42,6 +42,7 @@ enum class StampKind : std::uint8_t {
   repeated_batch = 7,  // a batch that an earlier leader may already have broadcast
   serf_copy = 8,       // a sequenced event, repeated for Serf members
   kv = 16,             // the payload has writes to the KV store
+  fleet = 17,          // a user event for all cells (fleet/messages.h)
 };
 // Returns the kind of a stamp that is not empty. The value may be one that this version lacks.
 inline StampKind stamp_kind(Bytes stamp) {

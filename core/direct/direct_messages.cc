@@ -1,6 +1,7 @@
 #include "core/direct/direct_messages.h"
 
 #include "core/node/cookie.h"
+#include "core/node/freshness.h"
 #include "core/node/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
@@ -59,10 +60,20 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
 
 constexpr std::size_t direct_header_bytes = extension_header_bytes + sizeof(SyncCookie);
 
-void send_direct_frame(ShardState& shard, const Endpoint& to, const DirectMessageFrame& frame) {
+// Also true for a fragment, whose message may have any kind.
+bool has_fleet_kind(Bytes content) {
+  return !content.empty() &&
+         static_cast<DirectMessageKind>(content.front()) >= DirectMessageKind::contacts_request;
+}
+
+// Sends `content`, which is the command's message or a fragment of it.
+void send_direct_frame(ShardState& shard, const Endpoint& to,
+                       const commands::DirectMessage& command, Bytes content) {
   std::array<std::byte, direct_header_bytes + direct_message_bytes_max> buffer;
   Writer out(buffer);
-  encode(cookie_for(shard, to.address), frame, out);
+  encode(cookie_for(shard, to.address), DirectMessageFrame{command.echoed_cookie, content}, out);
+  if (!shard.options.fleet_label.empty() && has_fleet_kind(command.content))
+    return send_to_fleet(shard, to, out.written());
   // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
   send_uncompressed(shard, to, out.written());
 }
@@ -79,7 +90,7 @@ void send_direct_fragments(ShardState& shard, const Endpoint& to,
     out.u32(id);
     out.put(kind == first_fragment_kind ? command.content.first(half)
                                         : command.content.subspan(half));
-    send_direct_frame(shard, to, {command.echoed_cookie, out.written()});
+    send_direct_frame(shard, to, command, out.written());
   }
 }
 
@@ -100,12 +111,27 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
     return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
   }
   if (direct_header_bytes + command.content.size() <= packet_payload_bytes(shard)) {
-    send_direct_frame(shard, *to, {command.echoed_cookie, command.content});
+    send_direct_frame(shard, *to, command, command.content);
   } else {
     send_direct_fragments(shard, *to, command);
   }
   ++shard.counters.direct_messages_sent;
   shard.report.done(now, request_id, CommandResult::ok);
+}
+
+void apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) {
+  const EnvelopeFilter& filter = shard.freshness.filter;
+  const auto result = shard.envelope_decoder.decode_envelope(packet.bytes, fleet_policy(shard),
+                                                             shard.cipher, shard.parts, filter);
+  if (!witness_envelope(shard, now, packet.from, result.envelope, filter)) return;
+  if (result.parts == 1 && shard.parts[0].front() == std::byte{extension_message_type} &&
+      shard.parts[0].size() <= packet.bytes.size()) {
+    const Decoded<ExtensionMessage> message = decode_extension(shard.parts[0].subspan(1));
+    const auto* frame = message ? std::get_if<DirectMessageFrame>(&message->body) : nullptr;
+    if (frame != nullptr && has_fleet_kind(frame->content))
+      return apply_direct_message(shard, now, packet.from, message->cookie, *frame);
+  }
+  ++shard.counters.packets_dropped;
 }
 
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,

@@ -18,5 +18,7 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
                          const commands::DirectMessage& command);
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
                           const DirectMessageFrame& frame);
+// Handles a datagram with EngineOptions::fleet_label. Drops and counts all but fleet messages.
+void apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet);
 
 }  // namespace starling

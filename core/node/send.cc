@@ -115,6 +115,17 @@ void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message, boo
                ping ? stream_envelope(shard, to) : datagram_envelope(shard, to));
 }
 
+EnvelopePolicy fleet_policy(const ShardState& shard) {
+  EnvelopePolicy policy = shard.policy;
+  policy.label.label = shard.options.fleet_label;
+  policy.compress = false;
+  return policy;
+}
+
+void send_to_fleet(ShardState& shard, const Endpoint& to, Bytes message) {
+  send_encoded(shard, to, message, false, fleet_policy(shard), datagram_envelope(shard, to));
+}
+
 void send_in_envelope(ShardState& shard, const Endpoint& to,
                       const std::variant<Ping, Nack>& message, EnvelopeKind envelope) {
   Writer out(shard.packet_scratch);

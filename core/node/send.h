@@ -17,6 +17,10 @@ void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool wi
 // Sends `message` without gossip or compression. Digests, coded symbols and bare acks do not
 // compress.
 void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc = false);
+// Like send_uncompressed(), with EngineOptions::fleet_label.
+void send_to_fleet(ShardState& shard, const Endpoint& to, Bytes message);
+// Returns the envelope policy of such messages.
+EnvelopePolicy fleet_policy(const ShardState& shard);
 // Sends `message` with as many queued broadcasts as fit, or only a few while the shard is
 // overloaded. Used for pings, indirect pings, acks and nacks. `gossip_bytes_max` limits
 // amplification in replies to untrusted senders. `starling_peers` is true if the recipient is a

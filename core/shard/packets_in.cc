@@ -349,6 +349,11 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
   ++shard.counters.packets_in;
   shard.counters.bytes_in += packet.bytes.size();
   shard.envelope_decoder.reset();
+  if (const std::string& fleet = shard.options.fleet_label;
+      !fleet.empty() && label_of(packet.bytes) == fleet) {
+    apply_fleet_packet(shard, now, packet);
+    return false;
+  }
   const EnvelopeDecoder::Result result = shard.envelope_decoder.decode_envelope(
       packet.bytes, shard.policy, shard.cipher, shard.parts, shard.freshness.filter);
   if (result.envelope.kind != EnvelopeKind::plain &&

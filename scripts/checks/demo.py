@@ -219,7 +219,7 @@ def run_demo(agents):
         program = STARLING
     headline("Next steps")
     print("   scripts/demo --keep       keep this cluster running and explore its web page")
-    print("   scripts/demo --million    run a million members in one process")
+    print("   scripts/demo --million    simulate parts of a fleet of a million machines")
     print(f"   {program} agent -node me -bind 127.0.0.1 -http-addr 127.0.0.1:7380")
     print("                             start your own agent, with its web page at http://127.0.0.1:7380/\n", flush=True)
 

@@ -19,7 +19,7 @@ import re
 import subprocess
 import sys
 
-DIRECTORIES = ["wire", "core", "io", "kv", "order", "member", "capi", "sim", "agent", "tools", "tests", "bench"]
+DIRECTORIES = ["wire", "core", "io", "fleet", "kv", "order", "member", "capi", "sim", "agent", "tools", "tests", "bench"]
 FLAGS = ["-std=c++23", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
          "-Wno-missing-field-initializers", "-Werror", "-fsyntax-only",
          # Macros that the build defines for some targets.

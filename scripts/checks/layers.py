@@ -33,6 +33,7 @@ LAYERS = [
     "member/conflict member/keys",
     "member",
     "member/services",
+    "fleet",
     "io",
     "io/sockets io/uring io/dpdk io/memory",
     "io/thread",

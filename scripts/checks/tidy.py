@@ -7,7 +7,7 @@ import pathlib
 import re
 import sys
 
-SOURCE_DIRECTORIES = ["wire", "core", "capi", "io", "kv", "member", "order", "sim", "agent", "tools"]
+SOURCE_DIRECTORIES = ["wire", "core", "capi", "io", "fleet", "kv", "member", "order", "sim", "agent", "tools"]
 OTHER_DIRECTORIES = ["tests", "bench", "examples"]
 TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
 TAB_SUFFIXES = {".go"}
@@ -16,17 +16,17 @@ SHARD_LINES_MAX = 400
 # Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths with reasons.
 BANNED = [
     ("a clock", r"\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b",
-     ["wire", "core", "sim", "kv", "member", "order"], {}),
-    ("a thread", r"\bstd::j?thread\b|\bpthread_create\b", ["wire", "core", "sim", "kv", "member"], {}),
+     ["wire", "core", "sim", "fleet", "kv", "member", "order"], {}),
+    ("a thread", r"\bstd::j?thread\b|\bpthread_create\b", ["wire", "core", "sim", "fleet", "kv", "member"], {}),
     ("a lock", r"\bstd::(recursive_|shared_|timed_)?mutex\b|\bstd::(lock_guard|unique_lock|scoped_lock|condition_variable)\b",
-     ["wire", "core", "sim", "kv", "member"], {}),
-    ("an exception", r"\b(throw|try|catch)\b", ["wire", "core", "io", "sim", "kv", "member"], {}),
-    ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", ["wire", "core", "sim", "kv", "member"], {}),
-    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", ["wire", "core", "io", "sim", "kv", "member"],
+     ["wire", "core", "sim", "fleet", "kv", "member"], {}),
+    ("an exception", r"\b(throw|try|catch)\b", ["wire", "core", "io", "sim", "fleet", "kv", "member"], {}),
+    ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", ["wire", "core", "sim", "fleet", "kv", "member"], {}),
+    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", ["wire", "core", "io", "sim", "fleet", "kv", "member"],
      {"wire/base/check.cc": "prints the failed check before it aborts",
       "sim/main.cc": "a command-line program"}),
     ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], {}),
-    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "kv", "member", "order", "sim", "agent", "tools", "tests", "bench"],
+    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "fleet", "kv", "member", "order", "sim", "agent", "tools", "tests", "bench"],
      {"io/dpdk/": "the DPDK transport", "tests/io/dpdk/": "tests of the DPDK transport", "bench/": "DPDK benchmarks"}),
 ]
 

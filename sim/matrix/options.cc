@@ -1,22 +1,15 @@
 #include "sim/matrix/options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <ranges>
 
 #include "core/api/options.h"
+#include "sim/read_number.h"
 
 namespace starling::sim::matrix {
 
 namespace {
-
-template <class Number>
-bool read_number(std::string_view text, Number low, Number high, Number& value) {
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  return error == std::errc{} && stop == end && value >= low && value <= high;
-}
 
 template <class Item, class Read>
 bool read_list(std::string_view text, std::vector<Item>& items, Read read_item) {

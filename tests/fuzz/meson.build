@@ -24,6 +24,7 @@ fuzz_targets = {
   'envelope': wire,
   'timed_envelope': wire,
   'etcd_response': journals,
+  'fleet_messages': fleet,
   'frame': frames,
   'inbound_stream': core,
   'join_output': agent,

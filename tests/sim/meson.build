@@ -80,6 +80,17 @@ matrix_test = executable('matrix_test',
   dependencies: [sim, gtest, json])
 test('matrix', matrix_test, timeout: 600)
 
+# A separate executable for the separate directory sim/fleet.
+sim_fleet_test = executable('sim_fleet_test',
+  'fleet/campaign_test.cc',
+  'fleet/checker_test.cc',
+  'fleet/cluster_test.cc',
+  'fleet/layout_test.cc',
+  'fleet/meter_test.cc',
+  'fleet/options_test.cc',
+  dependencies: [fleet_campaigns, gtest])
+test('sim_fleet', sim_fleet_test, timeout: 600)
+
 # A fixed campaign in which every kind of fault and behavior must occur. Builds with sanitizers run only its first
 # seeds.
 whole = get_option('b_sanitize') == 'none'

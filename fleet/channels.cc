@@ -1,0 +1,115 @@
+#include "fleet/channels.h"
+
+#include <array>
+#include <utility>
+
+namespace starling::fleet {
+
+void Channel::send(std::string_view message) {
+  connection_.write({}, as_bytes(message));
+  flush_.after({});
+}
+
+Channels::Channels(member::Member& cell, std::uint64_t seed)
+    : cell_(cell), rng_(seed), flush_(cell.context(), [this] { flush(); }) {
+  cell_.direct().read({DirectMessageKind::channel_frame},
+                      [this](const ReplyTo& from, Bytes message) {
+                        if (const auto frame = order::decode_frame(message.subspan(1)))
+                          receive(from, *frame);
+                      });
+}
+
+Channels::~Channels() {
+  cell_.direct().read({DirectMessageKind::channel_frame}, {});
+}
+
+std::shared_ptr<Channel> Channels::add(Key key, const ReplyTo& peer, ChannelKind kind) {
+  auto channel = std::make_shared<Channel>(flush_, cell_.context().host.now());
+  channel->peer_ = peer;
+  channel->kind_ = kind;
+  channels_[key] = channel;
+  return channel;
+}
+
+std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind) {
+  auto channel = add({rng_.next(), false}, {.at = to}, kind);
+  channel->send({});
+  return channel;
+}
+
+std::shared_ptr<Channel> Channels::accept(const ReplyTo& from, const order::Frame& frame) {
+  const auto listener = listeners_.find(ChannelKind{std::to_underlying(frame.group)});
+  if (listener == listeners_.end()) return nullptr;
+  if (channels_.size() >= channels_max) {
+    cell_.context()
+        .log.refused("fleet channel")
+        .warn("fleet: Refused a channel: open={}; add directories", channels_.size());
+    return nullptr;
+  }
+  auto channel = add({frame.connection, true}, from, listener->first);
+  listener->second(channel);
+  if (channel.use_count() > 1) return channel;
+  return nullptr;
+}
+
+void Channels::receive(const ReplyTo& from, const order::Frame& frame) {
+  flush_.after({});
+  order::Frame response{.from_server = !frame.from_server, .connection = frame.connection};
+  // The empty response gives the opener a cookie for its retransmission.
+  if (!frame.from_server && !from.proven) return frame.reset ? void() : send(from, response);
+  const auto known = channels_.find({frame.connection, !frame.from_server});
+  std::shared_ptr<Channel> channel = known == channels_.end() ? nullptr : known->second.lock();
+  if (!channel && frame.opening && !frame.from_server) channel = accept(from, frame);
+  if (!channel) {
+    response.reset = true;
+    return frame.reset ? void() : send(from, response);
+  }
+  channel->peer_.cookie = from.cookie;
+  channel->connection_.receive(cell_.context().host.now(), frame);
+  while (channel.use_count() > 1) {  // a callback may release the channel
+    const std::optional<Bytes> message = channel->connection_.read();
+    if (!message) return channel->on_frame();
+    if (!message->empty()) channel->on_message(*message);
+  }
+}
+
+void Channels::send(const ReplyTo& to, const order::Frame& frame) {
+  // The kind fits because a frame's two varints never reach their maximum size.
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  out.u8(std::to_underlying(DirectMessageKind::channel_frame));
+  order::encode_frame(frame, out);
+  cell_.direct().reply(to, out.written());
+}
+
+void Channels::flush() {
+  const Instant now = cell_.context().host.now();
+  for (auto entry = channels_.begin(); entry != channels_.end();) {
+    const Key key = entry->first;
+    const std::shared_ptr<Channel> channel = entry->second.lock();
+    if (!channel || channel->connection_.broken() ||
+        now >= channel->connection_.heard_at() + timeout) {
+      entry = channels_.erase(entry);
+      if (channel) channel->on_closed();
+      continue;
+    }
+    ++entry;
+    order::Connection& connection = channel->connection_;
+    // An ack counts as a write, so only one side sends keepalives.
+    if (now >= channel->written_at_ + keepalive_interval) {
+      connection.write({}, {});
+      channel->written_at_ = now;
+    }
+    flush_.at(connection.flush(now, [&](order::Frame frame) {
+      frame.connection = key.first;
+      frame.from_server = key.second;
+      frame.group = decltype(frame.group){std::to_underlying(channel->kind_)};
+      frame.opening = !frame.from_server && !connection.any_acked();
+      channel->written_at_ = now;
+      send(channel->peer_, frame);
+    }));
+    flush_.at(channel->written_at_ + keepalive_interval);
+  }
+}
+
+}  // namespace starling::fleet

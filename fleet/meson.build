@@ -1,0 +1,5 @@
+# Cells, bridges and directories, on top of member::Member. Not part of libstarling.
+fleet_lib = static_library('starling_fleet',
+  files('channels.cc', 'event_relay.cc', 'feed_server.cc', 'messages.cc', 'topology.cc', 'view.cc'),
+  dependencies: [member, order], override_options: simulated_options)
+fleet = declare_dependency(link_with: fleet_lib, dependencies: [member, order])

@@ -1,0 +1,211 @@
+#include "fleet/view.h"
+
+#include <algorithm>
+
+namespace starling::fleet {
+
+namespace {
+
+constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
+// More concurrent snapshots would overflow the directory's socket buffer.
+constexpr std::ptrdiff_t loading_feeds_max = 32;
+
+std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus after) {
+  if (after == MemberStatus::none) return MemberEventKind::reap;
+  if (after == before) return MemberEventKind::update;
+  if (after == MemberStatus::failed) return MemberEventKind::failed;
+  if (after == MemberStatus::left) return MemberEventKind::leave;
+  if (!member::is_live_status(before)) return MemberEventKind::join;
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::vector<Endpoint> View::Feed::live_bridges() const {
+  std::vector<Endpoint> live;
+  for (const auto& [name, gossip] : bridges) {
+    if (gossip) live.push_back(*gossip);
+  }
+  return live;
+}
+
+View::View(Topology& topology, Channels& channels)
+    : topology_(topology),
+      channels_(channels),
+      context_(topology.cell().context()),
+      cell_server_(context_, topology.cell().mirror()),
+      connect_(context_, [this] { connect_feeds(); }) {
+  const FleetOptions& options = topology.options();
+  channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
+    // A restarted agent may not have its cell's table yet.
+    if (topology_.backbone() != nullptr) cell_server_.accept(std::move(channel));
+  });
+  if (!options.directory && options.subscriptions.empty()) return;
+
+  rows_ = std::make_unique<member::MembersMirror>(0, options.seed);
+  cell_rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
+    const std::string_view name = change.event.name;
+    apply({}, topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name}));
+  });
+  connect_.after({});
+  if (!options.directory) {
+    feeds_.try_emplace("");
+    return;
+  }
+  directory_server_ = std::make_unique<FeedServer>(context_, *rows_);
+  channels.listen(ChannelKind::subscription, [this](std::shared_ptr<Channel> channel) {
+    if (complete()) directory_server_->accept(std::move(channel));
+  });
+  backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
+    if (backbone == nullptr) return;
+    backbone_rows_ = backbone->mirror().changes().add(
+        [this](const auto& change) { on_backbone_member(change.event); });
+  });
+}
+
+bool View::complete() {
+  const bool directory = topology_.options().directory;
+  if (directory && (topology_.backbone() == nullptr || topology_.backbone()->mirror().size() < 2))
+    return false;
+  return std::ranges::all_of(feeds_, [&](const auto& entry) {
+    const Feed& feed = entry.second;
+    return !feed.refused && (feed.loaded || (directory && feed.live_bridges().empty()));
+  });
+}
+
+bool View::stale() const {
+  return std::ranges::any_of(feeds_, [](const auto& entry) { return !entry.second.current; });
+}
+
+std::vector<std::string> View::unreachable_cells() const {
+  std::vector<std::string> cells;
+  for (const auto& [cell, feed] : feeds_) {
+    if (!feed.bridges.empty() && feed.live_bridges().empty()) cells.push_back(cell);
+  }
+  return cells;
+}
+
+void View::on_backbone_member(const events::Member& event) {
+  const std::string name(event.name);
+  if (const auto earlier = bridge_cells_.extract(name))
+    feeds_[earlier.mapped()].bridges.erase(name);
+  connect_.after({});
+  const auto row = topology_.backbone()->mirror().find(name);
+  if (!row || row->status == MemberStatus::left) return;
+  const auto contact = contact_of(*row);
+  const std::string cell(find_tag(row->tags, cell_tag).value_or(""));
+  if (!contact || cell.empty() || cell == topology_.options().cell) return;
+  bridge_cells_[name] = cell;
+  feeds_[cell].bridges[name] =
+      member::is_live_status(row->status) ? std::optional(contact->gossip) : std::nullopt;
+}
+
+void View::connect_feeds() {
+  connect_.after(feed_retry_delay);
+  const bool directory = topology_.options().directory;
+  auto loading = std::ranges::count_if(
+      feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
+  for (auto entry = feeds_.begin(); entry != feeds_.end();) {
+    Feed& feed = entry->second;
+    if (directory && feed.bridges.empty()) {  // all bridges have left or were reaped
+      ++feed.attempts;
+      remove_older_rows(feed);
+      entry = feeds_.erase(entry);
+      continue;
+    }
+    ++entry;
+    std::vector<Endpoint> servers = feed.live_bridges();
+    if (!directory) {
+      for (const Contact& each : topology_.directories()) servers.push_back(each.gossip);
+    } else if (feed.channel && std::ranges::count(servers, feed.server) == 0) {
+      disconnect(feed, {});
+    }
+    if (feed.channel || servers.empty() || context_.host.now() < feed.retry_at) continue;
+    if (loading++ < loading_feeds_max) connect(feed, servers[feed.attempts % servers.size()]);
+  }
+}
+
+void View::connect(Feed& feed, const Endpoint& server) {
+  const FleetOptions& options = topology_.options();
+  ++feed.attempts;
+  feed.server = server;
+  feed.loaded &= !std::exchange(feed.refused, false);
+  feed.channel = channels_.open(
+      server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription);
+  feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
+  feed.channel->on_closed = [this, &feed] { disconnect(feed, feed_retry_delay); };
+  feed.channel->send(options.directory ? FeedServer::request({})
+                                       : FeedServer::request(options.subscriptions));
+}
+
+void View::disconnect(Feed& feed, Duration retry_delay) {
+  feed.channel = nullptr;
+  feed.current = false;
+  feed.retry_at = context_.host.now() + retry_delay;
+}
+
+void View::on_message(Feed& feed, Bytes message) {
+  if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
+    if (feed.attempts > 1) remove_older_rows(feed);
+    feed.loaded = feed.current = true;
+    return connect_.after({});
+  }
+  const Decoded<member::MemberView> row = decode_row(message);
+  if (!row) {
+    context_.log.refused("feed row").warn("fleet: Received an invalid row, reloading the feed");
+    return disconnect(feed, feed_retry_delay);
+  }
+  // A directory's copy of this agent's cell is never newer than the agent's own.
+  if (find_tag(row->tags, cell_tag) == topology_.options().cell) return;
+  if (rows_->size() >= topology_.options().rows_max && !rows_->row_of(row->name)) {
+    if (std::exchange(feed.refused, true)) return;
+    return context_.log.refused("view full")
+        .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
+  }
+  apply({&feed, feed.attempts}, *row);
+}
+
+void View::apply(Source source, member::MemberView row) {
+  const std::optional<std::uint32_t> index = rows_->row_of(row.name);
+  const member::MemberView old = rows_->find(row.name).value_or(member::MemberView{});
+  if (!index && row.status == MemberStatus::none) return;
+  if (index) {
+    // The former cell of a member that has moved still reports it as failed or left.
+    if (sources_[*index].feed != source.feed && !member::is_live_status(row.status)) return;
+    sources_[*index] = source;
+    if (old.status == row.status && old.endpoint == row.endpoint && old.versions == row.versions &&
+        old.tags == row.tags)
+      return;
+  }
+  const auto change = change_between(old.status, row.status);
+  if (change == MemberEventKind::reap) {
+    row = old;
+    sources_[*index] = {};
+  }
+  const std::string name(row.name);
+  const std::string meta = std::string("\xff").append(row.tags);  // Serf's marker of tags
+  const events::Member event{.change = change,
+                             .status = row.status,
+                             .endpoint = row.endpoint,
+                             .versions = row.versions,
+                             .name = name,
+                             .meta = as_bytes(meta)};
+  rows_->apply(event);
+  if (!index) {
+    sources_.resize(rows_->rows());
+    sources_[*rows_->row_of(name)] = source;
+  }
+  if (source.feed != nullptr) remote_changes.notify(event, old.status);
+}
+
+void View::remove_older_rows(const Feed& feed) {
+  for (std::uint32_t index = 0; index < sources_.size(); ++index) {
+    if (sources_[index].feed != &feed || sources_[index].attempt == feed.attempts) continue;
+    std::string name;
+    member::MembersMirror::Walk walk(index);
+    rows_->visit_more(walk, 1, [&](const member::MemberView& row) { name = row.name; });
+    apply({&feed, feed.attempts}, {.name = name});
+  }
+}
+
+}  // namespace starling::fleet

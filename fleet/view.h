@@ -1,0 +1,70 @@
+// View: the members that an agent lists. These are its cell, the members that it subscribes to, and
+// on a directory all cells.
+//
+// A directory has one feed from a bridge of each other cell, and a subscriber has one from a
+// directory. Rows keep their last status while their feed is down. If two cells list one name, the
+// latest live row wins. Control thread only.
+#pragma once
+
+#include "fleet/feed_server.h"
+#include "fleet/topology.h"
+
+namespace starling::fleet {
+
+class View {
+ public:
+  // Both arguments must outlive the view. Create it before the first poll of the cell's member.
+  View(Topology& topology, Channels& channels);
+
+  member::MembersMirror& members() { return rows_ ? *rows_ : topology_.cell().mirror(); }
+  // Returns true if every reachable feed has supplied a snapshot, and no row was refused.
+  bool complete();
+  // Returns true while a feed is down or reloading.
+  bool stale() const;
+  // On a directory, returns the cells that have no live bridge.
+  std::vector<std::string> unreachable_cells() const;
+
+  // Reports each change to a member of another cell, with its earlier status.
+  member::CallbackList<const events::Member&, MemberStatus> remote_changes;
+
+ private:
+  struct Feed {
+    std::map<std::string, std::optional<Endpoint>, std::less<>> bridges;  // nullopt: failed
+    std::shared_ptr<Channel> channel;
+    Endpoint server;
+    std::uint32_t attempts = 0;
+    Instant retry_at{};
+    bool loaded = false;   // a snapshot has ended at some time
+    bool current = false;  // the snapshot of `channel` has ended
+    bool refused = false;  // a row of `channel` exceeded FleetOptions::rows_max
+
+    std::vector<Endpoint> live_bridges() const;
+  };
+  // The feed that last supplied a row, and its attempt. A null feed is the agent's own cell.
+  struct Source {
+    const Feed* feed = nullptr;
+    std::uint32_t attempt = 0;
+  };
+
+  void on_backbone_member(const events::Member& event);
+  void connect_feeds();
+  void connect(Feed& feed, const Endpoint& server);
+  void disconnect(Feed& feed, Duration retry_delay);
+  void on_message(Feed& feed, Bytes message);
+  void apply(Source source, member::MemberView row);
+  void remove_older_rows(const Feed& feed);
+
+  Topology& topology_;
+  Channels& channels_;
+  member::Context& context_;
+  std::unique_ptr<member::MembersMirror> rows_;     // null on an ordinary agent
+  std::vector<Source> sources_;                     // by row
+  std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
+  std::map<std::string, std::string, std::less<>> bridge_cells_;
+  FeedServer cell_server_;
+  std::unique_ptr<FeedServer> directory_server_;
+  Timer connect_;
+  member::CallbackHandle cell_rows_, backbone_, backbone_rows_;
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,28 @@
+#include "fleet/view.h"
+
+#include "tests/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, SubscriberThatChangesDirectoriesReportsOnlyTheDifferences) {
+  std::vector<std::string> changed;
+  const auto handle = cluster.fleet_node(11).view.remote_changes.add(
+      [&](const events::Member& row, MemberStatus) { changed.emplace_back(row.name); });
+  cluster.power_off(10);
+  set_tags(33, {});
+  EXPECT_TRUE(within(20s, [&] { return status_at(11, 33) == MemberStatus::none; }));
+  EXPECT_EQ(changed, std::vector{layout.name_of(33)});
+}
+
+TEST_F(FleetTest, LostCellIsUnreachableAndKeepsItsRows) {
+  for (std::size_t agent = 30; agent < 40; ++agent) cluster.power_off(agent);
+  run_for(3s);
+  const View& view = cluster.fleet_node(0).view;
+  EXPECT_EQ(view.unreachable_cells(), std::vector<std::string>{"cell-3"});
+  EXPECT_TRUE(view.stale());
+  EXPECT_EQ(status_at(0, 35), MemberStatus::alive);
+}
+
+}  // namespace
+}  // namespace starling::fleet
