@@ -3,6 +3,7 @@ cells_test = executable('cells_test',
   'event_relay_test.cc',
   'feed_server_test.cc',
   'messages_test.cc',
+  'node_test.cc',
   'topology_test.cc',
   'view_test.cc',
   dependencies: [fleet_campaigns, gtest], cpp_args: test_arguments)
