@@ -15,7 +15,12 @@
 namespace starling::fleet {
 
 // Append only: the values are part of the wire protocol.
-enum class ChannelKind : std::uint32_t { cell_feed = 1, subscription = 2, recent_events = 3 };
+enum class ChannelKind : std::uint32_t {
+  cell_feed = 1,
+  subscription = 2,
+  recent_events = 3,
+  missing_events = 4
+};
 
 // One end of a channel. Its single owner closes it by releasing it, also from its callbacks.
 class Channel {

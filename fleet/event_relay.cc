@@ -12,6 +12,12 @@ std::string EventRelay::Stored::stamp_at(Instant now) const {
   return encode_event_stamp(current);
 }
 
+std::string EventRelay::Stored::message_at(Instant now) const {
+  std::string message = stamp_at(now);
+  append_text(message, name);
+  return message + payload;
+}
+
 EventRelay::Port::Port(EventRelay& relay, member::Member& member, Cluster cluster)
     : relay_(relay), member_(member), cluster_(cluster) {
   member.attach(*this);
@@ -45,13 +51,16 @@ bool EventRelay::Port::broadcast(const StoredPtr& event) {
 
 EventRelay::EventRelay(Topology& topology, Channels& channels)
     : topology_(topology),
+      channels_(channels),
       context_(topology.cell().context()),
+      rng_(topology.options().seed + 1),
       last_sent_(now()),
       horizon_(now()),
       release_(context_,
                [this] {
                  for (const std::uint64_t id : std::set(holding_)) release(id);
                }),
+      request_(context_, [this] { request_missing(); }),
       copy_(context_, [this] { copy_due_events(); }),
       end_exchanges_(context_, [this] {
         exchanges_.remove_if([&](const auto& exchange) { return exchange.first <= now(); });
@@ -64,6 +73,12 @@ EventRelay::EventRelay(Topology& topology, Channels& channels)
   });
   joins_ = topology.backbone_joins.add([this, &channels](const Contact& peer) {
     exchange_recent(channels.open(peer.gossip, ChannelKind::recent_events));
+  });
+  channels.listen(ChannelKind::missing_events, [this](const std::shared_ptr<Channel>& channel) {
+    if (!keep_open(channel)) return;
+    channel->on_message = [this, &client = *channel](Bytes request) {
+      serve_missing(client, request);
+    };
   });
   channels.listen(ChannelKind::recent_events, [this](std::shared_ptr<Channel> channel) {
     exchange_recent(std::move(channel));
@@ -112,6 +127,7 @@ void EventRelay::release(std::uint64_t id) {
       const Instant deadline = event->received + holdback_time_max;
       if (now() < deadline && held_bytes_ <= queue_bytes_max && runs_.size() < runs_max) {
         holding_.insert(id);
+        request_.after(request_interval);
         return release_.at(deadline);
       }
       topology_.cell().route({now(), events::Gap{.count = missing, .sender = event->stamp.sender}});
@@ -167,15 +183,44 @@ void EventRelay::expire_retained() {
 }
 
 void EventRelay::exchange_recent(std::shared_ptr<Channel> channel) {
+  if (!keep_open(channel)) return;
+  for (const StoredPtr& event : retained_) channel->send(event->message_at(now()));
+}
+
+void EventRelay::request_missing() {
+  if (holding_.empty()) return;
+  request_.after(request_interval);
+  const std::vector<Contact> contacts = topology_.current_contacts();
+  if (contacts.empty()) return;
+  const auto channel =
+      channels_.open(contacts[rng_.next() % contacts.size()].gossip, ChannelKind::missing_events);
+  if (!keep_open(channel)) return;
+  for (const std::uint64_t id : holding_) {
+    const Run& run = runs_.at(id);
+    std::array<std::byte, 24> buffer;
+    Writer out(buffer);
+    for (const std::uint64_t field : {id, run.delivered, run.held.begin()->first}) out.u64(field);
+    channel->send(as_text(out.written()));
+  }
+}
+
+void EventRelay::serve_missing(Channel& channel, Bytes request) {
+  Reader in(request);
+  const std::uint64_t run = in.u64(), after = in.u64(), before = in.u64();
+  if (!in.ok() || channel.unsent_bytes() > retained_bytes_) return;
+  for (const StoredPtr& event : retained_) {
+    const EventStamp& stamp = event->stamp;
+    if (stamp.run == run && stamp.number > after && stamp.number < before)
+      channel.send(event->message_at(now()));
+  }
+}
+
+bool EventRelay::keep_open(const std::shared_ptr<Channel>& channel) {
   expire_retained();
   if (exchanges_.size() * retained_bytes_ > 4 * queue_bytes_max) {
-    return context_.log.refused("recent events")
-        .warn("fleet: Refused to exchange recent events: open={}", exchanges_.size());
-  }
-  for (const StoredPtr& event : retained_) {
-    std::string message = event->stamp_at(now());
-    append_text(message, event->name);
-    channel->send(message + event->payload);
+    context_.log.refused("event repair")
+        .warn("fleet: Refused a channel for event repair: open={}", exchanges_.size());
+    return false;
   }
   channel->on_message = [this](Bytes message) {
     Reader in(message);
@@ -183,8 +228,9 @@ void EventRelay::exchange_recent(std::shared_ptr<Channel> channel) {
     const Bytes name = read_sized(in, event_name_bytes_max);
     if (in.ok()) receive(stamp, as_text(name), in.rest(), std::nullopt);
   };
-  exchanges_.emplace_back(now() + Channels::timeout, std::move(channel));
+  exchanges_.emplace_back(now() + Channels::timeout, channel);
   end_exchanges_.at(exchanges_.front().first);
+  return true;
 }
 
 void EventRelay::forget_runs() {

@@ -4,8 +4,9 @@
 // Within a cell or the backbone, sender logs carry and repair an event. A bridge copies it to its
 // other cluster unless it has already appeared there; each further bridge waits standby_delay
 // longer. Every member drops the duplicates by their EventStamp. A new bridge exchanges the recent
-// events with the peer that it joins, which repairs a time without bridges. A missing event becomes
-// an events::Gap after holdback_time_max. Control thread only.
+// events with the peer that it joins, which repairs a time without bridges. A member requests a
+// missing event from backbone members. It becomes an events::Gap after holdback_time_max. Control
+// thread only.
 #pragma once
 
 #include <array>
@@ -20,6 +21,7 @@ namespace starling::fleet {
 class EventRelay {
  public:
   static constexpr Duration standby_delay = std::chrono::milliseconds(15);
+  static constexpr Duration request_interval = std::chrono::milliseconds(500);
   static constexpr Duration holdback_time_max = std::chrono::seconds(10);
   static constexpr Duration retention_time = std::chrono::seconds(30);
   static constexpr std::size_t retained_bytes_max = 1u << 20;
@@ -46,6 +48,7 @@ class EventRelay {
     Instant sent() const { return received - stamp.age; }
     std::size_t bytes() const { return sizeof(Stored) + name.size() + payload.size(); }
     std::string stamp_at(Instant now) const;
+    std::string message_at(Instant now) const;  // for a channel
   };
   using StoredPtr = std::shared_ptr<Stored>;
   struct Run {
@@ -79,11 +82,17 @@ class EventRelay {
   void retain_and_copy(const StoredPtr& event);
   void copy_due_events();
   void exchange_recent(std::shared_ptr<Channel> channel);
+  void request_missing();
+  void serve_missing(Channel& channel, Bytes request);
+  // Keeps `channel` for a few seconds, and receives its events. Returns false if too many are open.
+  bool keep_open(const std::shared_ptr<Channel>& channel);
   void expire_retained();
   void forget_runs();
 
   Topology& topology_;
+  Channels& channels_;
   member::Context& context_;
+  Rng rng_;
   std::array<std::optional<Port>, 2> ports_;
   std::uint64_t sent_ = 0;
   Instant last_sent_, horizon_;
@@ -94,7 +103,7 @@ class EventRelay {
   std::list<std::pair<Instant, StoredPtr>> to_copy_;
   std::size_t held_bytes_ = 0, retained_bytes_ = 0, to_copy_bytes_ = 0;
   std::list<std::pair<Instant, std::shared_ptr<Channel>>> exchanges_;  // with their deadlines
-  Timer release_, copy_, end_exchanges_;
+  Timer release_, request_, copy_, end_exchanges_;
   member::CallbackHandle backbone_, joins_;
 };
 

@@ -7,6 +7,7 @@
 //               7 versions u8, tags text
 //   event:      StampKind::fleet, sender u64, run u64, number varint, age and interval in
 //               milliseconds u32. On a channel, the name text and the payload follow.
+//   request for missing events:  run u64, last delivered number u64, first held number u64
 #pragma once
 
 #include <optional>

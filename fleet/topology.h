@@ -54,6 +54,8 @@ class Topology {
   std::optional<unsigned> bridge_rank() const;
   // Returns up to three directories, those of the agent's zone first.
   std::vector<Contact> directories();
+  // Returns a few members of the backbone. On an ordinary agent, some may have failed since.
+  std::vector<Contact> current_contacts();
 
   // Reports a new backbone member before its first poll, and null before its destruction.
   member::CallbackList<member::Member*> backbone_changes;
@@ -71,7 +73,6 @@ class Topology {
   void repair_backbone();
   void request_contacts(const Endpoint& to);
   void on_contacts(std::vector<Contact> contacts);
-  std::vector<Contact> current_contacts();
   std::optional<member::MemberView> random_backbone_row();
 
   member::Member& cell_;

@@ -65,7 +65,7 @@ TEST_P(FleetNode, BridgeRestartsAndAPartitionLoseNoEventAndNoRow) {
   EXPECT_TRUE(rows_of(cluster.fleet_node(0).view.members()) == all);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, FleetNode, testing::Range<std::uint64_t>(1, 41));
+INSTANTIATE_TEST_SUITE_P(Seeds, FleetNode, testing::Range<std::uint64_t>(1, 201));
 
 }  // namespace
 }  // namespace starling::fleet
