@@ -1,5 +1,6 @@
 #include "fleet/channels.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -7,11 +8,11 @@ namespace starling::fleet {
 
 void Channel::send(std::string_view message) {
   connection_.write({}, as_bytes(message));
-  flush_.after({});
+  channels_.schedule(*this, written_at_);
 }
 
 Channels::Channels(member::Member& cell, std::uint64_t seed)
-    : cell_(cell), rng_(seed), flush_(cell.context(), [this] { flush(); }) {
+    : cell_(cell), rng_(seed), flush_(cell.context(), [this] { flush_due(); }) {
   cell_.direct().read({DirectMessageKind::channel_frame},
                       [this](const ReplyTo& from, Bytes message) {
                         if (const auto frame = order::decode_frame(message.subspan(1)))
@@ -24,10 +25,11 @@ Channels::~Channels() {
 }
 
 std::shared_ptr<Channel> Channels::add(Key key, const ReplyTo& peer, ChannelKind kind) {
-  auto channel = std::make_shared<Channel>(flush_, cell_.context().host.now());
+  auto channel = std::make_shared<Channel>(*this, key, cell_.context().host.now());
   channel->peer_ = peer;
   channel->kind_ = kind;
   channels_[key] = channel;
+  schedule(*channel, channel->written_at_);
   return channel;
 }
 
@@ -53,7 +55,6 @@ std::shared_ptr<Channel> Channels::accept(const ReplyTo& from, const order::Fram
 }
 
 void Channels::receive(const ReplyTo& from, const order::Frame& frame) {
-  flush_.after({});
   order::Frame response{.from_server = !frame.from_server, .connection = frame.connection};
   // The empty response gives the opener a cookie for its retransmission.
   if (!frame.from_server && !from.proven) return frame.reset ? void() : send(from, response);
@@ -64,6 +65,7 @@ void Channels::receive(const ReplyTo& from, const order::Frame& frame) {
     response.reset = true;
     return frame.reset ? void() : send(from, response);
   }
+  schedule(*channel, cell_.context().host.now());
   channel->peer_.cookie = from.cookie;
   channel->connection_.receive(cell_.context().host.now(), frame);
   while (channel.use_count() > 1) {  // a callback may release the channel
@@ -82,34 +84,46 @@ void Channels::send(const ReplyTo& to, const order::Frame& frame) {
   cell_.direct().reply(to, out.written());
 }
 
-void Channels::flush() {
+void Channels::schedule(Channel& channel, Instant due) {
+  if (due >= channel.due_) return;
+  due_.erase({std::exchange(channel.due_, due), channel.key_});
+  due_.emplace(due, channel.key_);
+  flush_.at(std::max(due, cell_.context().host.now()));
+}
+
+void Channels::flush_due() {
   const Instant now = cell_.context().host.now();
-  for (auto entry = channels_.begin(); entry != channels_.end();) {
-    const Key key = entry->first;
-    const std::shared_ptr<Channel> channel = entry->second.lock();
-    if (!channel || channel->connection_.broken() ||
-        now >= channel->connection_.heard_at() + timeout) {
-      entry = channels_.erase(entry);
-      if (channel) channel->on_closed();
+  while (!due_.empty() && due_.begin()->first <= now) {
+    const Key key = due_.extract(due_.begin()).value().second;
+    const std::shared_ptr<Channel> channel = channels_[key].lock();
+    if (channel && !channel->connection_.broken() &&
+        now < channel->connection_.heard_at() + timeout) {
+      flush(now, *channel);
       continue;
     }
-    ++entry;
-    order::Connection& connection = channel->connection_;
-    // An ack counts as a write, so only one side sends keepalives.
-    if (now >= channel->written_at_ + keepalive_interval) {
-      connection.write({}, {});
-      channel->written_at_ = now;
-    }
-    flush_.at(connection.flush(now, [&](order::Frame frame) {
-      frame.connection = key.first;
-      frame.from_server = key.second;
-      frame.group = decltype(frame.group){std::to_underlying(channel->kind_)};
-      frame.opening = !frame.from_server && !connection.any_acked();
-      channel->written_at_ = now;
-      send(channel->peer_, frame);
-    }));
-    flush_.at(channel->written_at_ + keepalive_interval);
+    channels_.erase(key);
+    if (channel) channel->on_closed();
   }
+  if (!due_.empty()) flush_.at(due_.begin()->first);
+}
+
+void Channels::flush(Instant now, Channel& channel) {
+  order::Connection& connection = channel.connection_;
+  // An ack counts as a write, so only one side sends keepalives.
+  if (now >= channel.written_at_ + keepalive_interval) {
+    connection.write({}, {});
+    channel.written_at_ = now;
+  }
+  const Instant due = connection.flush(now, [&](order::Frame frame) {
+    frame.connection = channel.key_.first;
+    frame.from_server = channel.key_.second;
+    frame.group = decltype(frame.group){std::to_underlying(channel.kind_)};
+    frame.opening = !frame.from_server && !connection.any_acked();
+    channel.written_at_ = now;
+    send(channel.peer_, frame);
+  });
+  due_.erase({std::exchange(channel.due_, Instant::max()), channel.key_});
+  schedule(channel, std::min(due, channel.written_at_ + keepalive_interval));
 }
 
 }  // namespace starling::fleet

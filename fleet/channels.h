@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "core/base/rng.h"
 #include "fleet/timer.h"
@@ -22,10 +23,14 @@ enum class ChannelKind : std::uint32_t {
   missing_events = 4
 };
 
+class Channels;
+
 // One end of a channel. Its single owner closes it by releasing it, also from its callbacks.
 class Channel {
  public:
-  Channel(Timer& flush, Instant now) : flush_(flush), connection_(now), written_at_(now) {}
+  using Key = std::pair<std::uint64_t, bool>;  // the connection, and whether this side accepted it
+  Channel(Channels& channels, Key key, Instant now)
+      : channels_(channels), key_(key), connection_(now), written_at_(now) {}
 
   // Queues a message of 1 to order::Connection::message_bytes_max bytes. The queue has no bound, so
   // the caller must watch unsent_bytes().
@@ -38,7 +43,9 @@ class Channel {
 
  private:
   friend class Channels;
-  Timer& flush_;
+  Channels& channels_;
+  const Key key_;
+  Instant due_ = Instant::max();
   order::Connection connection_;
   Instant written_at_;
   ReplyTo peer_;
@@ -62,18 +69,22 @@ class Channels {
   void listen(ChannelKind kind, Accept accept) { listeners_[kind] = std::move(accept); }
 
  private:
-  using Key = std::pair<std::uint64_t, bool>;  // the connection, and whether this side accepted it
+  friend class Channel;
+  using Key = Channel::Key;
   std::shared_ptr<Channel> add(Key key, const ReplyTo& peer, ChannelKind kind);
   std::shared_ptr<Channel> accept(const ReplyTo& from, const order::Frame& frame);
   void receive(const ReplyTo& from, const order::Frame& frame);
   void send(const ReplyTo& to, const order::Frame& frame);
-  void flush();
+  void schedule(Channel& channel, Instant due);
+  void flush_due();
+  void flush(Instant now, Channel& channel);
 
   member::Member& cell_;
   Rng rng_;
   Timer flush_;
   std::map<ChannelKind, Accept> listeners_;
   std::map<Key, std::weak_ptr<Channel>> channels_;
+  std::set<std::pair<Instant, Key>> due_;  // one entry for each channel
 };
 
 }  // namespace starling::fleet

@@ -114,7 +114,7 @@ class FleetRun {
   void form() {
     report_.print("Starting " + std::to_string(layout_.agents()) + " agents");
     const Instant start = now();
-    converged_ = cluster_.form();
+    converged_ = cluster_.form(report_.print);
     report_.goal("all views are complete after",
                  in_ms(converged_ ? std::optional(now() - start) : std::nullopt), "ms", 120'000);
     report_.figure("independent engines", real(cluster_.running_engines()), "");

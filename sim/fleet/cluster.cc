@@ -122,7 +122,20 @@ void FleetCluster::join(std::size_t agent, std::size_t contact) {
       {.targets = {name_of(node_id(contact))}, .interval = 1s}, {}, {});
 }
 
-bool FleetCluster::form() {
+std::string FleetCluster::backbone_progress() {
+  std::size_t fewest = running_engines() - agents_.size(), most = 0;
+  for (const auto& agent : agents_) {
+    member::Member* const backbone = agent->topology().backbone();
+    if (backbone == nullptr) continue;
+    fewest = std::min(fewest, backbone->mirror().living());
+    most = std::max(most, backbone->mirror().living());
+  }
+  return member::format_text(
+      "  bridges list {} to {} backbone members; a directory lists {} agents", fewest, most,
+      agents_.front()->view().members().living());
+}
+
+bool FleetCluster::form(const TraceSink& progress) {
   for (std::size_t position = 0; position < layout_.cell_size; ++position) {
     for (std::size_t cell = 0; cell < layout_.cells && position < layout_.size_of(cell); ++cell) {
       const std::size_t first = layout_.first_of(cell);
@@ -130,13 +143,18 @@ bool FleetCluster::form() {
       if (position > 0) join(first + position, first);
     }
     world_.run_until(world_.now() + 1ms);
+    if (position % 200 == 199) progress(member::format_text("  {} agents run", running_agents()));
   }
   if (!await(60s, 100ms, [this] { return cells_converged(); })) return false;
   if (layout_.flat()) return true;
   for (std::size_t agent = 0; agent < agents_.size(); ++agent) {
     agents_[agent]->topology().add_seed(endpoint_of(node_id(0)));
   }
-  return await(60s, 100ms, [this] { return converged(); }).has_value();
+  for (int second = 0; second < 60; ++second) {
+    if (await(1s, 100ms, [this] { return converged(); })) return true;
+    progress(backbone_progress());
+  }
+  return false;
 }
 
 void FleetCluster::start(std::size_t agent) {

@@ -32,7 +32,8 @@ class FleetCluster {
   FleetChecker& checker() { return checker_; }
 
   // Starts all agents, and runs until they have converged. Returns false on a timeout.
-  bool form();
+  // `progress` receives a line for each step of the start, and then for each simulated second.
+  bool form(const TraceSink& progress = [](std::string_view) {});
   // Starts a stopped agent, which joins through a running member of its cell.
   void start(std::size_t agent);
   void power_off(std::size_t agent);
@@ -71,6 +72,7 @@ class FleetCluster {
   }
   void launch(std::size_t agent);
   void join(std::size_t agent, std::size_t contact);
+  std::string backbone_progress();
   bool cells_converged();
   bool view_converged(std::size_t agent, std::size_t backbone_size);
 

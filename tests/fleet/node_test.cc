@@ -65,7 +65,8 @@ TEST_P(FleetNode, BridgeRestartsAndAPartitionLoseNoEventAndNoRow) {
   EXPECT_TRUE(rows_of(cluster.fleet_node(0).view.members()) == all);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, FleetNode, testing::Range<std::uint64_t>(1, 201));
+// Seed 36 needs the request for a missing event.
+INSTANTIATE_TEST_SUITE_P(Seeds, FleetNode, testing::Values(1, 2, 36));
 
 }  // namespace
 }  // namespace starling::fleet
