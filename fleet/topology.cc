@@ -160,7 +160,7 @@ void Topology::stop_backbone() {
   backbone_rows_ = {};
   backbone_ = nullptr;
   directories_.clear();
-  joining_ = leaving_ = left_ = false;
+  synchronized_ = joining_ = leaving_ = left_ = false;
   host_.stop_backbone();
 }
 
@@ -190,7 +190,10 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   const Contact first = contacts.front();
   // A bridge keeps its earlier contacts: the sender may be a new bridge that has none.
   if (backbone_ == nullptr) contacts_ = std::move(contacts);
-  if (backbone_ == nullptr || lists_alive(*backbone_, first.name)) {
+  // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
+  const bool outside = !bridges_.contains(hash_name(first.name)) && first.name != cell_.name();
+  if (backbone_ == nullptr ||
+      (lists_alive(*backbone_, first.name) && (synchronized_ || !outside))) {
     const bool lacks_directory = !options_.subscriptions.empty() && directories().empty();
     // A new agent refreshes its contacts more often, because the fleet may still be forming.
     const Duration interval = std::min((now() - started_) / 2, contacts_refresh_interval);
@@ -201,8 +204,9 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   joining_ = true;
   backbone_->commands().send(
       commands::Join{.at = first.backbone, .announce = true, .ignore_old = true},
-      [this, first](const events::Done& done) {
+      [this, first, outside](const events::Done& done) {
         joining_ = false;
+        synchronized_ |= outside && done.result == CommandResult::ok;
         if (done.result == CommandResult::ok) return backbone_joins.notify(first);
         cell_.context()
             .log.refused("backbone join")

@@ -90,7 +90,8 @@ class Topology {
 
   member::Member* backbone_ = nullptr;
   std::map<std::string, std::pair<bool, Contact>, std::less<>> directories_;  // true: in this zone
-  Instant needed_at_{};  // when the agent last had a role on the backbone
+  Instant needed_at_{};        // when the agent last had a role on the backbone
+  bool synchronized_ = false;  // it has joined a peer other than the bridges of its cell
   bool joining_ = false, leaving_ = false, left_ = false;
 };
 
