@@ -57,7 +57,7 @@ std::shared_ptr<Channel> Channels::accept(const ReplyTo& from, const order::Fram
 void Channels::receive(const ReplyTo& from, const order::Frame& frame) {
   order::Frame response{.from_server = !frame.from_server, .connection = frame.connection};
   // The empty response gives the opener a cookie for its retransmission.
-  if (!frame.from_server && !from.proven) return frame.reset ? void() : send(from, response);
+  if (!from.proven) return frame.reset || frame.from_server ? void() : send(from, response);
   const auto known = channels_.find({frame.connection, !frame.from_server});
   std::shared_ptr<Channel> channel = known == channels_.end() ? nullptr : known->second.lock();
   if (!channel && frame.opening && !frame.from_server) channel = accept(from, frame);
@@ -97,6 +97,7 @@ void Channels::flush_due() {
     const Key key = due_.extract(due_.begin()).value().second;
     const std::shared_ptr<Channel> channel = channels_[key].lock();
     if (channel && !channel->connection_.broken() &&
+        channel->connection_.unread_bytes() <= Channel::message_bytes_max + sizeof(std::uint32_t) &&
         now < channel->connection_.heard_at() + timeout) {
       flush(now, *channel);
       continue;

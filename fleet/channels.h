@@ -28,11 +28,13 @@ class Channels;
 // One end of a channel. Its single owner closes it by releasing it, also from its callbacks.
 class Channel {
  public:
+  // The receiver closes a channel whose incomplete message exceeds this size.
+  static constexpr std::size_t message_bytes_max = 65u << 10;
   using Key = std::pair<std::uint64_t, bool>;  // the connection, and whether this side accepted it
   Channel(Channels& channels, Key key, Instant now)
       : channels_(channels), key_(key), connection_(now), written_at_(now) {}
 
-  // Queues a message of 1 to order::Connection::message_bytes_max bytes. The queue has no bound, so
+  // Queues a message of 1 to message_bytes_max bytes. The queue has no bound, so
   // the caller must watch unsent_bytes().
   void send(std::string_view message);
   std::size_t unsent_bytes() const { return connection_.unsent_bytes(); }

@@ -54,6 +54,8 @@ EventRelay::EventRelay(Topology& topology, Channels& channels)
       channels_(channels),
       context_(topology.cell().context()),
       rng_(topology.options().seed + 1),
+      run_(rng_.next()),
+      started_(now()),
       last_sent_(now()),
       horizon_(now()),
       release_(context_,
@@ -89,7 +91,7 @@ CommandResult EventRelay::send(std::string_view name, std::string_view payload) 
   if (name.size() > event_name_bytes_max || name.size() + payload.size() > event_bytes_max)
     return CommandResult::too_large;
   const EventStamp stamp{.sender = to_number(hash_name(topology_.cell().name())),
-                         .run = topology_.options().seed,
+                         .run = run_,
                          .number = sent_ + 1,
                          .interval = now() - last_sent_};
   if (!ports_[cell]->broadcast(
@@ -140,6 +142,8 @@ void EventRelay::release(std::uint64_t id) {
       topology_.cell().route({now(), events::User{.name = event->name,
                                                   .payload = as_bytes(event->payload),
                                                   .sender = event->stamp.sender}});
+    } else if (event->sent() >= started_) {  // it may be a duplicate of a forgotten run
+      topology_.cell().route({now(), events::Gap{.count = 1, .sender = event->stamp.sender}});
     }
     retain_and_copy(event);
   }

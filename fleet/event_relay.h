@@ -94,6 +94,8 @@ class EventRelay {
   member::Context& context_;
   Rng rng_;
   std::array<std::optional<Port>, 2> ports_;
+  const std::uint64_t run_;
+  const Instant started_;
   std::uint64_t sent_ = 0;
   Instant last_sent_, horizon_;
 

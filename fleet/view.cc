@@ -114,6 +114,7 @@ void View::connect_feeds() {
       continue;
     }
     ++entry;
+    if (feed.refused && rows_->size() < topology_.options().rows_max) disconnect(feed, {});
     std::vector<Endpoint> servers = feed.live_bridges();
     if (!directory) {
       for (const Contact& each : topology_.directories()) servers.push_back(each.gossip);
@@ -157,7 +158,8 @@ void View::on_message(Feed& feed, Bytes message) {
   }
   // A directory's copy of this agent's cell is never newer than the agent's own.
   if (find_tag(row->tags, cell_tag) == topology_.options().cell) return;
-  if (rows_->size() >= topology_.options().rows_max && !rows_->row_of(row->name)) {
+  if (row->status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
+      !rows_->row_of(row->name)) {
     if (std::exchange(feed.refused, true)) return;
     return context_.log.refused("view full")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());

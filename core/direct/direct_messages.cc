@@ -60,8 +60,10 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
 
 constexpr std::size_t direct_header_bytes = extension_header_bytes + sizeof(SyncCookie);
 
-// Also true for a fragment, whose message may have any kind.
+// Also true for any second fragment, which is not delivered without its first.
 bool has_fleet_kind(Bytes content) {
+  if (content.size() > fragment_header_bytes && content.front() == std::byte{first_fragment_kind})
+    content = content.subspan(fragment_header_bytes);
   return !content.empty() &&
          static_cast<DirectMessageKind>(content.front()) >= DirectMessageKind::contacts_request;
 }

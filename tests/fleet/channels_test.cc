@@ -24,6 +24,15 @@ TEST_F(FleetTest, ChannelDeliversInOrderDespiteLossAndReportsItsClose) {
   EXPECT_TRUE(within(3s, [&] { return closed; }));
 }
 
+TEST_F(FleetTest, OversizedMessageClosesTheChannel) {
+  const auto opened =
+      cluster.fleet_node(5).channels.open(address_of(35), ChannelKind::recent_events);
+  bool closed = false;
+  opened->on_closed = [&] { closed = true; };
+  opened->send(std::string(1u << 20, 'x'));
+  EXPECT_TRUE(within(1s, [&] { return closed; }));
+}
+
 TEST_F(FleetTest, ChannelToASilentAgentTimesOut) {
   const auto opened = cluster.fleet_node(5).channels.open(address_of(35), ChannelKind{99});
   cluster.power_off(35);
