@@ -156,11 +156,12 @@ void on_digest_summary(SyncState& sync, Instant now, Instant requested_at, const
   } else {
     begin_exchange(sync, now, peer, theirs.cookie);
   }
-  if (shard.nodes() <= small_cluster_max && now >= sync.digest_sync->full_due) {
+  // In a full cell, periodic push/pulls would add about half to the idle traffic.
+  const bool full_states = shard.nodes() <= small_cluster_max && shard.options.fleet_label.empty();
+  if (full_states && now >= sync.digest_sync->full_due) {
     return full_push_pull(sync, now, requested_at, peer);  // also syncs events and left members
   }
-  const bool covered_by_push_pull =
-      shard.nodes() <= small_cluster_max && shard.options.swim.streams;
+  const bool covered_by_push_pull = full_states && shard.options.swim.streams;
   if (!covered_by_push_pull) request_left_members(sync, now, peer, theirs.cookie);
   if (theirs.events != shard.events.digest()) exchange_events(sync, now, peer, theirs.events);
 }

@@ -20,6 +20,14 @@ TEST(FleetCampaign, ComposedFleetMeetsEveryGoal) {
   EXPECT_EQ(verdict.goals, 29u);
 }
 
+TEST(FleetCampaign, IdleGoalHoldsOverSeveralAntiEntropyIntervals) {
+  const FleetVerdict verdict =
+      run_silently({.layout = {.cells = 2, .cell_size = 20, .compress = false},
+                    .idle_seconds = 120,
+                    .scenarios = {"idle"}});
+  EXPECT_EQ(verdict.missed, std::vector<std::string>{});
+}
+
 TEST(FleetCampaign, FlatClusterMeetsEveryGoal) {
   const FleetVerdict verdict = run_silently(
       {.layout = {.cells = 1, .cell_size = 24}, .idle_seconds = 10, .partition_seconds = 30});
