@@ -1,5 +1,6 @@
 // Bounds the physical memory of an engine with its member::Member and simulated machine.
 #include <gtest/gtest.h>
+#include <malloc.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -36,6 +37,8 @@ TEST(ResidentMemory, EncryptedMemberOfSmallClusterStaysWithinBudget) {
       prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0) != 0) {
     GTEST_SKIP() << "requires 4 KiB pages and no sanitizer or emulator";
   }
+  // Meson sets MALLOC_PERTURB_, with which malloc() touches every byte that it allocates.
+  mallopt(M_PERTURB, 0);
   constexpr std::uint16_t nodes = 64, cluster_size = 4;
   WorldOptions options{.seed = 1, .nodes = nodes, .encrypted = true, .checked = false};
   options.compress = true;
