@@ -1,7 +1,6 @@
 #include "agent/agent.h"
 
 #include <cerrno>
-#include <csignal>
 
 #include <unistd.h>
 
@@ -9,7 +8,7 @@
 
 #include "agent/base/container_limits.h"
 #include "agent/base/random_seed.h"
-#include "agent/config/changes.h"
+#include "agent/cells/assignment.h"
 #include "agent/config/shard_choice.h"
 #include "agent/dns/addresses.h"
 #include "io/errno_text.h"
@@ -20,9 +19,6 @@
 namespace starling::agent {
 namespace {
 
-constexpr Duration graceful_leave_max = std::chrono::seconds(3);
-// How long shutdown waits for the handlers of queued events to start, and ordered ones to exit.
-constexpr Duration last_handlers_max = std::chrono::seconds(1);
 // Delay before the number of suppressed log lines is logged.
 constexpr Duration summary_delay = std::chrono::seconds(1);
 
@@ -156,10 +152,11 @@ bool Agent::start_engine() {
   if (!advertise) return failed(advertise.error());
   if (!advertise->warning.empty()) out_.warn(advertise->warning);
   if (const auto snapshot = open_snapshot(); !snapshot) return failed(snapshot.error());
-  const auto options = settings(advertise->endpoint);
+  advertise_ = advertise->endpoint;
+  if (const auto cell = choose_cell(); !cell) return failed(cell.error());
+  const auto options = settings(advertise_);
   if (!options) return failed(options.error());
   memory_ = budget_of(*options);
-  advertise_ = options->advertise;
   shards_ = static_cast<unsigned>(options->shards);
 
   log_.info("agent: starling agent starting");
@@ -183,6 +180,33 @@ bool Agent::start_engine() {
   return true;
 }
 
+std::expected<void, std::string> Agent::choose_cell() {
+  if (!config_.cell.empty()) {
+    backbone_ = std::make_unique<Backbone>(
+        Backbone::Parts{.config = config_,
+                        .loop = loop_,
+                        .log = log_,
+                        .bind = addresses_.bind,
+                        .cell_options = [this] { return settings(advertise_); }});
+    if (const auto free = backbone_->check_port(); !free) return free;
+    if (config_.cell == "auto") {
+      const auto cell =
+          assigned_cell({.config = config_,
+                         .backbone = *backbone_,
+                         .bind = addresses_.bind,
+                         .advertise = advertise_,
+                         .earlier = snapshot_ ? snapshot_->recovered().cell : "",
+                         .stopping = stopping_,
+                         .warn = [this](const std::string& line) { out_.warn(line); }});
+      if (!cell) return std::unexpected(cell.error());
+      config_.cell = *cell;
+    }
+    files_.tags[fleet::cell_tag] = config_.cell;
+  }
+  if (snapshot_) snapshot_->set_cell(config_.cell_serf ? "" : config_.cell);
+  return {};
+}
+
 // Creates the components above the engine. No engine event is delivered until the loop runs.
 void Agent::start_components(const EngineOptions& options) {
   engine_->hooks().on_event = [this](const Event& event, MemberStatus before) {
@@ -190,6 +214,19 @@ void Agent::start_components(const EngineOptions& options) {
     if (servers_) servers_->on_event(event);
   };
   engine_->hooks().on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); };
+  if (backbone_) {
+    cells_ = std::make_unique<Cells>(
+        Cells::Parts{.config = config_,
+                     .log = log_,
+                     .engine = *engine_,
+                     .backbone = *backbone_,
+                     .bind = addresses_.bind,
+                     .advertise = advertise_,
+                     .on_subscribed = [this](const events::Member& row, MemberStatus before) {
+                       router_->on_remote_member(row, before);
+                     }});
+    health_.set_remote_view([this] { return cells_->view(); });
+  }
   join_manager_ = std::make_unique<JoinManager>(JoinManager::Parts{.config = config_,
                                                                    .log = log_,
                                                                    .engine = *engine_,
@@ -215,6 +252,7 @@ void Agent::start_components(const EngineOptions& options) {
     transport_monitor_.add_stats(numbers);
     numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
     if (servers_) servers_->add_stats(numbers);
+    if (cells_) cells_->add_stats(numbers);
     numbers["handler_events_dropped"] = std::to_string(router_->handler_stats().dropped);
   };
   const auto on_leave = [this] {
@@ -233,14 +271,15 @@ void Agent::start_components(const EngineOptions& options) {
           .add_stats = add_stats,
           .on_leave = on_leave,
           .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); },
-          .discovery = [this] { return servers_ ? &servers_->discovery() : nullptr; }},
+          .discovery = [this] { return servers_ ? &servers_->discovery() : nullptr; },
+          .cells = cells_.get()},
       options, files_, scripts_of(config_.event_handlers));
   router_ = std::make_unique<EventRouter>(
       EventRouter::Parts{.config = config_,
                          .loop = loop_,
                          .log = log_,
                          .metrics = metrics_,
-                         .members = members_,
+                         .members = backend_->members(),
                          .history = history_,
                          .query_manager = engine_->member().queries(),
                          .ordered_broadcast = *ordered_broadcast_,
@@ -310,7 +349,8 @@ bool Agent::start_servers() {
                      .rpc_closed = [this] { return rpc_ ? rpc_->closed() : ClosedConnections(); },
                      .handler_stats = [this] { return router_->handler_stats(); },
                      .transport_stats = [this] { return transport_monitor_.total(); },
-                     .advertise = advertise_});
+                     .advertise = advertise_,
+                     .directories = cells_ ? &cells_->directories() : nullptr});
   if (!servers) {
     out_.err(servers.error());
     return false;
@@ -340,6 +380,7 @@ void Agent::print_banner() {
   if (servers_->http()) info("HTTP addr", quoted(format_endpoint(servers_->http()->bound())));
   info("Encrypted", bool_text(!config_.encrypt_key.empty() || !files_.keyring.empty()));
   if (!config_.label.empty()) info("Label", quoted(config_.label));
+  if (cells_) info("Cell", quoted(config_.cell));
   info("Snapshot", bool_text(snapshot_ != nullptr));
   info("Profile", config_.profile);
   info("Message Compression Enabled", bool_text(!config_.disable_compression));
@@ -383,109 +424,6 @@ void Agent::log_suppressed() {
   log_limiter_.report_suppressed([this](std::string_view kind, std::uint64_t lines) {
     log_.warn("agent: Suppressed {} log lines: kind={}", lines, kind);
   });
-}
-
-void Agent::on_signal(int signal) {
-  if (signal == SIGUSR1) {
-    // As in Serf, dump the metrics to standard error.
-    if (!errors_) errors_ = std::make_unique<AsyncOutput>(STDERR_FILENO, AsyncOutput::Options{});
-    std::ostream errors(errors_.get());
-    Printer(errors, config_.log_json).verbatim(LogLevel::info, metrics_.dump());
-    if (backend_) {
-      backend_->stats([this](const Stats& stats) {
-        for (const auto& [key, value] : stats.at("starling")) {
-          log_.info("agent: counter {} = {}", key, value);
-        }
-      });
-    }
-    return;
-  }
-  out_.info(fmt::format("Caught signal: {}", signal_text(signal)));
-  if (leaving_for_signal_) return stop_with(1);
-  if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
-  const bool gracefully =
-      signal == SIGINT ? !config_.skip_leave_on_interrupt : config_.leave_on_terminate;
-  if (!gracefully || !backend_) return stop_with(1);
-  leave_for_signal();
-}
-
-void Agent::leave_for_signal() {
-  out_.info("Gracefully shutting down agent...");
-  leaving_for_signal_ = true;
-  const std::size_t hosted = backend_->hosted();
-  const Duration extra = hosted > 0 ? 2 * broadcast_timeout(config_, hosted) : Duration::zero();
-  loop_.after(graceful_leave_max + extra, [this] { stop_with(1); });
-  backend_->leave_cluster([this](const std::string& error) {
-    if (error.empty()) return stop_with(0);
-    // A client had already started a leave. As in Serf, the exit then does not count as graceful.
-    leave_refused_ = true;
-    log_.err("agent: Error: {}", error);
-  });
-}
-
-void Agent::reload() {
-  out_.info("Reloading configuration...");
-  auto loaded = load_config(arguments_, LoadFor::reload);
-  if (!loaded) {
-    for (const std::string& warning : loaded.error().warnings) out_.warn(warning);
-    out_.err("Failed to reload configs: " + loaded.error().text);
-    return;
-  }
-  for (const std::string& warning : loaded->warnings) out_.warn(warning);
-  if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
-  if (const auto error = backend_->validate_reload(loaded->config)) return out_.err(*error);
-  apply_config(loaded->config);
-  if (const auto read = rpc_->reload(config_); !read) out_.err("Failed to reload: " + read.error());
-  backend_->reload_keys();
-  if (const auto read = servers_->reload(); !read) out_.err("Failed to reload: " + read.error());
-}
-
-void Agent::apply_config(const Config& fresh) {
-  const std::vector<ConfigChange> changes = config_changes(config_, fresh);
-  for (const ConfigChange& change : changes) {
-    log_.info("agent: Configuration changed: {}", to_text(change));
-  }
-  if (changes.empty()) log_.info("agent: Configuration unchanged");
-  const Config before = std::exchange(config_, reloaded(config_, fresh));
-  if (const auto level = log_level_from(fresh.log_level)) {
-    log_.set_threshold(*level);
-  } else {
-    out_.err("Invalid log level: " + to_upper(fresh.log_level) +
-             ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
-    config_.log_level = before.log_level;
-  }
-  router_->set_handlers(config_.event_handlers);
-  // Tags set by RPC clients, and stored in the tags file, are kept. Serf would discard them.
-  backend_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {
-    if (!error.empty()) out_.err("Failed to update tags: " + error);
-  });
-}
-
-void Agent::stop_with(int status) {
-  if (stopping_) return;
-  stopping_ = true;
-  service_manager_.stopping();
-  status_ = status;
-  loop_.stop();
-}
-
-void Agent::shut_down() {
-  if (!engine_) return;
-  if (!engine_->finish_events(broadcast_timeout(config_, backend_->hosted()))) {
-    log_.warn("agent: Shutting down before all peers have received this agent's events");
-  }
-  router_->ordered_handlers().stop(last_handlers_max);
-  router_->flush();
-  if (backend_->left() && status_ == 0) router_->start_queued_handlers(last_handlers_max);
-  servers_.reset();
-  log_.info("agent: requesting serf shutdown");
-  if (!backend_->left()) log_.warn("serf: Shutdown without a Leave");
-  if (snapshot_) snapshot_->stop();
-  ordered_broadcast_->stop();
-  engine_->stop();
-  router_->handlers().stop();
-  log_.info("agent: shutdown complete");
-  if (rpc_) rpc_->shut_down();
 }
 
 }  // namespace starling::agent

@@ -14,6 +14,7 @@
 
 #include "agent/agent_backend.h"
 #include "agent/base/service_manager.h"
+#include "agent/cells/backbone.h"
 #include "agent/cluster/engine_runner.h"
 #include "agent/config/config.h"
 #include "agent/config/node_addresses.h"
@@ -58,6 +59,7 @@ class Agent {
   bool start_engine();
   std::expected<EngineOptions, std::string> settings(const Endpoint& advertise) const;
   std::expected<void, std::string> open_snapshot();
+  std::expected<void, std::string> choose_cell();
   void start_components(const EngineOptions& options);
   bool start_rpc();
   bool start_servers();
@@ -99,6 +101,8 @@ class Agent {
   // Each component depends only on those above it.
   std::unique_ptr<EngineRunner> engine_;
   std::unique_ptr<Snapshot> snapshot_;  // null if no snapshot is configured
+  std::unique_ptr<Backbone> backbone_;  // null in a flat cluster, like cells_
+  std::unique_ptr<Cells> cells_;
   std::unique_ptr<JoinManager> join_manager_;
   std::unique_ptr<OrderedBroadcast> ordered_broadcast_;
   std::unique_ptr<AgentBackend> backend_;

@@ -11,17 +11,13 @@
 #include "agent/config/changes.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/keyring_file.h"
-#include "agent/config/services.h"
 #include "agent/config/tag_space.h"
 #include "agent/config/tags_file.h"
 #include "agent/discovery/discovery.h"
 #include "agent/dns/addresses.h"
 #include "agent/members/explain.h"
-#include "agent/members/service_tag.h"
 #include "core/serf/event_limits.h"
-#include "core/swim/detect_time.h"
 #include "core/swim/scaling.h"
-#include "core/swim/tree_position.h"
 #include "member/base/go_text.h"
 #include "member/commands/command_error.h"
 #include "member/mirror/tag_text.h"
@@ -109,10 +105,6 @@ void AgentBackend::reload_keys() {
   keyring ? keys.replace_local(*keyring, done) : done(keyring.error());
 }
 
-void AgentBackend::join(const JoinRequest& request, JoinDone done) {
-  member_.joiner().join(request.existing, request.replay, std::move(done));
-}
-
 void AgentBackend::leave_cluster(Done done) {
   parts_.log.routine("leave").info("agent: requesting graceful leave from Serf");
   parts_.on_leave();
@@ -135,6 +127,8 @@ void AgentBackend::leave(Done done) {
 
 void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
   parts_.log.routine("force-leave").info("agent: Force leaving node: {}", request.node);
+  if (parts_.cells != nullptr && !parts_.cells->removes_locally(request.node))
+    return parts_.cells->requests().force_leave(request.node, request.prune, std::move(done));
   const commands::ForceLeave command{.name = request.node, .prune = request.prune};
   parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
     done(command_error(answer, "timed out broadcasting node removal"));
@@ -159,7 +153,11 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
                                     .gossip = *rule,
                                     .starling_only = event.starling_only,
                                     .benchmark = event.benchmark};
-  if (!parts_.engine.commands().user_events().submit(command, sender)) return {Status::full};
+  FleetLink* const fleet = event.cell_only || event.benchmark ? nullptr : member_.context().fleet;
+  if (fleet != nullptr && !event.gossip.empty() && *rule != StopRule{})
+    return {Status::finished, "a stop rule applies within one cell; add -scope=cell"};
+  if (!(fleet ? fleet->submit(command, sender) : member_.user_events().submit(command, sender)))
+    return {Status::full};
   if (!event.benchmark && event_requests_.add()) {
     parts_.log.debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}",
                      event.name.substr(0, user_event_bytes_sane), event.coalesce,
@@ -173,14 +171,6 @@ std::expected<StopRule, std::string> AgentBackend::rule_for(std::string_view eve
                                                             std::string_view requested) const {
   if (requested.empty()) return rule_for_event(parts_.config.event_gossip, event);
   return parse_gossip(requested);
-}
-
-void AgentBackend::change_keys(KeyChange change, const std::string& base64_key, KeysDone done) {
-  member_.keys().change(change, base64_key, std::move(done));
-}
-
-void AgentBackend::list_keys(const std::string& base64_proof, KeysDone done) {
-  member_.keys().list(std::move(done), base64_proof);
 }
 
 QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks callbacks,
@@ -199,17 +189,29 @@ QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks
   parts_.log.routine("query-request")
       .debug("agent: Requesting query send: {}. Payload: {}", params.name,
              go_quote(params.payload));
-  return member_.queries().send_query(std::move(params), std::move(callbacks),
-                                      [this, done = std::move(done)](const std::string& error) {
-                                        if (!error.empty())
-                                          parts_.log.refused("query-request-failed")
-                                              .warn("agent: failed to start user query: {}", error);
-                                        done(error);
-                                      });
+  const auto started = [this, done = std::move(done)](const std::string& error) {
+    if (!error.empty())
+      parts_.log.refused("query-request-failed")
+          .warn("agent: failed to start user query: {}", error);
+    done(error);
+  };
+  if (parts_.cells != nullptr && !request.cell_only)
+    return parts_.cells->requests().send_query(params, std::move(callbacks), started);
+  return member_.queries().send_query(std::move(params), std::move(callbacks), started);
+}
+
+void AgentBackend::forget_query(QueryTicket ticket) {
+  parts_.cells ? parts_.cells->requests().forget(ticket) : member_.queries().forget(ticket);
 }
 
 void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Done done) {
   member_.queries().respond(query, std::move(payload), std::move(done));
+}
+
+void AgentBackend::request_keys(const fleet::CellKeyRequest& request, KeysDone done) {
+  if (parts_.cells != nullptr)
+    return parts_.cells->requests().request_keys(request, std::move(done));
+  fleet::request_keys(member_, request, std::move(done));
 }
 
 void AgentBackend::change_tags(const TagsRequest& request, Done done) {
@@ -219,29 +221,9 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
   set_tags(std::move(tags), std::move(done));
 }
 
-// Returns the tags to persist, omitting those that the agent generates itself.
-Tags AgentBackend::tags_for_file(Tags tags) const {
-  if (!parts_.config.sequencer.empty()) {
-    tags.erase(order::sequencer_tag);
-    tags.erase(order::since_tag);
-    tags.erase(member::sequencer_proof_tag);
-  }
-  // A check result is stale after a restart, so it is not stored. The only service tag stored is
-  // that of a service that has no check and is down, because an operator set that state.
-  for (const ServiceSpec& service : valid_services(parts_.config.services)) {
-    const auto tag = tags.find(service_key(service));
-    if (tag == tags.end()) continue;
-    const auto state = service_of(tag->first, tag->second);
-    if (service.check || !state || state->up) tags.erase(tag);
-  }
-  const auto detect = tags.find(std::string(detect_tag));
-  if (detect != tags.end() && detect->second == own_detect_time(parts_.config)) tags.erase(detect);
-  const auto zone = tags.find(std::string(zone_tag));
-  if (zone != tags.end() && zone->second == parts_.config.zone) tags.erase(zone);
-  return tags;
-}
-
 void AgentBackend::set_tags(Tags tags, Done done) {
+  if (parts_.cells != nullptr && tags[fleet::cell_tag] != parts_.config.cell)
+    return done("the tag 'cell' cannot change; restart the agent with another -cell");
   const auto fitted = fit_tags(tags, parts_.config);
   if (!fitted) return done(fitted.error());
   if (std::exchange(tags, fitted->tags) != fitted->tags) {
@@ -251,8 +233,8 @@ void AgentBackend::set_tags(Tags tags, Done done) {
   }
   // Do not write the tags file when only check results changed: peers must receive those even if
   // the disk is full.
-  const Tags kept = tags_for_file(tags);
-  const bool should_write = tags == tags_ || kept != tags_for_file(tags_);
+  const Tags kept = tags_for_file(tags, parts_.config);
+  const bool should_write = tags == tags_ || kept != tags_for_file(tags_, parts_.config);
   if (!parts_.config.tags_file.empty() && should_write) {
     if (const auto written = write_tags_file(parts_.config.tags_file, kept); !written) {
       parts_.log.refused("tags-file").err("agent: {}", written.error());
@@ -267,6 +249,8 @@ void AgentBackend::set_tags(Tags tags, Done done) {
 }
 
 std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) const {
+  if (parts_.cells != nullptr && fresh.zone != parts_.config.zone)
+    return "Failed to reload configs: the zone of an agent in a cell changes only at a restart";
   if (fresh.services == parts_.config.services) return std::nullopt;
   const Config next = reloaded(parts_.config, fresh);
   const Tags before = tags_before_rejection_.value_or(own_tags(parts_.config));

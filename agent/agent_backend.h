@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "agent/bench/coordinator.h"
+#include "agent/cells/cells.h"
 #include "agent/cluster/backend.h"
 #include "agent/cluster/engine_runner.h"
 #include "agent/cluster/hosting.h"
@@ -50,6 +51,7 @@ class AgentBackend : public Backend {
     // conflict.
     std::function<void(bool name_lost)> on_end;
     std::function<Discovery*()> discovery = {};  // returns nullptr until the servers are open
+    Cells* cells = nullptr;                      // null in a flat cluster
   };
   // `options` are the engine's options. `scripts` are the event handlers at startup, for stats().
   AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -72,7 +74,16 @@ class AgentBackend : public Backend {
   // Returns an error if `fresh` changes the services and the resulting tags would not fit.
   std::optional<std::string> validate_reload(const Config& fresh) const;
 
-  MembersMirror& members() override { return parts_.members; }
+  MembersMirror& members() override {
+    return parts_.cells ? parts_.cells->members() : parts_.members;
+  }
+  MembersMirror& cell_members() override { return parts_.members; }
+  std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request) override {
+    return parts_.cells ? parts_.cells->remote_members(request) : nullptr;
+  }
+  void cells(CellsDone done) override {
+    parts_.cells ? parts_.cells->list(std::move(done)) : done({}, "");
+  }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
   bool retains(std::string_view name) const override;
   Log& log() override { return parts_.log; }
@@ -93,15 +104,21 @@ class AgentBackend : public Backend {
     parts_.ordered_broadcast.on_ordering_space(std::move(callback));
   }
 
-  void join(const JoinRequest& request, JoinDone done) override;
+  void join(const JoinRequest& request, JoinDone done) override {
+    member_.joiner().join(request.existing, request.replay, std::move(done));
+  }
   void leave(Done done) override;
   void force_leave(const ForceLeaveRequest& request, Done done) override;
-  void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override;
+  void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override {
+    request_keys({std::string(to_text(change)), base64_key}, std::move(done));
+  }
   std::uint64_t commands_denied() const override { return member_.context().gate.denied(); }
-  void list_keys(const std::string& base64_proof, KeysDone done) override;
+  void list_keys(const std::string& base64_proof, KeysDone done) override {
+    request_keys({"", base64_proof}, std::move(done));
+  }
 
   QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
-  void forget_query(QueryTicket ticket) override { member_.queries().forget(ticket); }
+  void forget_query(QueryTicket ticket) override;
   void respond_to_query(std::uint64_t query, std::string payload, Done done) override;
 
   void change_tags(const TagsRequest& request, Done done) override;
@@ -123,7 +140,7 @@ class AgentBackend : public Backend {
   std::expected<StopRule, std::string> rule_for(std::string_view event,
                                                 std::string_view requested) const;
   Stats stats_from(const starling::Stats& engine) const;
-  Tags tags_for_file(Tags tags) const;
+  void request_keys(const fleet::CellKeyRequest& request, KeysDone done);
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
   void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
   // Returns the paths that `explain` shows. Only the local member's entry has a report.

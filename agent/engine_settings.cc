@@ -8,11 +8,15 @@
 #include "agent/base/version.h"
 #include "agent/cluster/hosting.h"
 #include "agent/config/keyring_file.h"
+#include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tag_space.h"
 #include "agent/config/tags_file.h"
+#include "agent/members/service_tag.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/serf/event_limits.h"
+#include "core/swim/tree_position.h"
+#include "fleet/topology.h"
 #include "io/environment.h"
 #include "member/mirror/tag_text.h"
 #include "member/services/order_policy.h"
@@ -49,7 +53,7 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
   return std::nullopt;
 }
 
-std::optional<std::string> limit_packet_size(const Config& config, SwimOptions& swim) {
+std::optional<std::string> limit_packet_size(const Config& config, EngineOptions& options) {
   if (config.packet_size == 0) return std::nullopt;
   // Any two sizes in this range are within the 256 bytes by which starling peers may differ.
   if (config.packet_size < 1200 || config.packet_size > 1452)
@@ -59,14 +63,14 @@ std::optional<std::string> limit_packet_size(const Config& config, SwimOptions& 
   constexpr int header_bytes = 64;  // including encryption, but not the label
   const int message_bytes = std::max(
       {config.query_size_limit, config.query_response_size_limit, int{event_list_bytes_max}});
-  const int space = config.packet_size - header_bytes - static_cast<int>(config.label.size());
+  const int space = config.packet_size - header_bytes - static_cast<int>(options.label.size());
   if (message_bytes > space) {
     return fmt::format(
         "packet_size={} leaves {} bytes for messages of up to {}; raise it, shorten the label, or "
         "lower query_size_limit and query_response_size_limit",
         config.packet_size, space, message_bytes);
   }
-  swim.udp_buffer_bytes = static_cast<std::size_t>(config.packet_size - uncounted_bytes);
+  options.swim.udp_buffer_bytes = static_cast<std::size_t>(config.packet_size - uncounted_bytes);
   return std::nullopt;
 }
 
@@ -121,6 +125,28 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   return files;
 }
 
+Tags tags_for_file(Tags tags, const Config& config) {
+  if (!config.sequencer.empty()) {
+    tags.erase(order::sequencer_tag);
+    tags.erase(order::since_tag);
+    tags.erase(member::sequencer_proof_tag);
+  }
+  // A check result is stale after a restart, so it is not stored. The only service tag stored is
+  // that of a service that has no check and is down, because an operator set that state.
+  for (const ServiceSpec& service : valid_services(config.services)) {
+    const auto tag = tags.find(service_key(service));
+    if (tag == tags.end()) continue;
+    const auto state = service_of(tag->first, tag->second);
+    if (service.check || !state || state->up) tags.erase(tag);
+  }
+  const auto detect = tags.find(std::string(detect_tag));
+  if (detect != tags.end() && detect->second == own_detect_time(config)) tags.erase(detect);
+  const auto zone = tags.find(std::string(zone_tag));
+  if (zone != tags.end() && zone->second == config.zone) tags.erase(zone);
+  if (!config.cell.empty()) tags.erase(fleet::cell_tag);
+  return tags;
+}
+
 Incarnation clock_incarnation() {
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
   return incarnation_at(static_cast<std::uint64_t>(since_1970 / std::chrono::microseconds(1)));
@@ -166,9 +192,15 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.shards =
       shard_count(in.config.shards, in.config.shards == "auto" ? in.cores : 1).value_or(1);
   options.label = in.config.label;
+  if (!in.config.cell.empty()) {
+    const fleet::Labels labels =
+        fleet::labels_of(in.config.label, {.cell = in.config.cell, .serf = in.config.cell_serf});
+    options.label = labels.cell;
+    options.fleet_label = labels.fleet;
+  }
   options.skip_inbound_label_check = in.config.skip_inbound_label_check;
   options.swim = SwimOptions::of(*profile_from(in.config.profile));
-  if (auto invalid = limit_packet_size(in.config, options.swim)) return std::unexpected(*invalid);
+  if (auto invalid = limit_packet_size(in.config, options)) return std::unexpected(*invalid);
   options.swim.dead_node_reclaim_time = in.config.dead_node_reclaim_time;
   options.swim.streams = !in.config.disable_streams;
   options.swim.detect_others = detect_time_from(in.config.detect_others).value_or(DetectTime());

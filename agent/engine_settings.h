@@ -49,4 +49,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
 // them adds broadcasts. A long timeout does not delay a broadcast that finishes earlier.
 Duration broadcast_timeout(const Config& config, std::size_t hosted);
 
+// Returns the tags to persist, omitting those that the agent generates itself.
+Tags tags_for_file(Tags tags, const Config& config);
+
 }  // namespace starling::agent

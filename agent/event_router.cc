@@ -232,6 +232,12 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
   pipeline_.member(*event.change, member_of(event), coalesce_delay(event, was_failed));
 }
 
+void EventRouter::on_remote_member(const events::Member& event, MemberStatus before) {
+  if (!event.change) return;
+  pipeline_.member(*event.change, member_of(event),
+                   coalesce_delay(event, before == MemberStatus::failed));
+}
+
 // If a member has a detection time, its failure and recovery are coalesced for at most a tenth of
 // that time, instead of Serf's 1 to 3 s.
 Duration EventRouter::coalesce_delay(const events::Member& event, bool was_failed) const {

@@ -56,6 +56,8 @@ class EventRouter {
 
   // Handles an event from the member. See member::Host::on_member() for `before`.
   void on_event(const Event& event, MemberStatus before, std::string_view signer = {});
+  // Passes a change in another cell to the handlers and clients.
+  void on_remote_member(const events::Member& event, MemberStatus before);
   // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
   // Passes an ordered event to the clients and handlers of ordinary user events.

@@ -30,7 +30,7 @@ ViewStatus Health::table(Instant now) const {
   if (!limit_error_.empty()) return {.incomplete = limit_error_};
   if (join_ == JoinState::loading)
     return {.incomplete = "loading the member list", .loading = true};
-  return {};
+  return remote_view_();
 }
 
 std::string_view Health::startup_error(Instant now) const {

@@ -34,6 +34,8 @@ class Health {
   void expect_peers(PeerSource source) { source_ = source; }
   // `refusal` is JoinMonitor::refusal().
   void set_join(Instant now, member::JoinState state, std::string_view refusal);
+  // Adds the state of the members of other cells to table().
+  void set_remote_view(ViewSource view) { remote_view_ = std::move(view); }
   void leaving() { leaving_ = true; }
   // Records that a limit keeps members out of the table, which makes the agent unready with
   // `error` as the reason. An empty string clears the condition.
@@ -45,7 +47,7 @@ class Health {
   std::string_view readiness_error(Instant now) const;
   // Like readiness_error(), but does not wait for peers, so that a boot ends while seeds are down.
   std::string_view startup_error(Instant now) const;
-  // Returns whether the member list is complete. `stale` is not set.
+  // Returns whether the member list is complete. `stale` covers only other cells.
   ViewStatus table(Instant now) const;
 
  private:
@@ -54,6 +56,7 @@ class Health {
   PeerSource source_ = PeerSource::none;
   member::JoinState join_ = member::JoinState::alone;
   bool was_first_member_ = false;
+  ViewSource remote_view_ = complete_view;
   std::string refusal_;
   Instant last_response_;
   std::optional<Instant> started_;

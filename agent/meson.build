@@ -102,9 +102,10 @@ agent_sources = files(
   'snapshot/writer.cc',
   'cluster/join_commands.cc',
   'log/printer.cc',
+  'agent_signals.cc',
 )
 agent_lib = static_library('starling_agent', agent_sources, include_directories: root,
-  dependencies: [io, member_services, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
+  dependencies: [io, fleet, member_services, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
 
 # Separate libraries keep rebuilds small after a server change: unity builds compile 8 files as one.
 subdir('bench')
@@ -128,8 +129,17 @@ discovery_lib = static_library('starling_discovery',
   'discovery/service_index.cc',
   'discovery/service_pages.cc',
   include_directories: root, dependencies: [io, fmt, nlohmann_json, libcurl])
-agent = declare_dependency(link_with: [agent_lib, servers_lib, discovery_lib, load_lib], include_directories: root,
-  dependencies: [io, member_services, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
+cells_lib = static_library('starling_cells',
+  'cells/assignment.cc',
+  'cells/backbone.cc',
+  'cells/cells.cc',
+  'cells/directories.cc',
+  'cells/dns_lookup.cc',
+  'cells/http_lookup.cc',
+  'cells/member_lookup.cc',
+  include_directories: root, dependencies: [io, fleet, fmt, re2, nlohmann_json])
+agent = declare_dependency(link_with: [agent_lib, cells_lib, servers_lib, discovery_lib, load_lib], include_directories: root,
+  dependencies: [io, fleet, member_services, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
   compile_args: agent_arguments)
 
 subdir('decode')

@@ -5,6 +5,7 @@
 #include "agent/base/random_seed.h"
 #include "agent/base/text_file.h"
 #include "agent/base/version.h"
+#include "agent/cells/member_lookup.h"
 #include "agent/http/actions.h"
 #include "agent/http/kv_routes.h"
 #include "agent/http/member_map.h"
@@ -87,6 +88,7 @@ std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& 
   if (!discovery) return std::unexpected(discovery.error());
   servers->discovery_ = std::move(*discovery);
   servers->add_routes();
+  if (parts.directories != nullptr) servers->add_lookups(*parts.directories);
   if (const auto opened = servers->open_http(); !opened) return std::unexpected(opened.error());
   return servers;
 }
@@ -130,6 +132,24 @@ void Servers::add_routes() {
   add_order_routes(routes_, parts_.backend, parts_.loop);
   add_kv_routes(routes_, streams_, parts_.kv);
   routes_.add_index();
+}
+
+void Servers::add_lookups(Directories& directories) {
+  if (parts_.config.view != "all") {
+    http_forwarder_.emplace(directories, parts_.backend.cell_members(), routes_);
+    dns_forwarder_.emplace(directories, parts_.config);
+    return discovery_->forward_dns(
+        [this](Bytes question, const DnsAnswers::Requester& requester, DnsServer::Done done) {
+          dns_forwarder_->answer(discovery_->dns_answers(), question, requester, std::move(done));
+        });
+  }
+  Context& context = directories.channels().context();
+  for (fleet::CallServer::Options options :
+       {member_lookups(context, parts_.backend), http_lookups(context, routes_),
+        dns_lookups(discovery_->dns_answers())}) {
+    options.available = [this] { return discovery_->view().incomplete.empty(); };
+    lookup_servers_.emplace_back(directories.channels(), std::move(options));
+  }
 }
 
 void Servers::add_metrics() {

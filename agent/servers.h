@@ -8,6 +8,8 @@
 #include <memory>
 #include <string>
 
+#include "agent/cells/dns_lookup.h"
+#include "agent/cells/http_lookup.h"
 #include "agent/cluster/backend.h"
 #include "agent/cluster/kv_manager.h"
 #include "agent/config/config.h"
@@ -50,6 +52,7 @@ class Servers {
     std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
     std::function<io::TransportStats()> transport_stats = [] { return io::TransportStats(); };
     Endpoint advertise = {};
+    Directories* directories = nullptr;  // null in a flat cluster
   };
   // The error names the server that failed to start and the cause.
   static std::expected<std::unique_ptr<Servers>, std::string> open(const Parts& parts);
@@ -81,6 +84,7 @@ class Servers {
   explicit Servers(const Parts& parts);
   std::string readiness_error() const;
   void add_routes();
+  void add_lookups(Directories& directories);
   void add_health();
   void add_metrics();
   std::expected<void, std::string> open_http();
@@ -98,6 +102,10 @@ class Servers {
   Propagation propagation_;
   std::unique_ptr<Discovery> discovery_;  // set by open()
   HttpRoutes routes_;
+  // A directory has the first, and any other agent in a cell has the others.
+  std::list<fleet::CallServer> lookup_servers_;
+  std::optional<HttpForwarder> http_forwarder_;
+  std::optional<DnsForwarder> dns_forwarder_;
   std::unique_ptr<HttpServer> http_;  // refers to routes_
 };
 

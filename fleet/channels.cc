@@ -6,6 +6,14 @@
 
 namespace starling::fleet {
 
+Channel::~Channel() {
+  if (closed_) return;
+  channels_.due_.erase({due_, key_});
+  channels_.channels_.erase(key_);
+  if (!peer_.proven) return;
+  channels_.send(peer_, {.from_server = key_.second, .connection = key_.first, .reset = true});
+}
+
 void Channel::send(std::string_view message) {
   connection_.write({}, as_bytes(message));
   channels_.schedule(*this, written_at_);
@@ -34,7 +42,7 @@ std::shared_ptr<Channel> Channels::add(Key key, const ReplyTo& peer, ChannelKind
 }
 
 std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind) {
-  auto channel = add({rng_.next(), false}, {.at = to}, kind);
+  auto channel = add({rng_.next(), false}, {.at = to, .fleet = true}, kind);
   channel->send({});
   return channel;
 }
@@ -43,9 +51,7 @@ std::shared_ptr<Channel> Channels::accept(const ReplyTo& from, const order::Fram
   const auto listener = listeners_.find(ChannelKind{std::to_underlying(frame.group)});
   if (listener == listeners_.end()) return nullptr;
   if (channels_.size() >= channels_max) {
-    cell_.context()
-        .log.refused("fleet channel")
-        .warn("fleet: Refused a channel: open={}; add directories", channels_.size());
+    cell_.context().log.refused("limit:fleet_channels").warn("fleet: Refused a channel");
     return nullptr;
   }
   auto channel = add({frame.connection, true}, from, listener->first);
@@ -56,7 +62,7 @@ std::shared_ptr<Channel> Channels::accept(const ReplyTo& from, const order::Fram
 
 void Channels::receive(const ReplyTo& from, const order::Frame& frame) {
   order::Frame response{.from_server = !frame.from_server, .connection = frame.connection};
-  // The empty response gives the opener a cookie for its retransmission.
+  // The empty response gives the opener a cookie.
   if (!from.proven) return frame.reset || frame.from_server ? void() : send(from, response);
   const auto known = channels_.find({frame.connection, !frame.from_server});
   std::shared_ptr<Channel> channel = known == channels_.end() ? nullptr : known->second.lock();
@@ -67,6 +73,7 @@ void Channels::receive(const ReplyTo& from, const order::Frame& frame) {
   }
   schedule(*channel, cell_.context().host.now());
   channel->peer_.cookie = from.cookie;
+  channel->peer_.proven = true;
   channel->connection_.receive(cell_.context().host.now(), frame);
   while (channel.use_count() > 1) {  // a callback may release the channel
     const std::optional<Bytes> message = channel->connection_.read();
@@ -85,7 +92,7 @@ void Channels::send(const ReplyTo& to, const order::Frame& frame) {
 }
 
 void Channels::schedule(Channel& channel, Instant due) {
-  if (due >= channel.due_) return;
+  if (due >= channel.due_ || channel.closed_) return;
   due_.erase({std::exchange(channel.due_, due), channel.key_});
   due_.emplace(due, channel.key_);
   flush_.at(std::max(due, cell_.context().host.now()));
@@ -96,20 +103,28 @@ void Channels::flush_due() {
   while (!due_.empty() && due_.begin()->first <= now) {
     const Key key = due_.extract(due_.begin()).value().second;
     const std::shared_ptr<Channel> channel = channels_[key].lock();
-    if (channel && !channel->connection_.broken() &&
+    channel->due_ = Instant::max();
+    if (!channel->connection_.broken() &&
         channel->connection_.unread_bytes() <= Channel::message_bytes_max + sizeof(std::uint32_t) &&
         now < channel->connection_.heard_at() + timeout) {
       flush(now, *channel);
       continue;
     }
     channels_.erase(key);
-    if (channel) channel->on_closed();
+    channel->closed_ = true;
+    channel->on_closed();
   }
   if (!due_.empty()) flush_.at(due_.begin()->first);
 }
 
 void Channels::flush(Instant now, Channel& channel) {
   order::Connection& connection = channel.connection_;
+  if (!channel.peer_.proven) {
+    send(channel.peer_, {.connection = channel.key_.first});
+    const Duration waited = now - connection.heard_at();
+    return schedule(channel, now + std::clamp<Duration>(waited, std::chrono::milliseconds(50),
+                                                        std::chrono::seconds(1)));
+  }
   // An ack counts as a write, so only one side sends keepalives.
   if (now >= channel.written_at_ + keepalive_interval) {
     connection.write({}, {});
@@ -123,7 +138,6 @@ void Channels::flush(Instant now, Channel& channel) {
     channel.written_at_ = now;
     send(channel.peer_, frame);
   });
-  due_.erase({std::exchange(channel.due_, Instant::max()), channel.key_});
   schedule(channel, std::min(due, channel.written_at_ + keepalive_interval));
 }
 

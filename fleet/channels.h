@@ -1,6 +1,6 @@
 // Channels: reliable, ordered message streams between agents of any cells.
 //
-// A channel is an order::Connection whose frames travel as fleet messages (wire/direct_message.h).
+// A channel is an order::Connection whose frames travel as direct messages with the fleet label.
 // The accepting side keeps no state until the opener has proved its address. Control thread only.
 #pragma once
 
@@ -20,7 +20,17 @@ enum class ChannelKind : std::uint32_t {
   cell_feed = 1,
   subscription = 2,
   recent_events = 3,
-  missing_events = 4
+  missing_events = 4,
+  // Calls (fleet/calls.h).
+  cells = 5,
+  placement = 6,
+  roster = 7,
+  query = 8,
+  keys = 9,
+  force_leave = 10,
+  member_lookup = 11,
+  http_lookup = 12,
+  dns_lookup = 13,
 };
 
 class Channels;
@@ -33,6 +43,7 @@ class Channel {
   using Key = std::pair<std::uint64_t, bool>;  // the connection, and whether this side accepted it
   Channel(Channels& channels, Key key, Instant now)
       : channels_(channels), key_(key), connection_(now), written_at_(now) {}
+  ~Channel();
 
   // Queues a message of 1 to message_bytes_max bytes. The queue has no bound, so
   // the caller must watch unsent_bytes().
@@ -52,6 +63,7 @@ class Channel {
   Instant written_at_;
   ReplyTo peer_;
   ChannelKind kind_{};
+  bool closed_ = false;  // by the peer or a timeout
 };
 
 class Channels {
@@ -65,6 +77,7 @@ class Channels {
   Channels(member::Member& cell, std::uint64_t seed);
   ~Channels();
 
+  member::Context& context() { return cell_.context(); }
   // Opens a channel to the agent with the gossip address `to`. A failure calls on_closed.
   std::shared_ptr<Channel> open(const Endpoint& to, ChannelKind kind);
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.

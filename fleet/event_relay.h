@@ -5,8 +5,11 @@
 // other cluster unless it has already appeared there; each further bridge waits standby_delay
 // longer. Every member drops the duplicates by their EventStamp. A new bridge exchanges the recent
 // events with the peer that it joins, which repairs a time without bridges. A member requests a
-// missing event from backbone members. It becomes an events::Gap after holdback_time_max. Control
-// thread only.
+// missing event from backbone members. It becomes an events::Gap after holdback_time_max.
+//
+// Auxiliary events have a run of their own, without repair or gaps. Flow control does not cross
+// bridges, so a sender waits while the events of all senders exceed FleetOptions::event_rate.
+// Control thread only.
 #pragma once
 
 #include <array>
@@ -21,11 +24,13 @@ namespace starling::fleet {
 class EventRelay {
  public:
   static constexpr Duration standby_delay = std::chrono::milliseconds(15);
+  // Members without a fleet::Node cannot drop duplicates, so a cell with such members avoids them.
+  static constexpr Duration mixed_standby_delay = std::chrono::milliseconds(400);
   static constexpr Duration request_interval = std::chrono::milliseconds(500);
   static constexpr Duration holdback_time_max = std::chrono::seconds(10);
   static constexpr Duration retention_time = std::chrono::seconds(30);
   static constexpr std::size_t retained_bytes_max = 1u << 20;
-  static constexpr std::size_t event_bytes_max = 64u << 10;  // name and payload
+  static constexpr std::size_t retained_event_bytes_max = 64u << 10;
   // Bounds the held-back events, the events to copy, and those that wait for each engine.
   static constexpr std::size_t queue_bytes_max = 16u << 20;
   static constexpr std::size_t runs_max = 16'384;  // the least recently active half is forgotten
@@ -33,9 +38,8 @@ class EventRelay {
   // Both arguments must outlive the relay. Create it before the cell's other services.
   EventRelay(Topology& topology, Channels& channels);
 
-  // Broadcasts an event to the fleet. Each member's Host receives it as an events::User. Returns
-  // too_large, or no_capacity while the engine has a backlog; the event is then not sent.
-  CommandResult send(std::string_view name, std::string_view payload);
+  // See member::FleetLink::submit(). `event.gossip` is ignored.
+  bool submit(const commands::UserEvent& event, const std::shared_ptr<member::EventSender>& sender);
 
  private:
   enum Cluster : std::uint8_t { cell, backbone };
@@ -43,10 +47,15 @@ class EventRelay {
     EventStamp stamp;
     Instant received;
     std::string name, payload;
+    std::string inner_stamp;     // of the ordering or the KV store
+    bool repeated = false;       // see events::User
     std::array<bool, 2> seen{};  // whether the event has appeared in each Cluster
 
     Instant sent() const { return received - stamp.age; }
-    std::size_t bytes() const { return sizeof(Stored) + name.size() + payload.size(); }
+    bool has(std::uint8_t flag) const { return (stamp.flags & flag) != 0; }
+    std::size_t bytes() const {
+      return sizeof(Stored) + name.size() + payload.size() + inner_stamp.size();
+    }
     std::string stamp_at(Instant now) const;
     std::string message_at(Instant now) const;  // for a channel
   };
@@ -76,8 +85,11 @@ class EventRelay {
   };
 
   Instant now() const { return context_.host.now(); }
-  void receive(const EventStamp& stamp, std::string_view name, Bytes payload,
-               std::optional<Cluster> from);
+  bool may_send(const std::shared_ptr<member::EventSender>& sender);
+  void spend(std::size_t bytes);
+  void receive(const events::User& copy, std::optional<Cluster> from);
+  void deliver(const Stored& event);
+  void deliver_gap(const Stored& next, std::uint64_t count);
   void release(std::uint64_t id);
   void retain_and_copy(const StoredPtr& event);
   void copy_due_events();
@@ -94,10 +106,18 @@ class EventRelay {
   member::Context& context_;
   Rng rng_;
   std::array<std::optional<Port>, 2> ports_;
-  const std::uint64_t run_;
   const Instant started_;
-  std::uint64_t sent_ = 0;
-  Instant last_sent_, horizon_;
+  Instant horizon_;
+  LamportTime cell_time_{};  // Lamport times do not compare between clusters
+
+  struct OwnRun {
+    std::uint64_t id = 0, sent = 0;
+    Instant last_sent;
+  };
+  std::array<OwnRun, 2> own_runs_;  // of user events and of auxiliary events
+  Instant spent_until_{};           // when the rate limit has covered the events of all senders
+  Instant next_turn_{};             // from then on, this agent may send one event in any case
+  std::list<std::shared_ptr<member::EventSender>> waiting_;
 
   std::map<std::uint64_t, Run> runs_;
   std::set<std::uint64_t> holding_;  // the runs with held events
@@ -105,7 +125,7 @@ class EventRelay {
   std::list<std::pair<Instant, StoredPtr>> to_copy_;
   std::size_t held_bytes_ = 0, retained_bytes_ = 0, to_copy_bytes_ = 0;
   std::list<std::pair<Instant, std::shared_ptr<Channel>>> exchanges_;  // with their deadlines
-  Timer release_, request_, copy_, end_exchanges_;
+  Timer resume_, release_, request_, copy_, end_exchanges_;
   member::CallbackHandle backbone_, joins_;
 };
 

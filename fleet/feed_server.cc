@@ -2,14 +2,24 @@
 
 #include <algorithm>
 
-#include "wire/stamp.h"
+#include "member/base/go_text.h"
+#include "wire/msgpack.h"
 
 namespace starling::fleet {
 
-std::string FeedServer::request(const std::vector<std::string>& keys) {
-  std::string message(1, '\0');
-  for (const std::string& key : keys) append_text(message, key);
-  return message;
+bool has_subscribed_tag(std::string_view tags, std::string_view subscription) {
+  if (const std::size_t equals = subscription.find('='); equals != std::string_view::npos) {
+    const auto value = find_tag(tags, subscription.substr(0, equals));
+    return value && member::to_lower(*value) == member::to_lower(subscription.substr(equals + 1));
+  }
+  Reader in(as_bytes(tags), "tags");
+  for (std::uint64_t pairs = msgpack::read_map_header(in); pairs > 0 && in.ok(); --pairs) {
+    const std::string_view key = msgpack::read_text(in);
+    if (key == subscription || (key.starts_with(subscription) && key[subscription.size()] == '.'))
+      return true;
+    msgpack::read_text(in);
+  }
+  return false;
 }
 
 FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows)
@@ -30,19 +40,17 @@ void FeedServer::accept(std::shared_ptr<Channel> channel) {
 }
 
 bool FeedServer::read_request(Client& client, Bytes message) {
-  if (client.stage != Client::Stage::request || message.size() > request_bytes_max) return false;
-  Reader in(message.subspan(1));
-  while (in.ok() && in.left() > 0)
-    client.keys.emplace_back(as_text(read_sized(in, request_bytes_max)));
+  if (client.stage != Client::Stage::request) return false;
+  Reader in(message);
+  read_field(in, client.keys);
   client.stage = Client::Stage::snapshot;
-  return in.ok();
+  return in.ok() && client.keys.size() <= subscriptions_max;
 }
 
 void FeedServer::send_row(Client& client, std::uint32_t index, const member::MemberView& row) {
   if (client.keys.empty()) return client.channel->send(encode_row(row));
-  if (std::ranges::any_of(client.keys, [&](const std::string& key) {
-        return find_tag(row.tags, key).has_value();
-      })) {
+  if (std::ranges::any_of(
+          client.keys, [&](const std::string& key) { return has_subscribed_tag(row.tags, key); })) {
     client.matched.insert(index);
     client.channel->send(encode_row(row));
   } else if (client.matched.erase(index) > 0) {
@@ -77,7 +85,7 @@ void FeedServer::on_change(const member::MembersMirror::Change& change) {
   const std::size_t slow = clients_.remove_if(
       [](const Client& client) { return client.channel->unsent_bytes() > backlog_bytes_max; });
   if (slow > 0)
-    context_.log.refused("slow feed")
+    context_.log.refused("limit:feed_backlog")
         .warn("fleet: Disconnected slow feed clients, which will reload: count={}", slow);
 }
 

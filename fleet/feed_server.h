@@ -1,7 +1,7 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
-// A client's first message is one byte, followed by the tag keys that it subscribes to. Without a
-// key it receives all rows. A client that falls backlog_bytes_max behind is disconnected, and
+// A client's first message is the list of its subscriptions. With an empty
+// list it receives all rows. A client that falls backlog_bytes_max behind is disconnected, and
 // starts again with a snapshot. Control thread only.
 #pragma once
 
@@ -13,13 +13,14 @@
 
 namespace starling::fleet {
 
+// Returns whether MemberView::tags match a subscription. KEY matches that key and the keys below
+// it, such as svc.web.2 below svc.web. KEY=VALUE ignores the case of the value.
+bool has_subscribed_tag(std::string_view tags, std::string_view subscription);
+
 class FeedServer {
  public:
   static constexpr std::size_t backlog_bytes_max = 4u << 20;
-  static constexpr std::size_t request_bytes_max = 4096;
-
-  // Returns a client's first message.
-  static std::string request(const std::vector<std::string>& keys);
+  static constexpr std::size_t subscriptions_max = 256;
 
   // Both arguments must outlive the server.
   FeedServer(member::Context& context, member::MembersMirror& rows);

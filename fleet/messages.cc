@@ -6,8 +6,6 @@
 
 #include "wire/direct_message.h"
 #include "wire/msgpack.h"
-#include "wire/stamp.h"
-#include "wire/varint.h"
 
 namespace starling::fleet {
 
@@ -29,24 +27,16 @@ std::string encode_short(const auto& write) {
   return std::string(as_text(out.written()));
 }
 
-std::string encode_endpoint(const Endpoint& endpoint) {
-  return encode_short([&](Writer& out) {
-    put_sized(endpoint.address.bytes(), out);
-    out.u16(endpoint.port);
-  });
-}
-
 Endpoint read_endpoint(Reader& in) {
   const Bytes address = read_sized(in, 16);
   return {IpAddress(address), in.u16()};
 }
 
-// The engine would send a direct message without a port to a random peer.
-Endpoint read_destination(Reader& in) {
-  const Endpoint endpoint = read_endpoint(in);
-  const std::size_t bytes = endpoint.address.bytes().size();
-  if (endpoint.port == 0 || (bytes != 4 && bytes != 16)) in.fail(WireFault::out_of_range);
-  return endpoint;
+bool is_tag_map(std::string_view tags) {
+  Reader in(as_bytes(tags));
+  for (std::uint64_t texts = 2 * msgpack::read_map_header(in); texts > 0 && in.ok(); --texts)
+    msgpack::read_text(in);
+  return in.ok();
 }
 
 void put_milliseconds(Duration time, Writer& out) {
@@ -55,11 +45,6 @@ void put_milliseconds(Duration time, Writer& out) {
 }
 
 }  // namespace
-
-void append_text(std::string& out, std::string_view text) {
-  out += encode_short([&](Writer& length) { put_varint(text.size(), length); });
-  out += text;
-}
 
 std::optional<std::string_view> find_tag(std::string_view tags, std::string_view key) {
   Reader in(as_bytes(tags), "tags");
@@ -71,25 +56,18 @@ std::optional<std::string_view> find_tag(std::string_view tags, std::string_view
   return std::nullopt;
 }
 
-member::Tags contact_tags(const Endpoint& gossip, bool directory) {
-  member::Tags tags{{"at", encode_endpoint(gossip)}};
-  if (directory) tags["view"] = "all";
-  return tags;
-}
-
 std::optional<Contact> contact_of(const member::MemberView& row) {
-  Reader in(as_bytes(find_tag(row.tags, "at").value_or("")));
-  const Endpoint gossip = read_destination(in);
-  if (!in.ok()) return std::nullopt;
-  return Contact{std::string(row.name), gossip, row.endpoint, find_tag(row.tags, "view") == "all"};
+  const auto gossip =
+      decode_fields<Endpoint>(as_bytes(find_tag(row.tags, gossip_tag).value_or("")));
+  if (!gossip) return std::nullopt;
+  return Contact{std::string(row.name), std::string(find_tag(row.tags, cell_tag).value_or("")),
+                 *gossip, row.endpoint};
 }
 
 std::string encode_contacts(const std::vector<Contact>& contacts) {
   std::string out(1, static_cast<char>(DirectMessageKind::contacts));
   for (const Contact& contact : contacts) {
-    std::string entry(1, contact.directory);
-    append_text(entry, contact.name);
-    entry += encode_endpoint(contact.gossip) + encode_endpoint(contact.backbone);
+    const std::string entry = encode_fields(contact);
     if (out.size() + entry.size() <= direct_message_bytes_max) out += entry;
   }
   return out;
@@ -99,25 +77,19 @@ Decoded<std::vector<Contact>> decode_contacts(Bytes message) {
   Reader in(message, "contacts");
   in.skip(1);
   std::vector<Contact> contacts;
-  while (in.ok() && in.left() > 0) {
-    Contact& contact = contacts.emplace_back();
-    contact.directory = in.u8() != 0;
-    contact.name = as_text(read_sized(in, row_name_bytes_max));
-    contact.gossip = read_destination(in);
-    contact.backbone = read_destination(in);
-  }
+  while (in.ok() && in.left() > 0) read_field(in, contacts.emplace_back());
   if (!in.ok()) return std::unexpected(in.error());
   return contacts;
 }
 
 std::string encode_row(const member::MemberView& row) {
   std::string out(1, static_cast<char>(RowKind::row));
-  append_text(out, row.name);
+  append_field(out, row.name);
   out += static_cast<char>(row.status);
   if (row.status == MemberStatus::none) return out;
-  out += encode_endpoint(row.endpoint);
+  append_field(out, row.endpoint);
   for (const auto field : version_fields) out += static_cast<char>(row.versions.*field);
-  append_text(out, row.tags);
+  append_field(out, row.tags);
   return out;
 }
 
@@ -127,22 +99,36 @@ Decoded<member::MemberView> decode_row(Bytes message) {
   member::MemberView row;
   row.name = as_text(read_sized(in, row_name_bytes_max));
   row.status = MemberStatus{in.u8()};
-  if (row.status > MemberStatus::failed) in.fail(WireFault::out_of_range);
+  if (row.status > MemberStatus::failed && row.status != MemberStatus::unreachable)
+    in.fail(WireFault::out_of_range);
   if (row.status != MemberStatus::none) {
     row.endpoint = read_endpoint(in);
     for (const auto field : version_fields) row.versions.*field = in.u8();
     row.tags = as_text(read_sized(in, row_tags_bytes_max));
+    if (!is_tag_map(row.tags)) in.fail(WireFault::malformed);
   }
   if (!in.ok()) return std::unexpected(in.error());
   return row;
 }
 
+events::Member event_of(const member::MemberView& row, std::optional<MemberEventKind> change,
+                        std::string& meta) {
+  meta.assign("\xff").append(row.tags);  // Serf's marker of tags
+  return {.change = change,
+          .status = row.status,
+          .endpoint = row.endpoint,
+          .versions = row.versions,
+          .name = row.name,
+          .meta = as_bytes(meta)};
+}
+
 std::string encode_event_stamp(const EventStamp& stamp) {
   return encode_short([&](Writer& out) {
     out.u8(std::to_underlying(StampKind::fleet));
+    out.u8(stamp.flags);
     out.u64(stamp.sender);
     out.u64(stamp.run);
-    put_varint(stamp.number, out);
+    out.u64(stamp.number);
     put_milliseconds(stamp.age, out);
     put_milliseconds(stamp.interval, out);
   });
@@ -151,9 +137,10 @@ std::string encode_event_stamp(const EventStamp& stamp) {
 EventStamp read_event_stamp(Reader& in) {
   if (StampKind{in.u8()} != StampKind::fleet) in.fail(WireFault::unsupported);
   EventStamp stamp;
+  stamp.flags = in.u8();
   stamp.sender = in.u64();
   stamp.run = in.u64();
-  stamp.number = read_varint(in);
+  stamp.number = in.u64();
   stamp.age = std::chrono::milliseconds(in.u32());
   stamp.interval = std::chrono::milliseconds(in.u32());
   return stamp;

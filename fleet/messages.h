@@ -1,21 +1,23 @@
 // The messages and tags that connect cells. Integers are big-endian, and a text is a varint length
 // and its bytes. Pure functions; decoded views point into the input.
 //
-//   endpoint:   address text, port u16
-//   contacts:   kind u8, then for each contact: directory u8, name text, gossip and backbone
-//   endpoint row:        RowKind::row, name text, status u8; unless the status is `none`: endpoint,
-//               7 versions u8, tags text
-//   event:      StampKind::fleet, sender u64, run u64, number varint, age and interval in
-//               milliseconds u32. On a channel, the name text and the payload follow.
-//   request for missing events:  run u64, last delivered number u64, first held number u64
+//   endpoint:  address text, port u16
+//   contacts:  kind u8; for each contact, its fields
+//   row:       RowKind::row, name text, status u8;
+//              unless the status is `none`: endpoint, 7 versions u8, tags text
+//   stamp:     StampKind::fleet, flags u8, sender u64, run u64, number u64,
+//              age and interval in milliseconds u32
+//
+// The other messages are lists of fields in the order of their struct; see encode_fields().
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "fleet/fields.h"
 #include "member/mirror/mirror.h"
-#include "wire/base/bytes.h"
+#include "wire/stamp.h"
 
 namespace starling::fleet {
 
@@ -27,15 +29,34 @@ std::optional<std::string_view> find_tag(std::string_view tags, std::string_view
 
 // A member of the backbone.
 struct Contact {
-  std::string name;
+  std::string name, cell;
   Endpoint gossip;    // its address in its cell, which receives fleet messages
   Endpoint backbone;  // its address on the backbone
-  bool directory = false;
+  static auto fields(auto& self) {
+    return std::tie(self.name, self.cell, self.gossip, self.backbone);
+  }
   friend bool operator==(const Contact&, const Contact&) = default;
 };
-// Returns the backbone tags from which contact_of() reads the gossip address and the role.
-member::Tags contact_tags(const Endpoint& gossip, bool directory);
+// Further tags on the backbone.
+inline constexpr const char* gossip_tag = "at";        // encode_fields() of Contact::gossip
+inline constexpr const char* directory_tag = "view";   // present on a directory
+inline constexpr const char* summary_tag = "summary";  // encode_fields() of a CellSummary
 std::optional<Contact> contact_of(const member::MemberView& row);
+
+struct CellSummary {
+  bool serf = false;  // see FleetOptions::serf
+  std::uint64_t alive = 0, failed = 0;
+  static auto fields(auto& self) { return std::tie(self.serf, self.alive, self.failed); }
+};
+
+struct CellInfo {
+  std::string name, zone;
+  CellSummary summary;
+  std::vector<Endpoint> bridges;  // gossip addresses, by rank; empty if the cell is unreachable
+  static auto fields(auto& self) {
+    return std::tie(self.name, self.zone, self.summary, self.bridges);
+  }
+};
 
 // Encodes as many of the first contacts as fit in a direct message.
 std::string encode_contacts(const std::vector<Contact>& contacts);
@@ -47,8 +68,13 @@ enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2 };
 std::string encode_row(const member::MemberView& row);
 Decoded<member::MemberView> decode_row(Bytes message);
 
+// Returns an event that carries `row`. It refers to the row's name and to `meta`, which it sets.
+events::Member event_of(const member::MemberView& row, std::optional<MemberEventKind> change,
+                        std::string& meta);
+
 // Identifies a fleet-wide event in every cluster that it crosses. Durations saturate at 49 days.
 struct EventStamp {
+  std::uint8_t flags = 0;    // fleet_flag_*
   std::uint64_t sender = 0;  // hash_name() of the original sender
   std::uint64_t run = 0;     // random; identifies one run of its process
   std::uint64_t number = 0;  // counts the run's events from 1
@@ -58,8 +84,5 @@ struct EventStamp {
 std::string encode_event_stamp(const EventStamp& stamp);
 // Records an error in `in`.
 EventStamp read_event_stamp(Reader& in);
-
-// Appends a text, which read_sized() reads.
-void append_text(std::string& out, std::string_view text);
 
 }  // namespace starling::fleet

@@ -21,7 +21,7 @@ class Timer {
     due_ = due;
     id_ = context_.timers.at(due, [this] {
       due_ = Instant::max();
-      callback_();
+      std::function<void()>{callback_}();  // a copy, because the call may destroy this timer
     });
   }
   void after(Duration delay) { at(context_.host.now() + delay); }

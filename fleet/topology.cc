@@ -3,7 +3,13 @@
 #include <algorithm>
 #include <array>
 
+#include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
+#include "core/swim/versions.h"
+#include "member/base/address_text.h"
+#include "member/base/go_text.h"
+#include "member/mirror/tag_text.h"
+#include "order/host.h"
 
 namespace starling::fleet {
 
@@ -16,7 +22,15 @@ constexpr std::array repeated_contacts_request{
     static_cast<std::byte>(DirectMessageKind::contacts_request), std::byte{1}};
 // The whole backbone examines about this many random rows per tick, whatever its size.
 constexpr std::uint32_t repairs_per_tick = 16;
-constexpr std::size_t directory_contacts_max = 3, random_contacts_max = 6;
+constexpr std::size_t random_contacts_max = 6, seeds_max = 64;
+// Multiplied by the backbone's size, this limits it to about 17 changed summaries per second.
+constexpr Duration summary_interval_per_member = std::chrono::milliseconds(20);
+
+std::string hashed_label(const std::string& text, std::size_t bytes) {
+  std::array<std::byte, 8> hash;
+  Writer(hash).u64(hash_bytes(as_bytes(text), 0));
+  return member::base64_encode(as_text(hash)).substr(0, bytes);
+}
 
 bool lists_alive(member::Member& cluster, std::string_view name) {
   const auto row = cluster.mirror().find(name);
@@ -25,6 +39,13 @@ bool lists_alive(member::Member& cluster, std::string_view name) {
 
 }  // namespace
 
+Labels labels_of(std::string_view cluster_label, const FleetOptions& options) {
+  const std::string cluster(cluster_label);
+  return {.cell = options.serf ? cluster : hashed_label("cell " + options.cell + " " + cluster, 6),
+          .backbone = hashed_label("backbone " + cluster, 4),
+          .fleet = hashed_label("fleet " + cluster, 5)};
+}
+
 Topology::Topology(member::Member& cell, BackboneHost& host, FleetOptions options)
     : cell_(cell),
       host_(host),
@@ -32,9 +53,8 @@ Topology::Topology(member::Member& cell, BackboneHost& host, FleetOptions option
       started_(now()),
       rng_(options_.seed),
       tick_(cell.context(), [this] { tick(); }),
-      update_role_(cell.context(), [this] { update_role(); }),
-      cell_rows_(cell.mirror().changes().add(
-          [this](const auto& change) { on_cell_member(change.event.name); })) {
+      update_role_(cell.context(), [this] { update_role(); }) {
+  cell_.attach(*this);
   // An empty response gives an unproven requester the cookie for one repeated request.
   cell_.direct().read({DirectMessageKind::contacts_request}, [this](const ReplyTo& from,
                                                                     Bytes request) {
@@ -54,11 +74,33 @@ Topology::Topology(member::Member& cell, BackboneHost& host, FleetOptions option
 Topology::~Topology() {
   cell_.direct().read({DirectMessageKind::contacts_request, DirectMessageKind::contacts}, {});
   if (backbone_ != nullptr) stop_backbone();
+  cell_.detach(*this);
 }
 
 void Topology::add_seed(const Endpoint& seed) {
+  if (seed == options_.advertise || std::ranges::count(seeds_, seed) > 0) return;
+  if (seeds_.size() == seeds_max) seeds_.erase(seeds_.begin());
   seeds_.push_back(seed);
   next_request_ = now();
+  if (options_.sequencer || options_.directory) request_contacts(seed);
+}
+
+std::vector<Endpoint> Topology::bridges() {
+  std::vector<Endpoint> all;
+  for (const auto& [hash, bridge] : bridges_) all.push_back(bridge);
+  rng_.shuffle(std::span(all));
+  return all;
+}
+
+void Topology::on_keyring(const Keyring& keyring) {
+  if (backbone_ == nullptr) return;
+  backbone_->keys().replace_local(keyring, [this](const std::string& error) {
+    if (!error.empty()) cell_.context().log.err("fleet: Failed to rekey the backbone: {}", error);
+  });
+}
+
+bool Topology::can_bridge(const member::MemberView& row) const {
+  return speaks_extensions(row.versions) && find_tag(row.tags, cell_tag) == options_.cell;
 }
 
 std::optional<unsigned> Topology::bridge_rank() const {
@@ -67,18 +109,17 @@ std::optional<unsigned> Topology::bridge_rank() const {
   return static_cast<unsigned>(std::distance(bridges_.begin(), own));
 }
 
-void Topology::on_cell_member(std::string_view name) {
+void Topology::on_member(const events::Member& event) {
+  if (event.name == cell_.name()) update_role_.after({});
   const auto outranked = [this](NameHash hash) {
     return bridges_.size() == bridges_per_cell && hash > bridges_.rbegin()->first;
   };
-  if (outranked(hash_name(name))) return;
+  if (outranked(hash_name(event.name))) return;
   bridges_.clear();
   member::MembersMirror::Walk walk;
   cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     const NameHash hash = hash_name(row.name);
-    if (row.status != MemberStatus::alive || outranked(hash) ||
-        find_tag(row.tags, cell_tag) != options_.cell)
-      return;
+    if (row.status != MemberStatus::alive || outranked(hash) || !can_bridge(row)) return;
     bridges_[hash] = row.endpoint;
     if (bridges_.size() > bridges_per_cell) bridges_.erase(std::prev(bridges_.end()));
   });
@@ -86,71 +127,158 @@ void Topology::on_cell_member(std::string_view name) {
 }
 
 void Topology::on_backbone_member(std::string_view name) {
-  if (const auto known = directories_.find(name); known != directories_.end())
-    directories_.erase(known);
+  siblings_.erase(std::string(name));
+  for (member::Service* service : cell_.services()) service->on_remote_peers();
   const auto row = backbone_->mirror().find(name);
-  if (!row || row->status != MemberStatus::alive) return;
-  if (const auto contact = contact_of(*row); contact && contact->directory)
-    directories_[contact->name] = {find_tag(row->tags, zone_tag) == options_.zone, *contact};
+  if (!row) return;
+  if (find_tag(row->tags, cell_tag) != options_.cell) {
+    sees_other_cells_ = true;
+  } else if (const auto contact = contact_of(*row); contact && row->status == MemberStatus::alive) {
+    siblings_[contact->name] = contact->gossip;
+  }
 }
 
-std::vector<Contact> Topology::directories() {
-  std::vector<Contact> found;
-  if (backbone_ == nullptr) {
-    // The first contact is repeated in its place among the directories.
-    for (std::size_t i = 1; i < contacts_.size(); ++i) {
-      if (contacts_[i].directory) found.push_back(contacts_[i]);
+CellSummary Topology::summarize() {
+  CellSummary summary{.serf = options_.serf, .alive = cell_.mirror().living()};
+  std::size_t agents = 0;
+  member::MembersMirror::Walk walk;
+  cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    summary.failed += row.status == MemberStatus::failed;
+    agents += member::is_live_status(row.status) && can_bridge(row);
+  });
+  mixed_ = agents < summary.alive;
+  return summary;
+}
+
+std::vector<CellInfo> Topology::cells() {
+  // Sorts a cell's live members before its failed ones, and each by rank.
+  std::map<std::tuple<std::string_view, bool, NameHash>, member::MemberView> rows;
+  member::MembersMirror::Walk walk;
+  backbone_->mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    const auto cell = find_tag(row.tags, cell_tag);
+    const bool failed = row.status == MemberStatus::failed;
+    if (cell && (failed || row.status == MemberStatus::alive))
+      rows[{*cell, failed, hash_name(row.name)}] = row;
+  });
+  std::vector<CellInfo> all;
+  for (const auto& [key, row] : rows) {
+    const auto [cell, failed, hash] = key;
+    if (all.empty() || all.back().name != cell) {
+      const Bytes summary = as_bytes(find_tag(row.tags, summary_tag).value_or(""));
+      all.push_back({.name = std::string(cell),
+                     .zone = std::string(find_tag(row.tags, zone_tag).value_or("")),
+                     .summary = cell == options_.cell
+                                    ? summarize()
+                                    : decode_fields<CellSummary>(summary).value_or(CellSummary{})});
     }
+    const auto contact = contact_of(row);
+    if (contact && !failed && all.back().bridges.size() < bridges_per_cell)
+      all.back().bridges.push_back(contact->gossip);
   }
-  for (const bool own_zone : {true, false}) {
-    const std::size_t first = found.size();
-    for (const auto& [name, entry] : directories_) {
-      if (entry.first != own_zone) continue;
-      found.push_back(entry.second);
-      // A random order spreads the subscribers.
-      std::swap(found.back(),
-                found[first + rng_.below(static_cast<std::uint32_t>(found.size() - first))]);
-    }
-  }
-  found.resize(std::min(found.size(), directory_contacts_max));
-  return found;
+  return all;
 }
 
 void Topology::tick() {
   tick_.after(topology_tick);
   update_role();
-  if (backbone_ != nullptr) repair_backbone();
-  if (now() < next_request_) return;
-  if (backbone_ != nullptr && !seeds_.empty()) {
-    request_contacts(seeds_[rng_.next() % seeds_.size()]);
-  } else if (!bridges_.empty()) {
-    request_contacts(
-        std::next(bridges_.begin(), rng_.below(static_cast<std::uint32_t>(bridges_.size())))
-            ->second);
+  if (backbone_ != nullptr) {
+    repair_backbone();
+    merge_cell();
   }
+  if (now() < next_request_) return;
+  if (backbone_ != nullptr && !seeds_.empty()) return request_from_seed();
+  if (!bridges_.empty()) request_contacts(bridges().front());
+}
+
+void Topology::request_from_seed() {
+  if (!seeds_.empty()) request_contacts(seeds_[rng_.next() % seeds_.size()]);
 }
 
 void Topology::update_role() {
-  if (now() < started_ + start_delay) return;
+  const bool permanent = options_.directory || options_.sequencer;
+  if (!permanent && now() < started_ + start_delay) return update_role_.at(started_ + start_delay);
   if (left_) stop_backbone();
-  if (options_.directory || bridge_rank()) {
+  const bool alive = lists_alive(cell_, cell_.name());
+  if (alive && (permanent || bridge_rank())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
-  } else if (backbone_ != nullptr && !leaving_ && now() >= needed_at_ + handover_time) {
+  } else if (backbone_ != nullptr && !leaving_ && (!alive || now() >= needed_at_ + handover_time)) {
     leaving_ = true;
     backbone_->leave([this](const events::Done&) { left_ = true; });
   }
+  if (backbone_ == nullptr || leaving_) return;
+  publish_tags();
+  update_connected();
+  role_changes.notify();
+}
+
+void Topology::update_connected() {
+  if (connected_ || joining_) return;
+  const bool settled = now() >= backbone_started_ + start_delay;
+  connected_ = backbone_->join_monitor().state() != member::JoinState::loading &&
+               (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
+}
+
+member::Tags Topology::backbone_tags() {
+  member::Tags tags{{cell_tag, options_.cell},
+                    {std::string(zone_tag), options_.zone},
+                    {std::string(detect_tag), "1s"},
+                    {gossip_tag, encode_fields(options_.advertise)},
+                    {summary_tag, summary_}};
+  if (options_.directory) tags[directory_tag] = "all";
+  for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
+    if (key == detect_tag || key.starts_with(order::sequencer_tag)) tags[key] = value;
+  }
+  return tags;
+}
+
+void Topology::publish_tags() {
+  const CellSummary summary = summarize();
+  if (bridge_rank() == 0u && now() >= next_summary_ &&
+      std::exchange(summary_, encode_fields(summary)) != encode_fields(summary)) {
+    next_summary_ = now() + std::ssize(backbone_->mirror()) * summary_interval_per_member;
+  }
+  member::Tags tags = backbone_tags();
+  if (tags == published_) return;
+  published_ = std::move(tags);
+  const auto meta = member::metadata_of(published_, Versions().delegate_max);
+  if (!meta) return cell_.context().log.err("fleet: Failed to set backbone tags: {}", meta.error());
+  backbone_->commands().send(commands::SetMeta{.meta = as_bytes(*meta)}, {});
+}
+
+// Parts of one cell that have formed separately meet on the backbone.
+void Topology::merge_cell() {
+  const auto sibling =
+      std::next(siblings_.begin(), rng_.below(static_cast<std::uint32_t>(siblings_.size()) + 1));
+  if (merging_ || leaving_ || sibling == siblings_.end()) return;
+  const auto row = cell_.mirror().find(sibling->first);
+  if (row && row->status != MemberStatus::failed) return;
+  merging_ = true;
+  cell_.commands().send(
+      commands::Join{.at = sibling->second, .ignore_old = !row},
+      [this, peer = sibling->first, known = row.has_value()](const events::Done& done) {
+        merging_ = false;
+        if (done.result == CommandResult::ok || known) return;
+        cell_.context()
+            .log.refused("cell merge")
+            .warn(
+                "fleet: Failed to merge two cells with one name: cell={} peer={}; give all of "
+                "their "
+                "agents the same -cell-serf",
+                options_.cell, peer);
+      });
 }
 
 void Topology::start_backbone() {
-  member::Tags tags = contact_tags(options_.advertise, options_.directory);
-  tags[cell_tag] = options_.cell;
-  tags[std::string(zone_tag)] = options_.zone;
-  backbone_ = &host_.start_backbone(std::move(tags));
+  summary_ = encode_fields(summarize());
+  published_ = backbone_tags();
+  backbone_ = host_.start_backbone(published_, cell_.keys().keyring());
+  if (backbone_ == nullptr) return;
   backbone_rows_ = backbone_->mirror().changes().add(
       [this](const auto& change) { on_backbone_member(change.event.name); });
   backbone_changes.notify(backbone_);
-  next_request_ = now();
+  next_request_ = backbone_started_ = now();
+  request_from_seed();
   repair_backbone();
 }
 
@@ -159,8 +287,8 @@ void Topology::stop_backbone() {
   backbone_changes.notify(nullptr);
   backbone_rows_ = {};
   backbone_ = nullptr;
-  directories_.clear();
-  synchronized_ = joining_ = leaving_ = left_ = false;
+  siblings_.clear();
+  connected_ = sees_other_cells_ = synchronized_ = joining_ = leaving_ = left_ = false;
   host_.stop_backbone();
 }
 
@@ -183,21 +311,23 @@ void Topology::repair_backbone() {
 
 void Topology::request_contacts(const Endpoint& to) {
   if (to == options_.advertise) return;
-  cell_.direct().reply({.at = to}, Bytes(repeated_contacts_request).first(1));
+  cell_.direct().reply({.at = to, .fleet = true}, Bytes(repeated_contacts_request).first(1));
 }
 
 void Topology::on_contacts(std::vector<Contact> contacts) {
   const Contact first = contacts.front();
+  const bool has_other_cells = std::ranges::any_of(
+      contacts, [this](const Contact& contact) { return contact.cell != options_.cell; });
+  expects_other_cells_ = has_other_cells || (expects_other_cells_ && backbone_ != nullptr);
   // A bridge keeps its earlier contacts: the sender may be a new bridge that has none.
   if (backbone_ == nullptr) contacts_ = std::move(contacts);
   // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
-  const bool outside = !bridges_.contains(hash_name(first.name)) && first.name != cell_.name();
+  const bool outside = first.cell != options_.cell;
   if (backbone_ == nullptr ||
       (lists_alive(*backbone_, first.name) && (synchronized_ || !outside))) {
-    const bool lacks_directory = !options_.subscriptions.empty() && directories().empty();
     // A new agent refreshes its contacts more often, because the fleet may still be forming.
     const Duration interval = std::min((now() - started_) / 2, contacts_refresh_interval);
-    next_request_ = now() + (lacks_directory ? topology_tick : interval);
+    next_request_ = now() + interval;
     return;
   }
   if (joining_ || leaving_ || first.name == cell_.name()) return;
@@ -207,10 +337,14 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
       [this, first, outside](const events::Done& done) {
         joining_ = false;
         synchronized_ |= outside && done.result == CommandResult::ok;
+        update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
         if (done.result == CommandResult::ok) return backbone_joins.notify(first);
         cell_.context()
             .log.refused("backbone join")
-            .warn("fleet: Failed to join the backbone, will retry: peer={}", first.name);
+            .warn(
+                "fleet: Failed to join the backbone, will retry: peer={} address={}; allow TCP and "
+                "UDP to this port",
+                first.name, member::format_endpoint(first.backbone));
       });
 }
 
@@ -221,17 +355,24 @@ std::optional<member::MemberView> Topology::random_backbone_row() {
   return found;
 }
 
+std::optional<Contact> Topology::random_contact() {
+  const auto row = backbone_ != nullptr ? random_backbone_row() : std::nullopt;
+  if (!row || row->status != MemberStatus::alive || row->name == cell_.name()) return std::nullopt;
+  return contact_of(*row);
+}
+
 std::vector<Contact> Topology::current_contacts() {
   if (backbone_ == nullptr) return contacts_;
   std::vector<Contact> contacts;
-  const auto add = [&](const std::optional<member::MemberView>& row) {
-    if (!row || row->status != MemberStatus::alive) return;
-    const auto contact = contact_of(*row);
+  const auto add = [&](const std::optional<Contact>& contact) {
     if (contact && std::ranges::count(contacts, *contact) == 0) contacts.push_back(*contact);
   };
-  add(backbone_->mirror().find(cell_.name()));
-  for (const Contact& directory : directories()) contacts.push_back(directory);
-  for (std::size_t i = 0; i < random_contacts_max; ++i) add(random_backbone_row());
+  if (lists_alive(*backbone_, cell_.name()))
+    add(contact_of(*backbone_->mirror().find(cell_.name())));
+  // Former bridges can outnumber the live ones.
+  for (std::size_t i = 0; i < 8 * random_contacts_max && contacts.size() <= random_contacts_max;
+       ++i)
+    add(random_contact());
   return contacts;
 }
 

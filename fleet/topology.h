@@ -16,23 +16,35 @@ namespace starling::fleet {
 
 struct FleetOptions {
   std::string cell, zone;
-  Endpoint advertise;                      // the agent's gossip address in its cell
-  bool directory = false;                  // list the members of all cells
-  std::vector<std::string> subscriptions;  // list the remote members with one of these tag keys
+  Endpoint advertise;      // the agent's gossip address in its cell
+  bool directory = false;  // list the members of all cells
+  bool sequencer = false;
+  bool serf = false;                       // the cell has the cluster's label, and may span zones
+  std::vector<std::string> subscriptions;  // see has_subscribed_tag()
+  std::uint32_t cell_size = 1024;          // live members at which a cell is full
+  std::uint64_t event_rate = 4'000'000;    // bytes per second of all senders' events; positive
   std::uint32_t rows_max = 1u << 21;       // members of other cells are refused beyond this
   std::uint64_t seed = 0;                  // must differ at each start
 };
+
+// The labels of a fleet. They are hashes, so that a packet's size does not depend on the names.
+struct Labels {
+  std::string cell, backbone, fleet;
+};
+// `cluster_label` is the label that a flat cluster would have. It separates fleets.
+Labels labels_of(std::string_view cluster_label, const FleetOptions& options);
 
 // Runs the second engine of a bridge or directory. Topology calls it from a timer of the cell.
 class BackboneHost {
  public:
   virtual ~BackboneHost() = default;
-  // Starts a member with the agent's name and at least `tags`. It is valid until stop_backbone().
-  virtual member::Member& start_backbone(member::Tags tags) = 0;
+  // Starts a member with the agent's name, `tags` and `keyring`. It is valid until
+  // stop_backbone(). After a failure, the host logs it and returns null, and Topology retries.
+  virtual member::Member* start_backbone(const member::Tags& tags, const Keyring& keyring) = 0;
   virtual void stop_backbone() = 0;
 };
 
-class Topology {
+class Topology final : member::Service {
  public:
   static constexpr unsigned bridges_per_cell = 3;
   // A new agent first waits for its cell's table, in which it is unlikely to be a bridge.
@@ -42,30 +54,51 @@ class Topology {
 
   // `cell` and `host` must outlive the topology. The cell's member must carry cell_tag.
   Topology(member::Member& cell, BackboneHost& host, FleetOptions options);
-  ~Topology();
+  ~Topology() override;
 
   // Adds the gossip address of any agent of the fleet.
   void add_seed(const Endpoint& seed);
+  // Records that the fleet has another cell; see connected().
+  void expect_other_cells() { expects_other_cells_ = true; }
 
   const FleetOptions& options() const { return options_; }
   member::Member& cell() { return cell_; }
   member::Member* backbone() { return backbone_; }  // null unless it runs
   // Returns the agent's position among the bridges of its cell, if it is one.
   std::optional<unsigned> bridge_rank() const;
-  // Returns up to three directories, those of the agent's zone first.
-  std::vector<Contact> directories();
+  // Returns the gossip addresses of the cell's bridges, in random order.
+  std::vector<Endpoint> bridges();
+  // On the backbone, returns true if the cell has live members without a fleet::Node.
+  bool is_mixed() const { return mixed_; }
+  // Returns true if the agent is on the backbone and has its table.
+  bool connected() const { return connected_; }
+  // Returns all cells, sorted by name. Requires connected(), and scans the backbone.
+  std::vector<CellInfo> cells();
+  // Returns a random live member of the backbone, unless the sample was a departed one.
+  std::optional<Contact> random_contact();
   // Returns a few members of the backbone. On an ordinary agent, some may have failed since.
   std::vector<Contact> current_contacts();
 
   // Reports a new backbone member before its first poll, and null before its destruction.
   member::CallbackList<member::Member*> backbone_changes;
+  // Reports a change of connected() or of the bridges.
+  member::CallbackList<> role_changes;
   // Reports each successful join of the backbone, with the peer.
   member::CallbackList<const Contact&> backbone_joins;
 
  private:
   Instant now() const { return cell_.context().host.now(); }
-  void on_cell_member(std::string_view name);
+  void on_member(const events::Member& event) override;
+  bool take(const events::User&) override { return false; }
+  void on_keyring(const Keyring& keyring) override;
   void on_backbone_member(std::string_view name);
+  bool can_bridge(const member::MemberView& row) const;
+  CellSummary summarize();
+  member::Tags backbone_tags();
+  void publish_tags();
+  void update_connected();
+  void merge_cell();
+  void request_from_seed();
   void tick();
   void update_role();
   void start_backbone();
@@ -81,7 +114,7 @@ class Topology {
   const Instant started_;
   Rng rng_;
   Timer tick_, update_role_;
-  member::CallbackHandle cell_rows_, backbone_rows_;
+  member::CallbackHandle backbone_rows_;
 
   std::map<NameHash, Endpoint> bridges_;
   std::vector<Endpoint> seeds_;
@@ -89,9 +122,14 @@ class Topology {
   Instant next_request_{};
 
   member::Member* backbone_ = nullptr;
-  std::map<std::string, std::pair<bool, Contact>, std::less<>> directories_;  // true: in this zone
+  member::Tags published_;
+  std::string summary_;  // the value of summary_tag
+  Instant backbone_started_{}, next_summary_{};
+  std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
+  bool sees_other_cells_ = false, expects_other_cells_ = false;
+  bool connected_ = false, mixed_ = false, merging_ = false;
   Instant needed_at_{};        // when the agent last had a role on the backbone
-  bool synchronized_ = false;  // it has joined a peer other than the bridges of its cell
+  bool synchronized_ = false;  // it has joined a peer in another cell
   bool joining_ = false, leaving_ = false, left_ = false;
 };
 

@@ -15,6 +15,8 @@ std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus 
   if (after == before) return MemberEventKind::update;
   if (after == MemberStatus::failed) return MemberEventKind::failed;
   if (after == MemberStatus::left) return MemberEventKind::leave;
+  if (before == MemberStatus::unreachable || after == MemberStatus::unreachable)
+    return std::nullopt;
   if (!member::is_live_status(before)) return MemberEventKind::join;
   return std::nullopt;
 }
@@ -29,9 +31,10 @@ std::vector<Endpoint> View::Feed::live_bridges() const {
   return live;
 }
 
-View::View(Topology& topology, Channels& channels)
+View::View(Topology& topology, Channels& channels, Roster& roster)
     : topology_(topology),
       channels_(channels),
+      roster_(roster),
       context_(topology.cell().context()),
       cell_server_(context_, topology.cell().mirror()),
       connect_(context_, [this] { connect_feeds(); }) {
@@ -42,7 +45,9 @@ View::View(Topology& topology, Channels& channels)
   });
   if (!options.directory && options.subscriptions.empty()) return;
 
-  rows_ = std::make_unique<member::MembersMirror>(0, options.seed);
+  complete_ = false;
+  rows_ = std::make_unique<member::MembersMirror>(options.directory ? options.rows_max : 0,
+                                                  options.seed);
   cell_rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
     const std::string_view name = change.event.name;
     apply({}, topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name}));
@@ -63,18 +68,18 @@ View::View(Topology& topology, Channels& channels)
   });
 }
 
-bool View::complete() {
+void View::update_status() {
   const bool directory = topology_.options().directory;
-  if (directory && (topology_.backbone() == nullptr || topology_.backbone()->mirror().size() < 2))
-    return false;
-  return std::ranges::all_of(feeds_, [&](const auto& entry) {
-    const Feed& feed = entry.second;
-    return !feed.refused && (feed.loaded || (directory && feed.live_bridges().empty()));
-  });
-}
-
-bool View::stale() const {
-  return std::ranges::any_of(feeds_, [](const auto& entry) { return !entry.second.current; });
+  bool loaded = !directory || topology_.connected(), refused = false;
+  stale_ = false;
+  for (const auto& [cell, feed] : feeds_) {
+    loaded &= feed.loaded || (directory && feed.live_bridges().empty());
+    refused |= feed.refused;
+    stale_ |= !feed.current;
+  }
+  if (loaded) feeds_loaded_ = feeds_.size();
+  // A new cell does not interrupt lookups, but a merge with a larger fleet does.
+  complete_ = !refused && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
 }
 
 std::vector<std::string> View::unreachable_cells() const {
@@ -105,24 +110,32 @@ void View::connect_feeds() {
   const bool directory = topology_.options().directory;
   auto loading = std::ranges::count_if(
       feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
+  const Instant now = context_.host.now();
+  update_status();
   for (auto entry = feeds_.begin(); entry != feeds_.end();) {
     Feed& feed = entry->second;
+    feed.cell = entry->first;
     if (directory && feed.bridges.empty()) {  // all bridges have left or were reaped
       ++feed.attempts;
-      remove_older_rows(feed);
+      expire_rows(feed, MemberStatus::none);
       entry = feeds_.erase(entry);
       continue;
     }
     ++entry;
     if (feed.refused && rows_->size() < topology_.options().rows_max) disconnect(feed, {});
     std::vector<Endpoint> servers = feed.live_bridges();
-    if (!directory) {
-      for (const Contact& each : topology_.directories()) servers.push_back(each.gossip);
-    } else if (feed.channel && std::ranges::count(servers, feed.server) == 0) {
-      disconnect(feed, {});
+    if (!servers.empty()) feed.unreachable_at = now + unreachable_after;
+    if (!directory) servers = roster_.directories();
+    if (feed.channel && std::ranges::count(servers, feed.server) == 0) disconnect(feed, {});
+    if (now >= feed.unreachable_at) {
+      context_.log.routine("cell").warn("fleet: Cell is unreachable: cell={}", feed.cell);
+      feed.unreachable_at = Instant::max();
+      ++feed.attempts;
+      expire_rows(feed, MemberStatus::unreachable);
+      return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
-    if (feed.channel || servers.empty() || context_.host.now() < feed.retry_at) continue;
-    if (loading++ < loading_feeds_max) connect(feed, servers[feed.attempts % servers.size()]);
+    if (feed.channel || servers.empty() || now < feed.retry_at) continue;
+    if (loading++ < loading_feeds_max) connect(feed, servers[feed.failures % servers.size()]);
   }
 }
 
@@ -134,20 +147,25 @@ void View::connect(Feed& feed, const Endpoint& server) {
   feed.channel = channels_.open(
       server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription);
   feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
-  feed.channel->on_closed = [this, &feed] { disconnect(feed, feed_retry_delay); };
-  feed.channel->send(options.directory ? FeedServer::request({})
-                                       : FeedServer::request(options.subscriptions));
+  feed.channel->on_closed = [this, &feed] {
+    ++feed.failures;
+    disconnect(feed, feed_retry_delay);
+  };
+  feed.channel->send(
+      encode_fields(options.directory ? std::vector<std::string>() : options.subscriptions));
 }
 
 void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
   feed.current = false;
+  stale_ = true;
   feed.retry_at = context_.host.now() + retry_delay;
 }
 
 void View::on_message(Feed& feed, Bytes message) {
   if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
-    if (feed.attempts > 1) remove_older_rows(feed);
+    if (feed.attempts > 1) expire_rows(feed, MemberStatus::none);
+    feed.failures = 0;
     feed.loaded = feed.current = true;
     return connect_.after({});
   }
@@ -157,17 +175,25 @@ void View::on_message(Feed& feed, Bytes message) {
     return disconnect(feed, feed_retry_delay);
   }
   // A directory's copy of this agent's cell is never newer than the agent's own.
-  if (find_tag(row->tags, cell_tag) == topology_.options().cell) return;
+  if (feed.cell.empty() && find_tag(row->tags, cell_tag) == topology_.options().cell) return;
   if (row->status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
       !rows_->row_of(row->name)) {
     if (std::exchange(feed.refused, true)) return;
-    return context_.log.refused("view full")
+    return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
   apply({&feed, feed.attempts}, *row);
 }
 
 void View::apply(Source source, member::MemberView row) {
+  // Serf members, library members and hosted members do not name their cell.
+  const std::string_view cell = source.feed ? source.feed->cell : topology_.options().cell;
+  std::string tags;
+  if (row.status != MemberStatus::none && !cell.empty() && !find_tag(row.tags, cell_tag)) {
+    member::Tags all = member::decode_tags(row.tags);
+    all[cell_tag] = cell;
+    row.tags = tags = member::encode_tags(all);
+  }
   const std::optional<std::uint32_t> index = rows_->row_of(row.name);
   const member::MemberView old = rows_->find(row.name).value_or(member::MemberView{});
   if (!index && row.status == MemberStatus::none) return;
@@ -185,13 +211,9 @@ void View::apply(Source source, member::MemberView row) {
     sources_[*index] = {};
   }
   const std::string name(row.name);
-  const std::string meta = std::string("\xff").append(row.tags);  // Serf's marker of tags
-  const events::Member event{.change = change,
-                             .status = row.status,
-                             .endpoint = row.endpoint,
-                             .versions = row.versions,
-                             .name = name,
-                             .meta = as_bytes(meta)};
+  row.name = name;
+  std::string meta;
+  const events::Member event = event_of(row, change, meta);
   rows_->apply(event);
   if (!index) {
     sources_.resize(rows_->rows());
@@ -200,13 +222,15 @@ void View::apply(Source source, member::MemberView row) {
   if (source.feed != nullptr) remote_changes.notify(event, old.status);
 }
 
-void View::remove_older_rows(const Feed& feed) {
+void View::expire_rows(const Feed& feed, MemberStatus status) {
   for (std::uint32_t index = 0; index < sources_.size(); ++index) {
     if (sources_[index].feed != &feed || sources_[index].attempt == feed.attempts) continue;
-    std::string name;
+    member::MemberView row;
     member::MembersMirror::Walk walk(index);
-    rows_->visit_more(walk, 1, [&](const member::MemberView& row) { name = row.name; });
-    apply({&feed, feed.attempts}, {.name = name});
+    rows_->visit_more(walk, 1, [&](const member::MemberView& found) { row = found; });
+    if (status == MemberStatus::unreachable && !member::is_live_status(row.status)) continue;
+    row.status = status;
+    apply({&feed, feed.attempts}, row);
   }
 }
 

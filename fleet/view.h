@@ -2,25 +2,29 @@
 // on a directory all cells.
 //
 // A directory has one feed from a bridge of each other cell, and a subscriber has one from a
-// directory. Rows keep their last status while their feed is down. If two cells list one name, the
+// directory. Rows keep their last status while their feed is down, except that the live members
+// of a cell without bridges become `unreachable`. If two cells list one name, the
 // latest live row wins. Control thread only.
 #pragma once
 
 #include "fleet/feed_server.h"
-#include "fleet/topology.h"
+#include "fleet/roster.h"
 
 namespace starling::fleet {
 
 class View {
  public:
-  // Both arguments must outlive the view. Create it before the first poll of the cell's member.
-  View(Topology& topology, Channels& channels);
+  // New bridges replace lost ones within this time.
+  static constexpr Duration unreachable_after = std::chrono::seconds(5);
+
+  // The arguments must outlive the view. Create it before the first poll of the cell's member.
+  View(Topology& topology, Channels& channels, Roster& roster);
 
   member::MembersMirror& members() { return rows_ ? *rows_ : topology_.cell().mirror(); }
-  // Returns true if every reachable feed has supplied a snapshot, and no row was refused.
-  bool complete();
+  // Returns true once every reachable feed has supplied a snapshot, unless a row was refused.
+  bool complete() const { return complete_; }
   // Returns true while a feed is down or reloading.
-  bool stale() const;
+  bool stale() const { return stale_; }
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
 
@@ -33,10 +37,13 @@ class View {
     std::shared_ptr<Channel> channel;
     Endpoint server;
     std::uint32_t attempts = 0;
+    std::uint32_t failures = 0;  // attempts since the last snapshot
+    std::string_view cell;       // its key in feeds_
     Instant retry_at{};
-    bool loaded = false;   // a snapshot has ended at some time
-    bool current = false;  // the snapshot of `channel` has ended
-    bool refused = false;  // a row of `channel` exceeded FleetOptions::rows_max
+    Instant unreachable_at = Instant::max();  // postponed while the cell has a live bridge
+    bool loaded = false;                      // a snapshot has ended at some time
+    bool current = false;                     // the snapshot of `channel` has ended
+    bool refused = false;                     // a row of `channel` exceeded FleetOptions::rows_max
 
     std::vector<Endpoint> live_bridges() const;
   };
@@ -52,15 +59,20 @@ class View {
   void disconnect(Feed& feed, Duration retry_delay);
   void on_message(Feed& feed, Bytes message);
   void apply(Source source, member::MemberView row);
-  void remove_older_rows(const Feed& feed);
+  void update_status();
+  // Sets the status of the rows that `feed` supplied before its current attempt.
+  void expire_rows(const Feed& feed, MemberStatus status);
 
   Topology& topology_;
   Channels& channels_;
+  Roster& roster_;
   member::Context& context_;
   std::unique_ptr<member::MembersMirror> rows_;     // null on an ordinary agent
   std::vector<Source> sources_;                     // by row
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   std::map<std::string, std::string, std::less<>> bridge_cells_;
+  bool complete_ = true, stale_ = false;
+  std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
   Timer connect_;

@@ -1,5 +1,7 @@
 #include "member/member.h"
 
+#include "wire/stamp.h"
+
 namespace starling::member {
 
 Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirror& mirror,
@@ -62,6 +64,7 @@ void Member::route(const Event& event) {
       for (Service* service : services_) {
         if (service->take(*user)) return;
       }
+      if (stamp_kind(user->stamp) >= StampKind::fleet) return route_without_fleet(event.at, *user);
     }
     if (context_.gate.enabled()) return route_with_policy(event.at, *user);
     return context_.host.on_event(event);
@@ -83,6 +86,19 @@ void Member::route(const Event& event) {
   if (const auto* response = event.as<events::QueryResponse>()) queries_.on_event(*response);
   if (const auto* done = event.as<events::QueryDone>()) queries_.on_event(*done);
   if (const auto* claim = event.as<events::Conflict>()) conflicts_.on_conflict(event.at, *claim);
+}
+
+// A library member in a cell receives each copy of an event from the bridges, as Serf members do.
+void Member::route_without_fleet(Instant at, events::User user) {
+  Reader in(user.stamp);
+  const StampKind kind{in.u8()};
+  const std::uint8_t flags = in.u8();
+  user.sender = in.u64();
+  if (kind != StampKind::fleet || user.stamp.size() < fleet_header_bytes) return;
+  user.stamp = user.stamp.subspan(fleet_header_bytes);
+  user.auxiliary = (flags & fleet_flag_auxiliary) != 0;
+  if (user.stamp.empty() ? user.repeated : stamp_kind(user.stamp) >= StampKind::fleet) return;
+  if ((flags & fleet_flag_resent) == 0) route({at, user});
 }
 
 void Member::set_policy(Policy policy) {

@@ -31,6 +31,11 @@ class Service {
   virtual ~Service() = default;
   // Called after the mirror has applied the event.
   virtual void on_member(const events::Member& event) = 0;
+  // Reports a sequencer of another cell. With FleetLink::elects_on_backbone(), reports every member
+  // of the backbone.
+  virtual void on_remote_member(const events::Member&) {}
+  // Called when FleetLink::has_remote_peers() may have changed.
+  virtual void on_remote_peers() {}
   // Offers a user event that has a stamp. Returns true to withhold it from the Host.
   virtual bool take(const events::User& event) = 0;
   virtual void on_gap(const events::Gap&) {}
@@ -86,6 +91,7 @@ class Member {
   // A service calls these from its constructor and destructor, and not during poll().
   void attach(Service& service) { services_.push_back(&service); }
   void detach(Service& service) { std::erase(services_, &service); }
+  const std::vector<Service*>& services() const { return services_; }
 
   const std::string& name() const { return name_; }
   Context& context() { return context_; }
@@ -101,6 +107,7 @@ class Member {
 
  private:
   void apply(const Event& event, const events::Member& row);
+  void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);
   void schedule_rejoin_tick();

@@ -32,7 +32,7 @@ enum class DirectMessageKind : std::uint8_t {
   // `starling bench`.
   bench_call = 34,
   bench_reply = 35,
-  // Fleet messages, which carry EngineOptions::fleet_label; see fleet/messages.h.
+  // Cells; see fleet/messages.h.
   contacts_request = 64,
   contacts = 65,
   channel_frame = 66,

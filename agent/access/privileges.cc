@@ -15,6 +15,7 @@ constexpr auto privilege_table = std::to_array<PrivilegeRow>({
     {"rpc", "auth", Privilege::none},
     {"rpc", "members", Privilege::read},
     {"rpc", "members-filtered", Privilege::read},
+    {"rpc", "cells", Privilege::read},
     {"rpc", "hosted", Privilege::read},
     {"rpc", "get-coordinate", Privilege::read},
     {"rpc", "explain", Privilege::read},

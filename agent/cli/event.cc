@@ -1,5 +1,6 @@
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
+#include "agent/cli/scope_flag.h"
 #include "agent/cli/sign_flags.h"
 #include "agent/config/event_rules.h"
 #include "member/base/durations.h"
@@ -19,6 +20,7 @@ struct EventFlags {
   std::string order, topic, id;
   Duration timeout = std::chrono::seconds(5);
   bool fallback = false, optimistic = false;
+  bool cell_only = false;
   FlagSet flags() {
     FlagSet set;
     set.text({"order", "order", "Delivery order: fifo, causal, time or total (see above)."}, order);
@@ -51,6 +53,7 @@ struct EventFlags {
                 starling_only);
     format.define(set);
     signing.define(set);
+    define_scope(set, cell_only);
     rpc.define(set);
     return set;
   }
@@ -147,7 +150,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
                        .payload = {},
                        .coalesce = options.coalesce,
                        .gossip = options.gossip,
-                       .starling_only = options.starling_only};
+                       .starling_only = options.starling_only,
+                       .cell_only = options.cell_only};
   if (positional->size() == 2) {
     request.payload = positional->back();
     warn_if_option(positional->back(), flags, console);
@@ -167,6 +171,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   if (options.order.empty() && !options.topic.empty()) {
     return console.fail("-topic requires -order");
   }
+  if (!options.order.empty() && options.cell_only)
+    return console.fail("-order cannot be combined with -scope=cell");
   if (!options.file.empty()) {
     if (request.payload) return console.fail("-file cannot be combined with a payload argument");
     auto payload = options.file == "-" ? read_standard_input() : read_text_file(options.file);

@@ -5,6 +5,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/member_printer.h"
+#include "agent/cli/scope_flag.h"
 #include "agent/dns/addresses.h"
 
 namespace starling::agent::cli {
@@ -19,6 +20,7 @@ struct MembersFlags {
   std::string status;
   std::vector<std::string> tag_pairs;
   bool watch = false;
+  bool cell_only = false;
   FlagSet flags() {
     FlagSet set;
     set.boolean({"detailed", "", "Also show protocol versions (text format only)."}, detailed);
@@ -35,6 +37,7 @@ struct MembersFlags {
                  "interrupted. With -format=json, print one object per line\n"
                  "for each added, changed or removed member."},
                 watch);
+    define_scope(set, cell_only);
     rpc.define(set);
     return set;
   }
@@ -128,8 +131,10 @@ int run_members(std::span<const std::string> arguments, Console& console) {
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
-  const MembersFilteredRequest filter{
-      .name = options.name, .status = options.status, .tags = std::move(*tags)};
+  const MembersFilteredRequest filter{.name = options.name,
+                                      .status = options.status,
+                                      .tags = std::move(*tags),
+                                      .cell_only = options.cell_only};
   if (options.watch) return watch(*client, filter, options, console);
   MemberPrinter printer(console, options.format.format, options.detailed);
   const auto done =

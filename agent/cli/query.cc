@@ -3,6 +3,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
+#include "agent/cli/scope_flag.h"
 #include "agent/cli/sign_flags.h"
 #include "member/base/durations.h"
 #include "member/base/go_text.h"
@@ -20,6 +21,7 @@ struct QueryFlags {
   Duration timeout{};
   bool no_ack = false;
   std::optional<int> relay_factor;
+  bool cell_only = false;
   FlagSet flags() {
     FlagSet set;
     set.text({"format", "text|json", "Output format."}, format);
@@ -36,6 +38,7 @@ struct QueryFlags {
     set.integer({"relay-factor", "0", "Also relay each response through this many other members."},
                 relay_factor);
     signing.define(set);
+    define_scope(set, cell_only);
     rpc.define(set);
     return set;
   }
@@ -48,7 +51,7 @@ Help query_help() {
                    "  prints the responses as they arrive.\n"
                    "\n"
                    "  As in Serf, querying an unknown -node yields no responses. With -strict it\n"
-                   "  is an error.\n",
+                   "  is an error. The exit status is 1 if the results of a cell are incomplete.\n",
                    options.flags());
 }
 
@@ -106,7 +109,8 @@ int run_query(std::span<const std::string> arguments, Console& console) {
                        .tags = *tags,
                        .timeout_ns = options.timeout.count(),
                        .relay_factor = static_cast<std::uint8_t>(relay_factor),
-                       .want_acks = !options.no_ack};
+                       .want_acks = !options.no_ack,
+                       .cell_only = options.cell_only};
   if (positional->size() == 2) request.payload = positional->back();
 
   if (const auto error = options.signing.load()) return console.fail(*error);
@@ -140,6 +144,7 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   const bool json = options.format == "json";
   if (!json) text.start(request.name);
   const InterruptDescriptor interrupt;
+  bool incomplete = false;
   for (;;) {
     const auto record = client->next_record(interrupt.descriptor());
     // Serf prints nothing if the agent disconnects or the user interrupts.
@@ -155,7 +160,11 @@ int run_query(std::span<const std::string> arguments, Console& console) {
     // A Serf agent closes the query's Go channels before it sends "done". In between, it may read
     // hundreds of zero values from them and send those as acks and responses without a sender.
     if (reply->from.empty()) continue;
-    if (!json) {
+    if (reply->type == "incomplete") {
+      incomplete = true;
+      console.err << "Incomplete results from cell '" << printable(reply->from)
+                  << "': " << printable(reply->payload) << "\n";
+    } else if (!json) {
       text.add(*reply);
     } else if (reply->type == "ack") {
       results.acks.push_back(reply->from);
@@ -168,7 +177,7 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   } else {
     text.finish();
   }
-  return 0;
+  return incomplete ? 1 : 0;
 }
 
 }  // namespace

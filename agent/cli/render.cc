@@ -112,6 +112,10 @@ std::expected<RenderInput, std::string> input_of(RpcClient& client, const Render
     return input;
   }
   auto instances = instances_of(client, options);
+  if (!instances && instances.error().starts_with(no_directory_error)) {
+    input.incomplete = "Member list is incomplete: " + instances.error();
+    return input;
+  }
   if (!instances) return std::unexpected(instances.error());
   input.instances = std::move(*instances);
   return input;

@@ -262,7 +262,9 @@ std::expected<std::uint64_t, std::string> RpcClient::subscribe(std::string_view 
 template <class Request>
 std::expected<void, std::string> RpcClient::list(std::string_view command, const Request& request,
                                                  const OnMember& on_member) {
-  if (auto header = call_plain(command, request); !header) return header;
+  const auto header = call_plain(command, request);
+  // An empty list follows this error, and the connection stays usable.
+  if (!header && !header.error().starts_with(no_directory_error)) return header;
   MembersDecoder decoder;
   for (;;) {
     Bytes chunk = as_bytes(received());
@@ -270,7 +272,7 @@ std::expected<void, std::string> RpcClient::list(std::string_view command, const
     const auto fed = decoder.feed(chunk, on_member);
     if (!fed) return std::unexpected("invalid response from the agent");
     consumed_ += before - chunk.size();
-    if (decoder.complete()) return {};
+    if (decoder.complete()) return header;
     if (const auto more = receive_more(-1); !more) return std::unexpected(more.error());
   }
 }

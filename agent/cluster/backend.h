@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/base/chunk_source.h"
 #include "agent/events/backpressure.h"
 #include "agent/events/event.h"
 #include "agent/log/log.h"
@@ -39,6 +40,7 @@ class Backend {
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
   using KvDone = std::function<void(const KvResponse&, const std::string& error)>;
   using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;
+  using CellsDone = std::function<void(const CellsResponse&, const std::string& error)>;
   // The outcome is valid even when there is an error.
   using KeysDone = std::function<void(const KeyOutcome&, const std::string& error)>;
 
@@ -46,6 +48,8 @@ class Backend {
 
   // Local state, available without a request to the engine.
   virtual MembersMirror& members() = 0;
+  // like members(), without the members of other cells
+  virtual MembersMirror& cell_members() { return members(); }
   // true for a hosted member, false for the local one
   virtual bool hosts(std::string_view name) const = 0;
   // true for a failed member that stale discovery still serves
@@ -53,6 +57,13 @@ class Backend {
   virtual Log& log() = 0;
   virtual void count(std::string_view metric, std::uint64_t times) = 0;  // increments a counter
   virtual Backpressure& backpressure() = 0;
+
+  // Cells. remote_members() returns the body of an RPC response from a directory, or null if
+  // members() has all matching members.
+  virtual std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest&) {
+    return nullptr;
+  }
+  virtual void cells(CellsDone done) { done({}, ""); }
 
   // User events. submit_event() copies the event. A batch of calls must end with flush_events().
   virtual EventAdmission submit_event(const EventView& event,

@@ -21,6 +21,7 @@
 #include "core/node/node_view.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
+#include "fleet/placement.h"
 #include "kv/lww_map.h"
 #include "member/base/go_text.h"
 
@@ -94,6 +95,7 @@ Tags own_tags(const Config& config) {
     tags.try_emplace(std::string(detect_tag), detect);
   }
   if (!config.zone.empty()) tags.try_emplace(std::string(zone_tag), config.zone);
+  if (!config.cell.empty()) tags[fleet::cell_tag] = config.cell;
   tags.merge(service_tags(config.services));
   // A service with a health check starts as down, even if a configured tag has the same key.
   for (const ServiceSpec& service : valid_services(config.services)) {
@@ -171,6 +173,33 @@ std::optional<std::string> validate_join_options(const Config& config) {
   return std::nullopt;
 }
 
+std::optional<std::string> validate_cell_options(const Config& config) {
+  if (config.cell.empty()) {
+    if (!config.cell_serf && config.view != "all" && config.subscribe.empty()) return std::nullopt;
+    return "-cell-serf, -view all and -subscribe require -cell";
+  }
+  if (!fleet::is_valid_cell_name(config.cell))
+    return "-cell must have at most 63 letters, digits, '-', '_' and '.'; not " + config.cell;
+  if (config.cell == "auto") {
+    if (config.zone.empty() || !fleet::is_valid_cell_name(config.zone + "-000000"))
+      return "-cell auto requires a -zone of at most 56 letters, digits, '-', '_' and '.'";
+    if (config.cell_serf) return "-cell-serf requires a cell name, not auto";
+    if (!config.discover.empty()) return "-cell auto cannot use -discover; use -retry-join";
+  }
+  if (config.tags.contains(fleet::cell_tag)) return "-cell sets the tag 'cell'; rename your tag";
+  if (config.protocol < 4) return "-cell requires -protocol 4 or 5";
+  if (config.skip_inbound_label_check)
+    return "-cell cannot be combined with skip_inbound_label_check";
+  if (config.subscribe.size() * (2 + config.service_tags.size()) > 256)
+    return "-subscribe is given too often; use -view all";
+  for (const std::string& tag : config.subscribe) {
+    if (tag.empty() || tag.starts_with('=') || tag.size() > 200)
+      return "-subscribe must be key or key=value with at most 200 bytes, such as svc.web; not " +
+             tag;
+  }
+  return std::nullopt;
+}
+
 // Validates a detection time. Unlike a time in a peer's tag, which is clamped, an out-of-range time
 // in the local configuration is an error.
 std::optional<std::string> validate_detect_option(std::string_view flag, std::string& text) {
@@ -198,6 +227,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     if (const auto rule = parse_event_rule(line); !rule) return rule.error();
   }
   if (auto error = validate_services(config.services)) return error;
+  if (auto error = validate_cell_options(config)) return error;
   if (auto error = validate_dns_options(config)) return error;
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;

@@ -6,8 +6,12 @@
 
 namespace starling::agent {
 
-ContactMonitor::ContactMonitor(MembersMirror& members, const Endpoint& own, Duration probe_interval)
-    : members_(members), own_(own), interval_(probe_interval) {
+ContactMonitor::ContactMonitor(MembersMirror& members, const Endpoint& own, Duration probe_interval,
+                               const MembersMirror* cell)
+    : members_(members),
+      peers_(cell != nullptr ? *cell : members),
+      own_(own),
+      interval_(probe_interval) {
   subscription_ = members.changes().add([this](const MembersMirror::Change& change) {
     const events::Member& member = change.event;
     if (member.change) suspected_.erase(change.row);
@@ -107,7 +111,7 @@ bool ContactMonitor::most_addresses_are_silent() const {
     for (const auto& [row, at] : *table) add_silent(row);
   }
   MembersMirror::Walk walk;
-  members_.visit_more(walk, members_.rows(), [&](const MemberView& member) {
+  peers_.visit_more(walk, peers_.rows(), [&](const MemberView& member) {
     if (member.status == MemberStatus::alive && member.endpoint != own_ &&
         !silent.contains(member.endpoint))
       responsive.insert(member.endpoint);
@@ -118,13 +122,13 @@ bool ContactMonitor::most_addresses_are_silent() const {
 void ContactMonitor::evaluate(Instant now, bool periodic) {
   const std::size_t failed = unconfirmed_.size() + retained_.size();
   const std::size_t silent = failed + suspected_.size();
-  const std::size_t peers = failed + members_.living() - std::min(hosted_, members_.living());
+  const std::size_t peers = failed + peers_.living() - std::min(hosted_, peers_.living());
   const bool probes_fail =
       now < no_quorum_until_ || std::ssize(failed_probes_) == failed_probes_min;
   if (!contact_lost_) minority_since_ = now;
   // Counting addresses scans the table, so large clusters do it only once per tick.
   constexpr std::size_t scan_rows_max = 1'024;
-  const bool scan = periodic || members_.rows() <= scan_rows_max;
+  const bool scan = periodic || peers_.rows() <= scan_rows_max;
   contact_lost_ =
       silent > 0 &&
       (probes_fail || (2 * silent > peers && (scan ? most_addresses_are_silent() : contact_lost_)));

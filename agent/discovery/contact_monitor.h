@@ -27,8 +27,10 @@ class ContactMonitor {
   // suspected.
   static constexpr int failed_probes_min = 5;
 
-  // `members` must outlive the monitor. Members at the address `own` are not peers.
-  ContactMonitor(MembersMirror& members, const Endpoint& own, Duration probe_interval);
+  // `members` must outlive the monitor. Members at the address `own` are not peers. If
+  // `cell` is set, only its members are peers.
+  ContactMonitor(MembersMirror& members, const Endpoint& own, Duration probe_interval,
+                 const MembersMirror* cell = nullptr);
   ContactMonitor(const ContactMonitor&) = delete;
   ContactMonitor& operator=(const ContactMonitor&) = delete;
 
@@ -52,6 +54,7 @@ class ContactMonitor {
   void release_all();
 
   const MembersMirror& members_;
+  const MembersMirror& peers_;
   const Endpoint own_;
   const Duration interval_;
   std::size_t hosted_ = 1;

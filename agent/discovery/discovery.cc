@@ -20,9 +20,10 @@ ServiceIndex::Options index_options(const Config& config, ContactMonitor& contac
 
 Discovery::Discovery(const Parts& parts)
     : parts_(parts),
-      contact_(parts.backend.members(), parts.advertise,
-               SwimOptions::of(profile_from(parts.config.profile).value_or(Profile::lan))
-                   .probe_interval),
+      contact_(
+          parts.backend.members(), parts.advertise,
+          SwimOptions::of(profile_from(parts.config.profile).value_or(Profile::lan)).probe_interval,
+          &parts.backend.cell_members()),
       checks_(parts.loop, parts.backend.log(),
               [this](TagsRequest change, auto done) {
                 // Keep a configured tag when its service's check is removed.
@@ -35,14 +36,14 @@ Discovery::Discovery(const Parts& parts)
               {}) {
   const Config& config = parts.config;
   MembersMirror& members = parts.backend.members();
-  if (config.http_addr.empty()) return;
+  if (config.http_addr.empty() && config.view != "all") return;
   services_.emplace(members, index_options(config, contact_));
   pages_.emplace(members, *services_, [this] { return view(); });
 }
 
 std::expected<void, std::string> Discovery::reload_dns() {
   const std::string& address = parts_.config.dns_addr;
-  if (!address.empty()) configure_answers();
+  if (!address.empty() || parts_.config.view == "all") configure_answers();
   if (address == dns_address_) return {};
   const std::string previous = dns_address_;
   auto listening = listen_dns(address);
@@ -57,7 +58,8 @@ std::expected<void, std::string> Discovery::listen_dns(const std::string& addres
   dns_.reset();
   dns_address_.clear();
   if (address.empty()) return {};
-  auto server = DnsServer::listen(address, parts_.loop, parts_.backend.log(), *answers_, {});
+  auto server = DnsServer::listen(address, parts_.loop, parts_.backend.log(), *answers_,
+                                  {.forwarder = &dns_forwarder_});
   if (!server) return std::unexpected("Error starting DNS listener: " + server.error());
   dns_ = std::move(*server);
   dns_address_ = address;
@@ -102,7 +104,7 @@ void Discovery::on_stats(const starling::Stats& stats) {
 
 ViewStatus Discovery::view() const {
   ViewStatus status = parts_.table();
-  status.stale = contact_.stale();
+  status.stale |= contact_.stale();
   return status;
 }
 

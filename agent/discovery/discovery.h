@@ -25,7 +25,7 @@ class Discovery {
     EventLoop& loop;
     Backend& backend;
     Endpoint advertise = {};
-    ViewSource table = complete_view;  // its `stale` is ignored
+    ViewSource table = complete_view;
   };
   // Returns an error if the DNS server cannot listen.
   static std::expected<std::unique_ptr<Discovery>, std::string> open(const Parts& parts);
@@ -37,6 +37,10 @@ class Discovery {
   // Starts, moves or stops the DNS server to match the configuration. If the server cannot listen,
   // returns an error and keeps the previous address.
   std::expected<void, std::string> reload_dns();
+  // Requires a DNS server or a directory.
+  DnsAnswers& dns_answers() { return *answers_; }
+  // Makes the DNS server pass its questions to `forwarder` instead of dns_answers().
+  void forward_dns(DnsServer::Forwarder forwarder) { dns_forwarder_ = std::move(forwarder); }
   void add_to(HttpRoutes& routes);
   // Returns Prometheus metrics that show whether discovery is stale and which local services are
   // up.
@@ -60,10 +64,11 @@ class Discovery {
   const Parts parts_;
   ContactMonitor contact_;
   bool logged_stale_ = false;
-  // Created only if DNS or HTTP is enabled.
+  // Created only for DNS, HTTP or a directory.
   std::optional<ServiceIndex> services_;
   std::optional<ServicePages> pages_;
   std::optional<DnsAnswers> answers_;
+  DnsServer::Forwarder dns_forwarder_;
   std::unique_ptr<DnsServer> dns_;
   std::string dns_address_;  // as configured; empty while dns_ is null
   ServiceChecks checks_;

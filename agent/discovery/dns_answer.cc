@@ -178,7 +178,8 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
   // Pick twice as many as fit, because some may be of the other address family.
   const std::size_t candidates_max = 2 * (space / bytes_of(IpAddress::v4(0, 0, 0, 0)) + 1);
   const std::string asked =
-      fmt::format("{} {} {}", options_.own_name, address_label(requester.address), service->name);
+      fmt::format("{} {} {}", requester.agent.empty() ? options_.own_name : requester.agent,
+                  address_label(requester.address), service->name);
   const std::vector<RowSet::Row> rows =
       service->up.choose(candidates_max, hash_bytes(as_bytes(asked), 0));
   std::set<Endpoint> distinct;  // instances may share an address

@@ -45,6 +45,7 @@ class DnsAnswers {
     bool stream = false;
     // Send a truncated answer without records, so that the client retries over TCP.
     bool refer_to_stream = false;
+    std::string_view agent = {};  // for a forwarded question, replaces Options::own_name
   };
 
   // `members` and `services` must outlive it.

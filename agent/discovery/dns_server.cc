@@ -139,13 +139,13 @@ DnsServer::DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Optio
       acceptor_(
           loop, log, std::move(listen_socket), {"agent.dns", "dns-accept-failed"},
           [this](RpcListenSocket::Connection connection) { on_accept(std::move(connection)); }),
-      packets_(std::move(packets)) {
-  loop_.watch(packets_.descriptor(), POLLIN, [this](short) { on_packets(); });
+      packets_(std::make_shared<io::File>(std::move(packets))) {
+  loop_.watch(packets_->descriptor(), POLLIN, [this](short) { on_packets(); });
 }
 
 DnsServer::~DnsServer() {
   loop_.cancel(check_timer_);
-  loop_.forget(packets_.descriptor());
+  loop_.forget(packets_->descriptor());
   for (const auto& [descriptor, stream] : streams_) loop_.forget(descriptor);
 }
 
@@ -167,17 +167,26 @@ bool DnsServer::is_rate_limited(const IpAddress& from) {
   return ++answered_[key_.of(source) % answered_.size()] > options_.answers_per_second;
 }
 
+void DnsServer::answer(Bytes question, const DnsAnswers::Requester& requester, Done done) {
+  if (options_.forwarder != nullptr && *options_.forwarder)
+    return (*options_.forwarder)(question, requester, std::move(done));
+  done(answers_.answer(question, requester));
+}
+
 void DnsServer::on_packets() {
-  Packet packet;
   const Instant until = EventLoop::now() + packets_time_max;
   for (std::size_t i = 0; i < packets_per_poll && EventLoop::now() < until; ++i) {
-    if (packet.receive(packets_.descriptor()) != 0) return;
-    const IpAddress from = packet.from();
-    std::vector<std::byte> answer = answers_.answer(
-        packet.bytes(), {.address = from,
-                         .bytes_max = is_trusted(from) ? loopback_bytes_max : remote_bytes_max,
-                         .refer_to_stream = is_rate_limited(from)});
-    if (!answer.empty()) packet.answer(packets_.descriptor(), answer);
+    const auto packet = std::make_shared<Packet>();
+    if (packet->receive(packets_->descriptor()) != 0) return;
+    const IpAddress from = packet->from();
+    answer(packet->bytes(),
+           {.address = from,
+            .bytes_max = is_trusted(from) ? loopback_bytes_max : remote_bytes_max,
+            .refer_to_stream = is_rate_limited(from)},
+           [packet, weak = std::weak_ptr(packets_)](std::vector<std::byte> bytes) {
+             if (const auto socket = weak.lock(); socket && !bytes.empty())
+               packet->answer(socket->descriptor(), bytes);
+           });
   }
 }
 
@@ -206,6 +215,7 @@ void DnsServer::on_stream(int descriptor, short events) {
   bool alive = (events & (POLLERR | POLLHUP)) == 0;
   if (alive && (events & POLLIN) != 0) alive = read_from(stream);
   if (alive && stream.to_send.empty()) answer_next(stream);
+  if (alive && stream.awaits_answer) return loop_.change(descriptor, 0);
   if (alive) alive = write_to(stream);
   // Answer one question per loop iteration, so that other clients are not starved.
   const bool busy = !stream.to_send.empty() || whole_question(stream.received) != 0;
@@ -224,16 +234,22 @@ bool DnsServer::read_from(Stream& stream) {
 
 void DnsServer::answer_next(Stream& stream) {
   const std::size_t bytes = whole_question(stream.received);
-  if (bytes == 0) return;
-  const std::vector<std::byte> answer =
-      answers_.answer(Bytes(stream.received).first(bytes).subspan(length_bytes),
-                      {.address = stream.from, .stream = true});
+  if (bytes == 0 || stream.awaits_answer) return;
+  stream.awaits_answer = std::make_shared<bool>();
+  answer(
+      Bytes(stream.received).first(bytes).subspan(length_bytes),
+      {.address = stream.from, .stream = true},
+      [this, &stream, weak = std::weak_ptr(stream.awaits_answer)](std::vector<std::byte> message) {
+        if (weak.expired()) return;
+        stream.awaits_answer = nullptr;
+        loop_.change(stream.socket.descriptor(), POLLOUT);
+        if (message.empty()) return;
+        stream.to_send = {std::byte(message.size() >> 8), std::byte(message.size() & 0xff)};
+        stream.to_send.insert(stream.to_send.end(), message.begin(), message.end());
+      });
   stream.since = EventLoop::now();
   stream.received.erase(stream.received.begin(),
                         stream.received.begin() + static_cast<std::ptrdiff_t>(bytes));
-  if (answer.empty()) return;
-  stream.to_send = {std::byte(answer.size() >> 8), std::byte(answer.size() & 0xff)};
-  stream.to_send.insert(stream.to_send.end(), answer.begin(), answer.end());
 }
 
 bool DnsServer::write_to(Stream& stream) {

@@ -28,12 +28,16 @@ namespace starling::agent {
 
 class DnsServer {
  public:
+  // Answers a question during the call or later. An empty answer is not sent.
+  using Done = std::function<void(std::vector<std::byte> answer)>;
+  using Forwarder = std::function<void(Bytes question, const DnsAnswers::Requester&, Done)>;
   struct Options {
     std::size_t streams_max = 64;
     // TCP idle timeout since the last complete question; checked once per second.
     Duration quiet_time_max = std::chrono::seconds(30);
-    unsigned answers_per_second = 1000;  // rate limit per remote IPv4 /24 or IPv6 /56
-    bool trust_loopback = true;          // false applies the remote limits to loopback too
+    unsigned answers_per_second = 1000;    // rate limit per remote IPv4 /24 or IPv6 /56
+    bool trust_loopback = true;            // false applies the remote limits to loopback too
+    const Forwarder* forwarder = nullptr;  // used while it is not empty; must outlive the server
   };
 
   // `address` is host:port; `answers` must outlive the server. The error is Go's, e.g.
@@ -57,11 +61,13 @@ class DnsServer {
     Instant since;  // time of the last complete question
     std::vector<std::byte> received, to_send;
     std::size_t sent = 0;
-    bool ended = false;  // the client has closed its side
+    bool ended = false;                        // the client has closed its side
+    std::shared_ptr<void> awaits_answer = {};  // the answer has a weak pointer to it
   };
   DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
             RpcListenSocket listen_socket, io::File packets);
 
+  void answer(Bytes question, const DnsAnswers::Requester& requester, Done done);
   void on_packets();
   bool is_trusted(const IpAddress& from) const;  // loopback, so answers cannot harm third parties
   bool is_rate_limited(const IpAddress& from);
@@ -78,8 +84,8 @@ class DnsServer {
   Log& log_;
   DnsAnswers& answers_;
   const Options options_;
-  Acceptor acceptor_;  // for streams
-  io::File packets_;
+  Acceptor acceptor_;                        // for streams
+  const std::shared_ptr<io::File> packets_;  // pending answers have weak pointers to it
   std::map<int, Stream> streams_;
   EventLoop::TimerId check_timer_ = 0;
 

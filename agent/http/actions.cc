@@ -72,6 +72,11 @@ class Fields {
     }
     return tags;
   }
+  bool cell_only() {
+    const std::string scope = text("scope");
+    if (!scope.empty() && scope != "cell" && scope != "fleet") fail("'scope' is not cell or fleet");
+    return scope == "cell";
+  }
   Duration duration(const char* key) {
     const std::string shown = text(key);
     if (shown.empty()) return {};
@@ -202,6 +207,9 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
     append_json_bytes(text, "payload", payload);
     lines->add(text + "}");
   };
+  callbacks.on_incomplete = [=](std::string_view cell, std::string_view reason) {
+    lines->add(line("incomplete", cell) + ", \"reason\": " + json_quote(reason) + "}");
+  };
   callbacks.on_done = [=] { lines->end(); };
   const QueryTicket ticket = parts.backend.send_query(
       query, std::move(callbacks), [parts, lines, done](const std::string& error) {
@@ -232,7 +240,8 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
                        .payload = fields.payload(),
                        .coalesce = fields.boolean("coalesce"),
                        .gossip = fields.text("gossip"),
-                       .starling_only = fields.boolean("starling_only")};
+                       .starling_only = fields.boolean("starling_only"),
+                       .cell_only = fields.cell_only()};
     if (reject_if_invalid(fields, done)) return;
     send_single_event(
         backend, std::move(event), [done](std::string_view error, std::string_view warning) {
@@ -248,7 +257,8 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
                                  .nodes = fields.list("nodes"),
                                  .tags = fields.tags("tags"),
                                  .timeout_ns = fields.duration("timeout").count(),
-                                 .want_acks = true};
+                                 .want_acks = true,
+                                 .cell_only = fields.cell_only()};
         if (reject_if_invalid(fields, done)) return;
         ask(parts, query, done);
       });

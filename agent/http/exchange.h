@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "agent/base/chunk_source.h"
+
 namespace starling::agent {
 
 // A client's request. All strings are untrusted.
@@ -29,26 +31,7 @@ struct HttpRequest {
   std::uint64_t number(std::string_view key, std::uint64_t fallback, std::uint64_t max) const;
 };
 
-// A response body that is produced in chunks, because it is long or not yet available. The server
-// owns it and reads it as fast as the client does. The server destroys it after the last chunk or
-// when the client disconnects.
-class HttpBody {
- public:
-  enum class Then : std::uint8_t {
-    more,  // call read() again; after an empty chunk, other requests are served first
-    wait,  // call read() again after wake()
-    end,
-  };
-  virtual ~HttpBody() = default;
-
-  // Appends the next chunk to `out`, which is empty: tens of KiB, or nothing. Must take well under
-  // a millisecond, because it blocks the event loop.
-  virtual Then read(std::string& out) = 0;
-  // Called once, before the first read(). `wake` may be called at any time, even after the body is
-  // destroyed. A client that vanishes without closing its connection is detected only on a write,
-  // so a body that waits for long should send a keepalive periodically.
-  virtual void on_wake(std::function<void()> /*wake*/) {}
-};
+using HttpBody = ChunkSource;
 
 inline constexpr std::string_view json_type = "application/json";
 inline constexpr std::string_view plain_type = "text/plain; charset=utf-8";

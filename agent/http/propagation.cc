@@ -27,7 +27,7 @@ Propagation::Propagation(EventLoop& loop, Backend& backend, Options options)
 }
 
 std::vector<std::string> Propagation::sample_members() {
-  const MembersMirror& members = backend_.members();
+  const MembersMirror& members = backend_.cell_members();
   std::vector<std::string> names;
   std::size_t space = options_.query_bytes_max - std::min(options_.query_bytes_max, query_bytes);
   constexpr std::size_t attempts_max = 8 * members_queried_max;
@@ -50,7 +50,7 @@ void Propagation::measure() {
   QueryRequest query;
   query.name = query_name;
   query.nodes = sample_members();
-  query.want_acks = true;
+  query.want_acks = query.cell_only = true;
   if (query.nodes.empty()) return;
   const Instant sent_at = EventLoop::now();
   const auto pending = std::make_shared<std::size_t>(query.nodes.size());

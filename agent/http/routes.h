@@ -34,6 +34,7 @@ class HttpRoutes {
  public:
   void add(HttpRoute route);
   const std::vector<HttpRoute>& all() const { return routes_; }
+  std::vector<HttpRoute>& all() { return routes_; }
 
   struct Found {
     const HttpRoute* route = nullptr;

@@ -562,6 +562,7 @@ ssize_t HttpServer::Inside::on_body_read(void* of, std::uint64_t, char* buffer, 
     exchange.woken = false;
     const HttpBody::Then then =
         exchange.server.timed([&] { return exchange.rest->read(exchange.chunk); });
+    if (then == HttpBody::Then::failed) return MHD_CONTENT_READER_END_WITH_ERROR;
     if (then == HttpBody::Then::end) exchange.rest.reset();
     if (exchange.chunk.empty()) {
       if (!exchange.rest) return MHD_CONTENT_READER_END_OF_STREAM;

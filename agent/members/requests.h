@@ -23,13 +23,14 @@ struct EventRequest {
   std::string gossip = {};     // the stop rule; empty uses the agent's configured rule
   bool starling_only = false;  // accept an event that is too large for Serf members
   bool benchmark = false;      // test load, which no stream or handler receives
+  bool cell_only = false;      // do not send it to other cells
 };
 // An EventRequest that does not own its bytes.
 struct EventView {
   std::string_view name, payload;
   bool coalesce = false;
   std::string_view gossip = {};
-  bool starling_only = false, benchmark = false;
+  bool starling_only = false, benchmark = false, cell_only = false;
 };
 inline EventView view_of(const EventRequest& request) {
   return {.name = request.name,
@@ -37,7 +38,8 @@ inline EventView view_of(const EventRequest& request) {
           .coalesce = request.coalesce,
           .gossip = request.gossip,
           .starling_only = request.starling_only,
-          .benchmark = request.benchmark};
+          .benchmark = request.benchmark,
+          .cell_only = request.cell_only};
 }
 
 struct ForceLeaveRequest {
@@ -54,6 +56,19 @@ struct MembersFilteredRequest {
   std::string name;
   std::string status;
   Tags tags;
+  bool cell_only = false;  // list only the agent's own cell
+};
+// Begins the error of a lookup that no directory has served.
+inline constexpr std::string_view no_directory_error = "no directory is available";
+
+struct CellStatus {
+  std::string name, zone;
+  std::uint64_t alive = 0, failed = 0;  // members; up to a minute old
+  std::uint64_t bridges = 0;            // 0: the cell is unreachable
+};
+struct CellsResponse {
+  std::string cell;               // of this agent; empty in a flat cluster
+  std::vector<CellStatus> cells;  // sorted by name
 };
 
 struct TagsRequest {
@@ -93,6 +108,7 @@ struct QueryRequest {
   std::int64_t timeout_ns = 0;
   std::uint8_t relay_factor = 0;
   bool want_acks = false;
+  bool cell_only = false;  // do not send it to other cells
 };
 
 struct CoordinateRequest {

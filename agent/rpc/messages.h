@@ -79,7 +79,8 @@ inline constexpr auto form_of_event =
          // Serf agents ignore the remaining fields.
          field("Gossip", &Request::gossip, LeftOutWhenEmpty{}),
          field("StarlingOnly", &Request::starling_only, LeftOutWhenZero{}),
-         field("Benchmark", &Request::benchmark, LeftOutWhenZero{}));
+         field("Benchmark", &Request::benchmark, LeftOutWhenZero{}),
+         field("CellOnly", &Request::cell_only, LeftOutWhenZero{}));
 template <>
 inline constexpr auto form_of<EventRequest> = form_of_event<EventRequest>;
 template <>
@@ -97,7 +98,18 @@ inline constexpr auto form_of<JoinRequest> = form("join", field("Existing", &Joi
 template <>
 inline constexpr auto form_of<MembersFilteredRequest> = form(
     "members-filtered", field("Tags", &MembersFilteredRequest::tags),
-    field("Status", &MembersFilteredRequest::status), field("Name", &MembersFilteredRequest::name));
+    field("Status", &MembersFilteredRequest::status), field("Name", &MembersFilteredRequest::name),
+    field("CellOnly", &MembersFilteredRequest::cell_only, LeftOutWhenZero{}));
+
+template <>
+inline constexpr auto form_of<CellStatus> = form("cell", field("Name", &CellStatus::name),
+                                                 field("Zone", &CellStatus::zone),
+                                                 field("Alive", &CellStatus::alive),
+                                                 field("Failed", &CellStatus::failed),
+                                                 field("Bridges", &CellStatus::bridges));
+template <>
+inline constexpr auto form_of<CellsResponse> = form("cells", field("Cell", &CellsResponse::cell),
+                                                    field("Cells", &CellsResponse::cells));
 
 template <>
 inline constexpr auto form_of<TagsRequest> = form("tags", field("Tags", &TagsRequest::tags),
@@ -137,7 +149,8 @@ inline constexpr auto form_of<QueryRequest> = form(
     "query request", field("FilterNodes", &QueryRequest::nodes, NilWhenEmpty{}),
     field("FilterTags", &QueryRequest::tags), field("RequestAck", &QueryRequest::want_acks),
     field("RelayFactor", &QueryRequest::relay_factor), field("Timeout", &QueryRequest::timeout_ns),
-    field("Name", &QueryRequest::name), field("Payload", &QueryRequest::payload, AsBytes{}));
+    field("Name", &QueryRequest::name), field("Payload", &QueryRequest::payload, AsBytes{}),
+    field("CellOnly", &QueryRequest::cell_only, LeftOutWhenZero{}));
 
 struct RespondRequest {
   std::uint64_t id = 0;

@@ -85,7 +85,7 @@ struct RpcSession::Command {
 };
 
 std::span<const RpcSession::Command> RpcSession::all_commands() {
-  static constexpr std::array<Command, 34> commands{{
+  static constexpr std::array<Command, 35> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
@@ -108,6 +108,7 @@ std::span<const RpcSession::Command> RpcSession::all_commands() {
       Command::with_body<&Backend::update_check>("check-update"),
       Command::with_body<&Backend::unhost_member>("unhost-member"),
       Command::with_body<&Backend::change_member_tags>("member-tags"),
+      Command::bare<&RpcSession::cells>("cells").answered(),
       Command::bare<&RpcSession::hosted>("hosted").answered(),
       Command::with_body<&RpcSession::change_keys>("install-key").answered(),
       Command::with_body<&RpcSession::change_keys>("use-key").answered(),
@@ -344,6 +345,10 @@ void RpcSession::change_keys(const KeyRequestBody& request) {
   backend_.change_keys(*key_change_from(header_.command), request.key, answer());
 }
 
+void RpcSession::cells() {
+  backend_.cells(answer());
+}
+
 void RpcSession::list_keys() {
   backend_.list_keys({}, answer());
 }
@@ -402,6 +407,9 @@ void RpcSession::query(const QueryRequest& request) {
   };
   callbacks.on_response = [record](std::string_view from, std::string_view payload) {
     record({.from = std::string(from), .payload = std::string(payload), .type = "response"});
+  };
+  callbacks.on_incomplete = [record](std::string_view cell, std::string_view reason) {
+    record({.from = std::string(cell), .payload = std::string(reason), .type = "incomplete"});
   };
   callbacks.on_done = [weak = weak_from_this(), number, record] {
     if (const auto session = weak.lock()) session->queries_.erase(number);

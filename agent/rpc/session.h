@@ -101,13 +101,16 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   // unfinished() is true while members remain to be filtered or buffered requests remain to be run.
   // continue_work() does a few milliseconds of that work; the server calls it whenever the socket
   // is writable.
-  bool unfinished() const { return selector_ != nullptr || requests_wait_; }
+  bool unfinished() const {
+    return selector_ != nullptr || requests_wait_ || (remote_list_ && remote_list_->ready);
+  }
   void continue_work();
 
   // Whether reading should pause: a request is pending or waits, a list is being sent, the output
   // is full, or the session is closing.
   bool busy() const {
-    return pending_ || blocked_ || listing_ || closing_ || consumer_.overflows(output().size());
+    return pending_ || blocked_ || listing_ || remote_list_ || closing_ ||
+           consumer_.overflows(output().size());
   }
   // Whether the client has completed the handshake and, if required, authenticated.
   bool introduced() const { return handshaken_ && privilege() != Privilege::none; }
@@ -160,7 +163,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
     std::size_t pending = 0;
   };
 
-  std::string& record_output() { return listing_ ? held_back_ : output_; }
+  std::string& record_output() { return listing_ || remote_list_ ? held_back_ : output_; }
   std::string_view input() const { return std::string_view(input_).substr(consumed_); }
   std::size_t buffered() const { return output().size() + held_back_.size(); }
   static std::span<const Command> all_commands();
@@ -211,10 +214,15 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void members_filtered(const MembersFilteredRequest& request);
   using MemberSelector = std::function<bool(const MemberView&)>;
   // `next_batch` is called before each batch of calls to `selector`.
-  void respond_with_members(MemberSelector selector, std::function<void()> next_batch = {});
+  void respond_with_members(MembersMirror& members, MemberSelector selector,
+                            std::function<void()> next_batch = {});
   void begin_list();
   void continue_listing();
   void close_lost_list();
+  // Returns false if the request needs no directory.
+  bool begin_remote_list(const MembersFilteredRequest& request);
+  void continue_remote_list();
+  void cells();
   void hosted();
   void join(const JoinRequest& request);
   void leave();
@@ -277,6 +285,12 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
   MemberSelector selector_;                        // empty once selection is complete
   std::function<void()> next_batch_;
+  struct RemoteList {
+    std::unique_ptr<ChunkSource> body;
+    bool ready = false;  // `body` has a chunk
+    bool begun = false;  // the response header is written
+  };
+  std::optional<RemoteList> remote_list_;
   UserEventEncoder user_event_encoder_;
   std::string held_back_;  // records to send after the list
 

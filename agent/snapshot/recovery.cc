@@ -123,6 +123,10 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
   if (after("coordinate: ")) return;  // written by old Serf versions
   if (line == "leave") return on_leave();
   if (const auto text = after(cursor_prefix)) return on_cursor(*text);
+  if (const auto text = after(cell_prefix)) {
+    result_.cell = *text;
+    return;
+  }
   if (const auto text = after(incarnation_prefix)) {
     const auto incarnation = number_from<std::uint32_t>(*text);
     if (incarnation && *incarnation <= earlier_incarnation_max) {

@@ -24,6 +24,8 @@ namespace starling::agent {
 // and the cursor. An empty cursor removes the key.
 inline constexpr std::string_view incarnation_prefix = "# starling incarnation: ";
 inline constexpr std::string_view cursor_prefix = "# starling cursor: ";
+// Records the cell of the listed members; see Snapshot::set_cell().
+inline constexpr std::string_view cell_prefix = "# starling cell: ";
 // Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
 inline constexpr std::size_t snapshot_cursors_max = 4'096;
 
@@ -41,6 +43,7 @@ struct Recovered {
   std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
   std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
   HandlerCursors cursors;         // kept across a leave
+  std::string cell;               // kept across a leave
   bool leave_ignored = false;     // the file records a leave, but rejoin_after_leave is set
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;

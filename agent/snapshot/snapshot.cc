@@ -95,6 +95,13 @@ Snapshot::~Snapshot() {
   *self_ = nullptr;
 }
 
+void Snapshot::set_cell(const std::string& cell) {
+  if (std::exchange(recovered_.cell, cell) == cell) return;
+  recovered_.nodes.clear();
+  previous_.clear();
+  incomplete_ = true;  // the compaction replaces the cell and its members in one step
+}
+
 void Snapshot::start(Ask ask) {
   ask_ = std::move(ask);
   tick();
@@ -246,6 +253,7 @@ void Snapshot::send_part() {
   fmt::format_to(std::back_inserter(part), "clock: {}\nevent-clock: {}\nquery-clock: {}\n{}{}\n",
                  clock_, event_clock_, query_clock_, incarnation_prefix, incarnation_bound_);
   for (const auto& [key, cursor] : cursors_) add_cursor(part, key, cursor);
+  if (!recovered_.cell.empty()) part.append(cell_prefix).append(recovered_.cell) += '\n';
   last_part_sent_ = true;
   writer_->compact_part(std::move(part));
   writer_->finish_compaction();

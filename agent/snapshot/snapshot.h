@@ -56,6 +56,10 @@ class Snapshot {
 
   const Recovered& recovered() const { return recovered_; }
 
+  // Records the agent's cell, and forgets the recovered members if it has changed. `cell` is empty
+  // for a flat cluster and a Serf cell, whose members can join each other. Call it before start().
+  void set_cell(const std::string& cell);
+
   // Starts requesting the engine's numbers and writing, twice per second.
   void start(Ask ask);
   // Call after the mirror has applied the event.

@@ -213,6 +213,7 @@ struct DirectMessage {
   Endpoint at;
   SyncCookie echoed_cookie{};  // events::DirectMessage::cookie from the recipient, if known
   Bytes content;               // at most direct_message_bytes_max bytes
+  bool fleet = false;  // use EngineOptions::fleet_label, so that a node of any cell accepts it
   static constexpr auto views = std::tuple(&DirectMessage::to, &DirectMessage::content);
 };
 

@@ -223,6 +223,7 @@ struct DirectMessage {
   // be abused for amplification.
   bool proven = false;
   Bytes content;
+  bool fleet = false;  // see commands::DirectMessage::fleet
   static constexpr auto views = std::tuple(&DirectMessage::content);
 };
 

@@ -87,8 +87,8 @@ std::optional<std::string> validate(const EngineOptions& options) {
     return "Encoded length of tags exceeds limit of 512 bytes";
   }
   if (!options.fleet_label.empty() &&
-      (options.fleet_label == options.label || options.fleet_label.size() > options.label.size())) {
-    return "fleet_label must differ from label, and must not be longer";
+      (options.fleet_label == options.label || options.fleet_label.size() > label_bytes_max)) {
+    return "fleet_label must differ from label, and have at most 255 bytes";
   }
   if (auto error = at_most("label length", options.label.size(), label_bytes_max)) {
     return error;

@@ -60,22 +60,13 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
 
 constexpr std::size_t direct_header_bytes = extension_header_bytes + sizeof(SyncCookie);
 
-// Also true for any second fragment, which is not delivered without its first.
-bool has_fleet_kind(Bytes content) {
-  if (content.size() > fragment_header_bytes && content.front() == std::byte{first_fragment_kind})
-    content = content.subspan(fragment_header_bytes);
-  return !content.empty() &&
-         static_cast<DirectMessageKind>(content.front()) >= DirectMessageKind::contacts_request;
-}
-
 // Sends `content`, which is the command's message or a fragment of it.
 void send_direct_frame(ShardState& shard, const Endpoint& to,
                        const commands::DirectMessage& command, Bytes content) {
   std::array<std::byte, direct_header_bytes + direct_message_bytes_max> buffer;
   Writer out(buffer);
   encode(cookie_for(shard, to.address), DirectMessageFrame{command.echoed_cookie, content}, out);
-  if (!shard.options.fleet_label.empty() && has_fleet_kind(command.content))
-    return send_to_fleet(shard, to, out.written());
+  if (command.fleet) return send_to_fleet(shard, to, out.written());
   // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
   send_uncompressed(shard, to, out.written());
 }
@@ -112,7 +103,8 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
   if (command.content.size() > direct_message_bytes_max) {
     return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
   }
-  if (direct_header_bytes + command.content.size() <= packet_payload_bytes(shard)) {
+  const std::size_t label_bytes = command.fleet ? label_overhead(shard.options.fleet_label) : 0;
+  if (label_bytes + direct_header_bytes + command.content.size() <= packet_payload_bytes(shard)) {
     send_direct_frame(shard, *to, command, command.content);
   } else {
     send_direct_fragments(shard, *to, command);
@@ -125,24 +117,33 @@ void apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) 
   const EnvelopeFilter& filter = shard.freshness.filter;
   const auto result = shard.envelope_decoder.decode_envelope(packet.bytes, fleet_policy(shard),
                                                              shard.cipher, shard.parts, filter);
-  if (!witness_envelope(shard, now, packet.from, result.envelope, filter)) return;
+  if (!witness_envelope(shard, now, packet.from, result.envelope, filter)) {
+    // Only the envelope of this empty message matters.
+    if (admit_time_notice(shard, now)) send_direct_frame(shard, packet.from, {.fleet = true}, {});
+    return;
+  }
   if (result.parts == 1 && shard.parts[0].front() == std::byte{extension_message_type} &&
       shard.parts[0].size() <= packet.bytes.size()) {
     const Decoded<ExtensionMessage> message = decode_extension(shard.parts[0].subspan(1));
     const auto* frame = message ? std::get_if<DirectMessageFrame>(&message->body) : nullptr;
-    if (frame != nullptr && has_fleet_kind(frame->content))
-      return apply_direct_message(shard, now, packet.from, message->cookie, *frame);
+    if (frame != nullptr)
+      return apply_direct_message(shard, now, packet.from, message->cookie, *frame, true);
   }
   ++shard.counters.packets_dropped;
+  if (!result.faulty) return;
+  shard.counters.packets_decrypt_failed += std::string_view(result.fault.layer) == "encryption";
+  shard.report.trace(now, TraceKind::packet_dropped,
+                     {.endpoint = packet.from, .error = result.fault}, shard.counters);
 }
 
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
-                          const DirectMessageFrame& frame) {
+                          const DirectMessageFrame& frame, bool fleet) {
   const events::DirectMessage report{
       .at = from,
       .cookie = cookie,
       .proven = frame.echoed_cookie == cookie_for(shard, from.address),
-      .content = frame.content};
+      .content = frame.content,
+      .fleet = fleet};
   ++(shard.report.send(now, report) ? shard.counters.direct_messages_received
                                     : shard.counters.direct_messages_dropped);
 }

@@ -17,8 +17,8 @@ ShardId random_recipient_shard(ShardState& shard, Bytes content);
 void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_id,
                          const commands::DirectMessage& command);
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
-                          const DirectMessageFrame& frame);
-// Handles a datagram with EngineOptions::fleet_label. Drops and counts all but fleet messages.
+                          const DirectMessageFrame& frame, bool fleet = false);
+// Handles a datagram with EngineOptions::fleet_label. Drops and counts all but direct messages.
 void apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet);
 
 }  // namespace starling

@@ -55,19 +55,18 @@ void read_wall_clock(ShardState& shard, Instant now) {
   report_offset(shard, now, TraceKind::clock_behind, {}, age_of(shard, wall));
 }
 
-// The notice is a nack for sequence number 0, which no probe uses. Only its envelope matters.
-void send_time_notice(ShardState& shard, Instant now, const Endpoint& to) {
+}  // namespace
+
+bool admit_time_notice(ShardState& shard, Instant now) {
   Freshness& state = shard.freshness;
   if (now >= state.notices_renewed_at) {
     state.notices_renewed_at = now + std::chrono::seconds(1);
     state.notices_left = time_notices_per_second;
   }
-  if (state.notices_left == 0) return;
+  if (state.notices_left == 0) return false;
   --state.notices_left;
-  send_in_envelope(shard, to, Nack{}, EnvelopeKind::timed);
+  return true;
 }
-
-}  // namespace
 
 void begin_freshness(ShardState& shard, Instant now) {
   shard.freshness.reseed = shard.options.environment.entropy != nullptr;
@@ -132,7 +131,8 @@ bool witness_envelope(ShardState& shard, Instant now, const Endpoint& from,
 bool witness_datagram(ShardState& shard, Instant now, const Endpoint& from,
                       const EnvelopeInfo& envelope, std::span<const Bytes> messages) {
   if (!witness_envelope(shard, now, from, envelope, shard.freshness.filter)) {
-    send_time_notice(shard, now, from);
+    // The notice is a nack for sequence number 0, which no probe uses. Only its envelope matters.
+    if (admit_time_notice(shard, now)) send_in_envelope(shard, from, Nack{}, EnvelopeKind::timed);
     return false;
   }
   if (envelope.kind == EnvelopeKind::serf) learn_envelope(shard, from, 0);

@@ -32,6 +32,9 @@ void learn_envelope(ShardState& shard, const Endpoint& at, std::uint8_t abilitie
 bool witness_envelope(ShardState& shard, Instant now, const Endpoint& from,
                       const EnvelopeInfo& envelope, const EnvelopeFilter& filter);
 
+// Returns whether the rate limit allows one more response to a stale datagram.
+bool admit_time_notice(ShardState& shard, Instant now);
+
 // Like witness_envelope(), for a datagram with the accepted `messages`. Also learns which envelope
 // the sender needs, and sends the cluster time to the source of a stale datagram.
 bool witness_datagram(ShardState& shard, Instant now, const Endpoint& from,

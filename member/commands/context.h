@@ -2,6 +2,7 @@
 #pragma once
 
 #include "member/commands/command_queue.h"
+#include "member/commands/fleet_link.h"
 #include "member/commands/gate.h"
 #include "member/commands/logger.h"
 
@@ -19,6 +20,7 @@ struct Context {
   Timers timers;
   CommandQueue commands;
   Gate gate{host};
+  FleetLink* fleet = nullptr;  // null in a flat cluster
 };
 
 }  // namespace starling::member

@@ -22,25 +22,35 @@ bool DirectDispatcher::dispatch(const events::DirectMessage& message) const {
   const auto reader =
       readers_.find(DirectMessageKind{std::to_integer<std::uint8_t>(message.content[0])});
   if (reader == readers_.end() || !reader->second) return false;
-  reader->second({.at = message.at, .cookie = message.cookie, .proven = message.proven},
+  reader->second({.at = message.at,
+                  .cookie = message.cookie,
+                  .proven = message.proven,
+                  .fleet = message.fleet},
                  message.content);
   return true;
 }
 
 void DirectDispatcher::send(std::string_view member, Bytes message) {
   if (member.empty()) return;  // an empty name would select a random peer
+  if (const auto remote = context_.fleet ? context_.fleet->address_of(member) : std::nullopt)
+    return reply({.at = *remote, .fleet = true}, message);
   context_.commands.send_best_effort(
       commands::DirectMessage{.to = member, .at = {}, .content = message});
 }
 
 void DirectDispatcher::send_to_random_peer(Bytes message) {
+  if (const auto remote = context_.fleet ? context_.fleet->random_remote_peer() : std::nullopt)
+    return reply({.at = *remote, .fleet = true}, message);
   context_.commands.send_best_effort(
       commands::DirectMessage{.to = {}, .at = {}, .content = message});
 }
 
 void DirectDispatcher::reply(const ReplyTo& requester, Bytes message) {
-  context_.commands.send_best_effort(commands::DirectMessage{
-      .to = {}, .at = requester.at, .echoed_cookie = requester.cookie, .content = message});
+  context_.commands.send_best_effort(commands::DirectMessage{.to = {},
+                                                             .at = requester.at,
+                                                             .echoed_cookie = requester.cookie,
+                                                             .content = message,
+                                                             .fleet = requester.fleet});
 }
 
 }  // namespace starling::member

@@ -52,6 +52,8 @@ struct QueryCallbacks {
   std::function<void(std::string_view from)> on_ack;
   std::function<void(std::string_view from, std::string_view payload)> on_response;
   std::function<void()> on_done;
+  // In a fleet, reports a cell whose results are missing or truncated.
+  std::function<void(std::string_view cell, std::string_view reason)> on_incomplete = {};
 };
 
 // Identifies an open query. Zero means none.

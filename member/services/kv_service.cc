@@ -30,7 +30,11 @@ KvService::KvService(Member& member, kv::KvReplica::Options options, Callbacks c
       context_(member.context()),
       callbacks_(std::move(callbacks)),
       replica_(with_kv_policy(std::move(options), context_), member.direct(), *this,
-               std::move(file), time()) {
+               std::move(file), time()),
+      outbox_(std::make_shared<Outbox>(context_, [this](const events::Done& done) {
+        replica_.on_broadcast_done(done.result == CommandResult::ok);
+        after_input();
+      })) {
   member_.attach(*this);
   read_kv_messages(member_.direct(), [this](const ReplyTo& from, Bytes message) {
     replica_.take(from, message, time());
@@ -43,7 +47,7 @@ KvService::KvService(Member& member, kv::KvReplica::Options options, Callbacks c
 }
 
 KvService::~KvService() {
-  *self_ = nullptr;
+  outbox_->detach();
   context_.timers.cancel(tick_timer_);
   read_kv_messages(member_.direct(), {});
   member_.detach(*this);
@@ -88,8 +92,9 @@ std::expected<void, kv::Error> KvService::prepare_read() {
   return replica_.prepare_read(context_.host.now());
 }
 
-void KvService::on_member(const events::Member&) {
-  replica_.set_members(member_.mirror().living(), context_.host.now());
+void KvService::count_members() {
+  const bool remote = context_.fleet != nullptr && context_.fleet->has_remote_peers();
+  replica_.set_members(member_.mirror().living() + (remote ? 1 : 0), context_.host.now());
   after_input();
 }
 
@@ -130,11 +135,8 @@ void KvService::after_input() {
 }
 
 void KvService::broadcast(const commands::UserEvent& event) {
-  context_.commands.send(event, [self = self_](const events::Done& done) {
-    if (*self == nullptr) return;
-    (*self)->replica_.on_broadcast_done(done.result == CommandResult::ok);
-    (*self)->after_input();
-  });
+  outbox_->send(event);
+  context_.commands.flush();
 }
 
 void KvService::on_change(const kv::MapEntry& entry) {

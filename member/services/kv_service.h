@@ -10,6 +10,7 @@
 #include "kv/kv_replica.h"
 #include "member/member.h"
 #include "member/policy/signed_entry.h"
+#include "member/services/outbox.h"
 
 namespace starling::member {
 
@@ -37,7 +38,9 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   kv::KvReplica::Time time() const;
 
  private:
-  void on_member(const events::Member& event) override;
+  void on_member(const events::Member&) override { count_members(); }
+  void on_remote_peers() override { count_members(); }
+  void count_members();
   bool take(const events::User& event) override;
   void on_joined() override;
   void broadcast(const commands::UserEvent& event) override;
@@ -50,8 +53,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   Context& context_;
   const Callbacks callbacks_;
   kv::KvReplica replica_;
-  // A broadcast may complete after the service is destroyed.
-  const std::shared_ptr<KvService*> self_ = std::make_shared<KvService*>(this);
+  const std::shared_ptr<Outbox> outbox_;
   std::uint64_t timestamps_logged_ = 0;
   std::uint64_t refused_logged_ = 0;
   Timers::Id tick_timer_ = 0;

@@ -23,42 +23,12 @@ order::OrderOptions default_order_options(const EngineOptions& engine, std::uint
           .spread_time = 10 * engine.swim.gossip_interval};
 }
 
-// Passes the Ordering's events to the engine. While the engine's ring is full, it keeps them and
-// takes turns with the clients that send plain events, so that neither can starve the other.
-class OrderService::Outbox final : public EventSender, public std::enable_shared_from_this<Outbox> {
- public:
-  explicit Outbox(EventQueue& queue) : queue_(queue) {}
-
-  void send(commands::UserEvent event) {
-    event.payload = event.content();
-    event.borrowed_payload = {};
-    if (waiting_.empty() && queue_.submit(event, shared_from_this())) return;
-    waiting_.push_back(record_of({.what = event}));
-  }
-  void on_space() override {
-    for (; !waiting_.empty(); waiting_.pop_front()) {
-      const Command command = decode_command(waiting_.front());
-      if (!queue_.submit(std::get<commands::UserEvent>(command.what), shared_from_this())) return;
-    }
-  }
-  bool takes_result(const events::Done& done) override {
-    if (ordering != nullptr) ordering->on_broadcast_done(done);
-    return true;
-  }
-  void on_done(std::string_view, std::string_view) override {}
-
-  order::Ordering* ordering = nullptr;  // the queue may keep this object longer than the Ordering
-
- private:
-  EventQueue& queue_;
-  std::deque<std::vector<std::byte>> waiting_;  // the Ordering bounds their size
-};
-
 OrderService::OrderService(Member& member, order::OrderOptions options, Callbacks callbacks)
     : member_(member),
       context_(member.context()),
       callbacks_(std::move(callbacks)),
-      outbox_(std::make_shared<Outbox>(member.user_events())) {
+      outbox_(std::make_shared<Outbox>(
+          context_, [this](const events::Done& done) { ordering_->on_broadcast_done(done); })) {
   if (context_.gate.enabled()) {
     options.sequencer_trust = [this](std::string_view topics) {
       return sequencer_trust(context_.gate.verifier().policy(), topics);
@@ -67,8 +37,8 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
       return authorize_ordered(context_.gate, context_.host.wall_us(), at, event);
     };
   }
-  outbox_->ordering = &ordering_.emplace(std::move(options), member_.keys().keyring(),
-                                         static_cast<order::Host&>(*this), now());
+  ordering_.emplace(std::move(options), member_.keys().keyring(), static_cast<order::Host&>(*this),
+                    now());
   member_.attach(*this);
   read_order_messages(member_.direct(), [this](const ReplyTo& from, Bytes message) {
     ordering_->on_direct_message(context_.host.now(), from, message);
@@ -77,7 +47,7 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
 }
 
 OrderService::~OrderService() {
-  outbox_->ordering = nullptr;
+  outbox_->detach();
   ordering_.reset();
   for (const Timers::Id timer : {requested_poll_, timed_poll_}) context_.timers.cancel(timer);
   read_order_messages(member_.direct(), {});
@@ -89,38 +59,46 @@ order::Now OrderService::now() const {
 }
 
 void OrderService::on_member(const events::Member& event) {
+  const bool hosted = event.name == member_.name() || context_.host.hosts(event.name);
+  add_member(event, !hosted && !(context_.fleet && context_.fleet->elects_on_backbone()));
+}
+
+void OrderService::on_remote_member(const events::Member& event) {
+  add_member(event, context_.fleet->elects_on_backbone());
+}
+
+void OrderService::add_member(const events::Member& event, bool is_peer) {
   if (context_.gate.enabled()) {
     const std::string name(event.name);
     if (event.change != MemberEventKind::reap &&
         as_text(event.meta).contains(order::sequencer_tag)) {
-      claims_[name] = {event, std::string(as_text(event.meta))};
+      claims_[name] = {event, std::string(as_text(event.meta)), is_peer};
     } else {
       claims_.erase(name);
     }
   }
-  pass_member(event);
+  pass_member(event, is_peer);
 }
 
 void OrderService::on_policy() {
   for (auto& [name, claim] : claims_) {
-    claim.first.name = name;
-    claim.first.meta = as_bytes(claim.second);
-    pass_member(claim.first);
+    claim.event.name = name;
+    claim.event.meta = as_bytes(claim.tags);
+    pass_member(claim.event, claim.is_peer);
   }
 }
 
-void OrderService::pass_member(events::Member event) {
+void OrderService::pass_member(events::Member event, bool is_peer) {
   Gate& gate = context_.gate;
   if (gate.enabled() && !allows_sequencer_tags(gate.verifier().policy(), event.name, event.meta)) {
     gate.deny({CommandKind::sequencer, event.name}, Denial::not_allowed);
     event.meta = {};
   }
-  const bool hosted = event.name == member_.name() || context_.host.hosts(event.name);
-  ordering_->on_member(context_.host.now(), event, hosted);
+  ordering_->on_member(context_.host.now(), event, !is_peer);
 }
 
 bool OrderService::take(const events::User& event) {
-  if (stamp_kind(event.stamp) == StampKind::kv) return false;
+  if (stamp_kind(event.stamp) >= StampKind::kv) return false;
   ordering_->on_event(context_.host.now(), event);
   return true;
 }

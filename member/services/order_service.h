@@ -11,6 +11,7 @@
 
 #include "member/member.h"
 #include "member/services/order_policy.h"
+#include "member/services/outbox.h"
 #include "order/ordering.h"
 
 namespace starling::member {
@@ -38,12 +39,20 @@ class OrderService final : private Service, private order::Host {
   void request_poll() override;
 
  private:
-  class Outbox;
+  // The last event of a member whose tags may claim topics. Its views are not valid.
+  struct Claim {
+    events::Member event;
+    std::string tags;
+    bool is_peer = false;
+  };
 
   void on_member(const events::Member& event) override;
+  void on_remote_member(const events::Member& event) override;
   void on_policy() override;
+  // `is_peer` is true if the member counts in elections.
+  void add_member(const events::Member& event, bool is_peer);
   // Passes the event to the Ordering, without its tags if the policy denies their claim.
-  void pass_member(events::Member event);
+  void pass_member(events::Member event, bool is_peer);
   bool take(const events::User& event) override;
   void on_gap(const events::Gap& gap) override { ordering_->on_gap(context_.host.now(), gap); }
   void on_keyring(const Keyring& keyring) override { ordering_->rekey(keyring); }
@@ -69,9 +78,7 @@ class OrderService final : private Service, private order::Host {
   const Callbacks callbacks_;
   std::shared_ptr<Outbox> outbox_;
   std::deque<std::function<void()>> waiting_for_space_;
-  // With a policy: the last event and the tags of each member whose tags may claim topics. The
-  // views of the events are not valid.
-  std::map<std::string, std::pair<events::Member, std::string>> claims_;
+  std::map<std::string, Claim> claims_;  // only with a policy
   Timers::Id requested_poll_ = 0, timed_poll_ = 0;
   Instant timed_poll_at_{};
   std::optional<order::Ordering> ordering_;  // empty only during construction and destruction

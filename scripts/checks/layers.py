@@ -56,6 +56,7 @@ LAYERS = [
     "agent/web",
     "agent/http",
     "agent/discovery",
+    "agent/cells",
     "agent/render",
     "agent",
     "agent/decode",

@@ -190,7 +190,7 @@ void FleetCluster::isolate(std::size_t zone) {
 void FleetCluster::send_event(std::size_t agent) {
   const std::string payload = checker_.add_event();
   if (!layout_.flat()) {
-    fleet_node(agent).events.send(fleet_event_name, payload);
+    send_fleet_event(agents_[agent]->cell().member(), fleet_event_name, payload);
     return;
   }
   agents_[agent]->cell().member().commands().send(

@@ -19,7 +19,7 @@ struct EventRelayTest : FleetTest {
     std::string sent;
     for (int i = 0; i < 100; ++i) {
       const std::string payload = std::to_string(i) + " ";
-      EXPECT_EQ(cluster.fleet_node(sender).events.send("e", payload), CommandResult::ok);
+      sim::send_fleet_event(cluster.host(sender).member(), "e", payload);
       sent += payload;
       run_for(2ms);
       if (i == 10) fault();
@@ -62,14 +62,14 @@ TEST_F(EventRelayTest, EventsOfALongPartitionArriveAfterItHeals) {
 
 TEST_F(EventRelayTest, RestartedBridgeDeliversOnlyLaterEvents) {
   const std::size_t bridge = in_last_cell(sim::FleetRole::bridge).front();
-  cluster.fleet_node(15).events.send("e", "before");
+  sim::send_fleet_event(cluster.host(15).member(), "e", "before");
   run_for(1s);
   cluster.power_off(bridge);
   run_for(2s);
   cluster.start(bridge);
   record(bridge);
   run_for(6s);
-  cluster.fleet_node(15).events.send("e", "after");
+  sim::send_fleet_event(cluster.host(15).member(), "e", "after");
   run_for(1s);
   EXPECT_EQ(delivered[bridge], "after");
 }
@@ -86,11 +86,12 @@ TEST_F(EventRelayTest, MissingEventsBecomeAGap) {
   EXPECT_EQ(delivered[35], "xgap2x");
 }
 
-TEST_F(EventRelayTest, LargestEventArrivesAndALargerOneIsRefused) {
+TEST_F(EventRelayTest, LargeEventArrivesAndARejectedOneLeavesNoGap) {
   record(35);
-  const std::string payload(EventRelay::event_bytes_max - 1, 'x');
-  EXPECT_EQ(cluster.fleet_node(5).events.send("ee", payload), CommandResult::too_large);
-  EXPECT_EQ(cluster.fleet_node(5).events.send("e", payload), CommandResult::ok);
+  const std::string payload(200'000, 'x');
+  sim::send_fleet_event(cluster.host(5).member(), std::string(event_name_bytes_max + 1, 'n'),
+                        "rejected");
+  sim::send_fleet_event(cluster.host(5).member(), "e", payload);
   EXPECT_TRUE(within(2s, [&] { return delivered[35] == payload; }));
 }
 

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "sim/fleet/cluster.h"
+#include "sim/fleet/host.h"
 
 namespace starling::fleet {
 

@@ -6,7 +6,7 @@ namespace starling::fleet {
 namespace {
 
 TEST(FleetMessages, ContactsFitAMessageAndNeedAPort) {
-  Contact contact{"name", {IpAddress::v4(10, 0, 0, 1), 1}, {IpAddress::v4(10, 0, 0, 2), 2}, true};
+  Contact contact{"name", "cell", {IpAddress::v4(10, 0, 0, 1), 1}, {IpAddress::v4(10, 0, 0, 2), 2}};
   const std::string encoded = encode_contacts(std::vector(100, contact));
   EXPECT_LE(encoded.size(), direct_message_bytes_max);
   EXPECT_EQ(decode_contacts(as_bytes(encoded)).value().back(), contact);

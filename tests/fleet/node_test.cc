@@ -40,7 +40,7 @@ TEST_P(FleetNode, BridgeRestartsAndAPartitionLoseNoEventAndNoRow) {
   for (int step = 0; step < 200; ++step) {
     const std::size_t sender = stable[random.next() % stable.size()];
     const std::string name = std::to_string(sender), payload = std::to_string(step) + " ";
-    ASSERT_EQ(cluster.fleet_node(sender).events.send(name, payload), CommandResult::ok);
+    sim::send_fleet_event(cluster.host(sender).member(), name, payload);
     sent[name] += payload;
     world.run_until(world.now() + 1ms * random.below(6));
     const std::size_t victim = victims[random.next() % victims.size()];

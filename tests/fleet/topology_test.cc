@@ -26,7 +26,7 @@ TEST_F(FleetTest, OnlyFleetMessagesCrossCells) {
       [&](const ReplyTo&, Bytes message) { received.emplace_back(as_text(message)); });
   member::Member& sender = cluster.host(5).member();
   for (const std::string_view message : {"\x3f", "\x64"})
-    sender.direct().reply({.at = address_of(35)}, as_bytes(message));
+    sender.direct().reply({.at = address_of(35), .fleet = message == "\x64"}, as_bytes(message));
   sender.commands().send(commands::Join{.at = address_of(35)}, {});
   run_for(1s);
   EXPECT_EQ(received, std::vector<std::string>{"\x64"});

@@ -55,7 +55,14 @@ constexpr std::uint32_t to_number(SequenceNumber value) {
 enum class MemberState : std::uint8_t { alive = 0, suspect = 1, dead = 2, left = 3 };
 
 // Serf's member statuses, as encoded in a conflict response. Append only.
-enum class MemberStatus : std::uint8_t { none = 0, alive = 1, leaving = 2, left = 3, failed = 4 };
+enum class MemberStatus : std::uint8_t {
+  none = 0,
+  alive = 1,
+  leaving = 2,
+  left = 3,
+  failed = 4,
+  unreachable = 6,  // its cell has no live bridge (fleet/view.h); the engine never uses this value
+};
 constexpr std::string_view to_text(MemberStatus status) {
   switch (status) {
     case MemberStatus::none:
@@ -66,6 +73,8 @@ constexpr std::string_view to_text(MemberStatus status) {
       return "leaving";
     case MemberStatus::left:
       return "left";
+    case MemberStatus::unreachable:
+      return "unreachable";
     case MemberStatus::failed:
       return "failed";
   }

@@ -1,0 +1,65 @@
+// Cells: runs fleet::Node in the agent, and directs each join to the agent's own cell.
+//
+// It exists only with -cell; see docs/concepts/cells.md. Owned by the agent; control thread only.
+#pragma once
+
+#include "agent/cells/directories.h"
+#include "agent/cluster/backend.h"
+#include "agent/cluster/engine_runner.h"
+#include "agent/config/config.h"
+#include "agent/discovery/view_status.h"
+
+namespace starling::agent {
+
+// A subscription to svc.NAME also covers the tags whose values name the service, such as role=NAME.
+fleet::FleetOptions fleet_options(const Config& config, const Endpoint& advertise);
+
+struct OwnAddresses {
+  Endpoint bind, advertise;
+};
+// Returns true if `endpoints` contained an address of this agent.
+bool remove_own_addresses(std::vector<Endpoint>& endpoints, const OwnAddresses& own);
+// Adds the likely causes to the error of a fleet::request_placement() that no seed has accepted.
+std::string placement_error(const fleet::Call& call, const std::string& error);
+
+class Cells {
+ public:
+  // All references must outlive this object.
+  struct Parts {
+    const Config& config;
+    Log& log;
+    EngineRunner& engine;
+    fleet::BackboneHost& backbone;
+    Endpoint bind, advertise;
+    // Receives the changes of the remote members that match a subscription.
+    std::function<void(const events::Member&, MemberStatus before)> on_subscribed;
+  };
+  // Create it before the event loop delivers the engine's first event.
+  explicit Cells(Parts parts);
+
+  MembersMirror& members() { return node_.view.members(); }
+  fleet::Requests& requests() { return node_.requests; }
+  Directories& directories() { return directories_; }
+
+  // See Backend.
+  std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request);
+  void list(Backend::CellsDone done);
+  // Returns whether a forced leave of `name` concerns only this cell.
+  bool removes_locally(std::string_view name);
+  // Returns the state of the remote members that the agent stores.
+  ViewStatus view();
+  void add_stats(Tags& numbers);
+
+ private:
+  void redirect(JoinTarget target, const Lookup& lookup);
+  void on_placement(const fleet::Placement& placement, const Endpoint& seed);
+  void on_remote_change(const events::Member& event, MemberStatus before);
+
+  const Parts parts_;
+  fleet::Node node_;
+  Directories directories_{node_};
+  std::list<std::unique_ptr<fleet::Call>> placements_;
+  CallbackHandle remote_changes_;
+};
+
+}  // namespace starling::agent
