@@ -11,7 +11,9 @@ Channel::~Channel() {
   channels_.due_.erase({due_, key_});
   channels_.channels_.erase(key_);
   if (!peer_.proven) return;
-  channels_.send(peer_, {.from_server = key_.second, .connection = key_.first, .reset = true});
+  // Sent later, because the engine may be gone if the whole node is being destroyed.
+  channels_.released_.emplace_back(peer_, key_);
+  channels_.flush_.after({});
 }
 
 void Channel::send(std::string_view message) {
@@ -100,6 +102,8 @@ void Channels::schedule(Channel& channel, Instant due) {
 
 void Channels::flush_due() {
   const Instant now = cell_.context().host.now();
+  for (const auto& [peer, key] : std::exchange(released_, {}))
+    send(peer, {.from_server = key.second, .connection = key.first, .reset = true});
   while (!due_.empty() && due_.begin()->first <= now) {
     const Key key = due_.extract(due_.begin()).value().second;
     const std::shared_ptr<Channel> channel = channels_[key].lock();

@@ -99,7 +99,8 @@ class Channels {
   Timer flush_;
   std::map<ChannelKind, Accept> listeners_;
   std::map<Key, std::weak_ptr<Channel>> channels_;
-  std::set<std::pair<Instant, Key>> due_;  // one entry for each channel
+  std::set<std::pair<Instant, Key>> due_;          // one entry for each channel
+  std::vector<std::pair<ReplyTo, Key>> released_;  // their peers need a reset
 };
 
 }  // namespace starling::fleet

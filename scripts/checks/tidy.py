@@ -34,6 +34,7 @@ BANNED = [
 UNTESTED = {
     "sim/main.cc": "only prints results; the smoke campaign runs the program",
     "agent/cli/main.cc": "one call; the interop suite runs the program",
+    "agent/agent_signals.cc": "part of Agent; the interop suite sends the signals to real processes",
     "tools/main.cc": "only dispatches; tests/tools/program_test.py runs the program",
     "agent/http/no_server.cc": "only returns an error, in builds without libmicrohttpd",
     "agent/render/no_template.cc": "only returns an error, in builds without mustache",

@@ -16,53 +16,14 @@
 #include "agent/dns/addresses.h"
 #include "agent/rpc/messages.h"
 #include "io/thread/core_map.h"
-#include "tests/agent/agent_thread.h"
 #include "tests/agent/child_process.h"
+#include "tests/agent/running_agent.h"
 #include "tests/support/own_address.h"
 #include "tests/support/temporary_directory.h"
 #include "wire/value_scanner.h"
 
 namespace starling::agent {
 namespace {
-
-// An agent that leaves the cluster on destruction if it is still running.
-struct RunningAgent : AgentThread {
-  explicit RunningAgent(const std::string& name, std::vector<std::string> more = {})
-      : AgentThread(arguments_of(name, std::move(more))) {}
-  ~RunningAgent() {
-    if (!running()) return;
-    if (auto client = connect()) static_cast<void>(client->leave());
-    finish();
-  }
-  std::optional<cli::RpcClient> connect() {
-    auto client = cli::RpcClient::connect(rpc, "");
-    if (client) return std::move(*client);
-    ADD_FAILURE() << "cannot connect to RPC at " << rpc << ": " << client.error();
-    return std::nullopt;
-  }
-
- private:
-  static std::vector<std::string> arguments_of(const std::string& name,
-                                               std::vector<std::string> more) {
-    more.insert(more.begin(),
-                {"-node", name, "-profile", "local", "-io", "sockets", "-log-level", "debug"});
-    return more;
-  }
-};
-
-std::string statuses(cli::RpcClient& client) {
-  std::string text;
-  EXPECT_TRUE(client.members_filtered({}, [&](const MemberInfo& member) {
-    text += (text.empty() ? "" : " ") + member.name + ":" + member.status;
-  }));
-  return text;
-}
-
-bool await_statuses(cli::RpcClient& client, const std::string& expected) {
-  const bool matched = eventually([&] { return statuses(client) == expected; });
-  EXPECT_TRUE(matched) << "got " << statuses(client) << ", expected " << expected;
-  return matched;
-}
 
 TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
   const test::TemporaryDirectory directory;

@@ -214,6 +214,16 @@ inspect_test = executable('inspect_test',
   'inspect/site_test.cc',
   dependencies: [cli, gtest, json], cpp_args: test_arguments)
 test('inspect', inspect_test)
+agent_cells_test = executable('agent_cells_test',
+  'cells/assignment_test.cc',
+  'cells/backbone_test.cc',
+  'cells/cells_test.cc',
+  'cells/directories_test.cc',
+  'cells/dns_lookup_test.cc',
+  'cells/http_lookup_test.cc',
+  'cells/member_lookup_test.cc',
+  dependencies: [cli, fleet_campaigns, test_support, gtest, json], cpp_args: test_arguments)
+test('agent_cells', agent_cells_test, timeout: 120)
 limits_test = executable('limits_test', 'limits/limit_monitor_test.cc', 'limits/limit_table_test.cc',
   dependencies: [agent, gtest], cpp_args: test_arguments)
 test('limits', limits_test)

@@ -86,6 +86,17 @@ TEST_F(EventRelayTest, MissingEventsBecomeAGap) {
   EXPECT_EQ(delivered[35], "xgap2x");
 }
 
+TEST_F(EventRelayTest, SendersShareTheRateLimit) {
+  record(35);
+  for (int i = 0; i < 100; ++i) {
+    for (const std::size_t sender : {5u, 15u})
+      sim::send_fleet_event(cluster.host(sender).member(), "e", std::string(10'000, 'x'));
+  }
+  run_for(300ms);
+  EXPECT_LT(delivered[35].size(), 1'700'000u);
+  EXPECT_TRUE(within(5s, [&] { return delivered[35] == std::string(2'000'000, 'x'); }));
+}
+
 TEST_F(EventRelayTest, LargeEventArrivesAndARejectedOneLeavesNoGap) {
   record(35);
   const std::string payload(200'000, 'x');

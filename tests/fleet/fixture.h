@@ -37,6 +37,26 @@ struct FleetTest : testing::Test {
         .value_or(member::MemberView{})
         .status;
   }
+  void power_off_last_cell() {
+    for (std::size_t agent = 30; agent < 40; ++agent) cluster.power_off(agent);
+  }
+  struct CallResult {
+    std::vector<std::string> responses;
+    std::optional<std::string> error;
+  };
+  // Calls the servers from agent 5, and waits for the end.
+  CallResult call(ChannelKind kind, std::vector<Endpoint> servers, std::string request) {
+    CallResult result;
+    const Call open(
+        cluster.fleet_node(5).channels,
+        {.kind = kind,
+         .servers = std::move(servers),
+         .request = std::move(request),
+         .on_response = [&](Bytes response) { result.responses.emplace_back(as_text(response)); },
+         .on_end = [&](std::string_view error) { result.error = error; }});
+    EXPECT_TRUE(within(30s, [&] { return result.error.has_value(); }));
+    return result;
+  }
   void set_tags(std::size_t agent, member::Tags tags) {
     tags[cell_tag] = layout.cell_name(layout.cell_of(agent));
     cluster.host(agent).member().commands().send(

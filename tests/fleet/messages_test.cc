@@ -14,6 +14,15 @@ TEST(FleetMessages, ContactsFitAMessageAndNeedAPort) {
   EXPECT_FALSE(decode_contacts(as_bytes(encode_contacts({contact}))));
 }
 
+TEST(FleetMessages, RowWithMalformedTagsIsAnError) {
+  EXPECT_FALSE(decode_row(
+      as_bytes(encode_row({.name = "n", .status = MemberStatus::alive, .tags = "\x81"}))));
+}
+
+TEST(FleetMessages, StampHasTheSizeThatOtherMembersSkip) {
+  EXPECT_EQ(encode_event_stamp({}).size(), fleet_header_bytes);
+}
+
 TEST(FleetMessages, TruncatedRowIsAnError) {
   const std::string tags = member::encode_tags({{"a", "b"}});
   const std::string encoded =

@@ -16,12 +16,15 @@ TEST_F(FleetTest, SubscriberThatChangesDirectoriesReportsOnlyTheDifferences) {
 }
 
 TEST_F(FleetTest, LostCellIsUnreachableAndKeepsItsRows) {
-  for (std::size_t agent = 30; agent < 40; ++agent) cluster.power_off(agent);
+  power_off_last_cell();
   run_for(3s);
   const View& view = cluster.fleet_node(0).view;
   EXPECT_EQ(view.unreachable_cells(), std::vector<std::string>{"cell-3"});
   EXPECT_TRUE(view.stale());
   EXPECT_EQ(status_at(0, 35), MemberStatus::alive);
+  run_for(View::unreachable_after);
+  EXPECT_EQ(status_at(0, 35), MemberStatus::unreachable);
+  EXPECT_EQ(status_at(11, 33), MemberStatus::unreachable);
 }
 
 }  // namespace

@@ -1,0 +1,41 @@
+#include "fleet/calls.h"
+
+#include "tests/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, CallSkipsASilentServerAndRunsOnlyOnce) {
+  int executions = 0;
+  const CallServer::Options echo{.kind = ChannelKind{99},
+                                 .handler = [&](Bytes request, const auto& reply) {
+                                   ++executions;
+                                   reply->send(as_text(request));
+                                   reply->finish();
+                                 }};
+  const CallServer first(cluster.fleet_node(25).channels, echo),
+      second(cluster.fleet_node(15).channels, echo);
+  const std::vector servers{address_of(35), address_of(25), address_of(15)};
+  cluster.power_off(35);
+  cluster.world().network().conditions().loss = 0.15;
+  for (int calls = 1; calls <= 10; ++calls) {
+    EXPECT_EQ(call(ChannelKind{99}, servers, "x").responses, std::vector<std::string>{"x"});
+    EXPECT_EQ(executions, calls);
+  }
+}
+
+TEST_F(FleetTest, CallNamesTheCauseOfItsFailure) {
+  std::weak_ptr<Reply> served;
+  const CallServer flood(cluster.fleet_node(25).channels,
+                         {.kind = ChannelKind{99}, .handler = [&](Bytes, const auto& reply) {
+                            served = reply;
+                            for (int i = 0; i < 20; ++i) reply->send(std::string(60'000, 'x'));
+                          }});
+  EXPECT_EQ(call(ChannelKind{99}, {address_of(25)}, "").error, "the response is too large");
+  EXPECT_TRUE(within(100ms, [&] { return served.expired(); }));
+  EXPECT_EQ(call(ChannelKind{99}, {}, "").error, "none is alive");
+  EXPECT_EQ(call(ChannelKind{99}, {address_of(35)}, "").error, "not ready, or busy");
+}
+
+}  // namespace
+}  // namespace starling::fleet

@@ -1,0 +1,196 @@
+"""Real agents in cells: placement, broadcasts, requests, lookups and migration."""
+import collections
+import signal
+
+import member_kinds
+from answers import expect_responses
+from etcd import Etcd
+from fleet import Client, Fleet, bridges, cells_of, info, keys_of, ordinary, payloads, record, statuses
+from harness import check, expect, expect_equal, new_key
+from ordered_events import total_order
+from signed_commands import key_pair
+
+
+def expect_error(done, text):
+    expect(done.returncode == 1 and text in done.stdout + done.stderr, f"expected an error with {text!r}, got {done}")
+
+
+def two_cells(stage, **options):
+    """Returns a fleet with a directory in a cell of its own, and two cells of five."""
+    fleet = Fleet(stage)
+    fleet.add("directory", "hub", "-view=all", **options)
+    east, west = fleet.add_cell("east", 5, **options), fleet.add_cell("west", 5, zone="west", **options)
+    fleet.expect_formed()
+    return fleet, east, west
+
+
+@check(60)
+def cells_deliver_events_once_while_bridges_are_killed(stage):
+    fleet, east, west = two_cells(stage, handle=None)
+    received = {agent: record(agent, "user") for agent in fleet.agents}
+    sender, victims = ordinary(east)[0], [*bridges(east)[:2], *bridges(west)[:2]]
+    client, sent = Client(sender), [str(number) for number in range(400)]
+    for payload in sent:
+        expect_equal(client.call("event", {"Name": "step", "Payload": payload}), "", "the error of an event")
+        if payload.endswith("50"):
+            victims.pop().process.kill()
+    sender.do("event", "-coalesce=false", "-scope=cell", "step", "local")
+    sender.do("event", "-coalesce=false", "step", "x" * 100_000)
+    for agent in fleet.running():
+        fleet.expect(f"{agent.name} delivers all events", lambda: payloads(received[agent]), [*sent, *["local"] * (agent in east), "x" * 100_000])
+    expect_error(sender.cli("event", "-gossip=hops", "step"), "add -scope=cell")
+
+
+@check(60)
+def cells_share_queries_keys_and_the_kv_store(stage):
+    fleet, east, west = two_cells(stage, handle="user")
+    client, names = ordinary(east)[0], sorted(agent.name for agent in fleet.agents)
+    expect_responses(client, ["whoami"], names, names, "a query to all cells", by="serf")
+    expect_responses(client, ["-scope=cell", "whoami"], names[1:6], names[1:6], "a query to one cell")
+    expect_responses(client, ["-tag=zone=west", "whoami"], names[6:], names[6:], "a query to one zone")
+    old, fleet.key = fleet.key, new_key()
+    for change in (f"-install={fleet.key}", f"-use={fleet.key}", f"-remove={old}"):
+        client.do("keys", change)
+    expect_equal(keys_of(west[0]), {fleet.key: 11}, "the keys")
+    client.do("kv", "set", "color", "blue")
+    for bridge in bridges(west):  # their successors must start with the new key
+        bridge.do("leave")
+        bridge.expect_exit(0, 10)
+    fleet.add("late", "north")
+    fleet.expect_formed()
+    for agent in fleet.running():
+        fleet.expect(f"{agent.name} has the key", lambda: agent.cli("kv", "get", "color").stdout.strip(), "blue")
+
+
+@check(90)
+def cells_keep_one_total_order_when_the_sequencer_fails(stage):
+    etcd = Etcd(stage, [(stage.addresses.take(), [])])
+    fleet, east, west = two_cells(stage, handle=None)
+    sequencers = [fleet.add(f"sequencer-{cell}", cell, "-sequencer=all", config=etcd.config) for cell in ("hub", "north")]
+    fleet.expect("one sequencer serves", lambda: sorted(info(each)["sequencer"] for each in sequencers), ["serving", "standby"])
+    senders, sent = [ordinary(east)[0], bridges(west)[0]], [str(number) for number in range(10)]
+    received = record(ordinary(west)[0], "user")
+    for number, payload in enumerate(sent):
+        if number == 5:
+            next(each for each in sequencers if info(each)["sequencer"] == "serving").kill()
+        senders[number % 2].do("event", "-order=total", "-topic=bill", "-timeout=40s", "charge", payload)
+    for agent in (*senders, fleet.add("late", "east")):
+        expect_equal(total_order(agent, 10), sent, f"the order at {agent.name}")
+    fleet.expect("the stream has the order", lambda: payloads(received), sent)
+    senders[0].do("event", "-order=causal", "-topic=web", "step", "causal")
+    fleet.expect("a causal event crosses cells", lambda: payloads(received), [*sent, "causal"])
+
+
+@check(60)
+def cells_serve_lookups_with_and_without_a_directory(stage):
+    fleet = Fleet(stage)
+    client = fleet.add("client", "east")
+    directory, balancer = fleet.add("directory", "east", "-view=all"), fleet.add("balancer", "east", "-subscribe=svc.web")
+    web = fleet.add_cell("west", 3, "-service=web:80", zone="west")
+    fleet.expect_formed()
+    (stage.directory / "template").write_text("{{#instances}}{{name}} {{/instances}}")
+
+    def render(agent):
+        done = agent.cli("render", "-once", "-service=web", f"-template={stage.directory}/template", f"-out={stage.directory}/out")
+        return (stage.directory / "out").read_text() if done.returncode == 0 else None
+    addresses = sorted(agent.address for agent in web)
+    expect_equal(sorted(client.members("-tag=cell=west", by="serf")), ["west-0", "west-1", "west-2"], "Serf's client")
+    expect_equal(fleet.dig(client, "web.service.starling", "+tcp"), ("NOERROR", addresses), "DNS over TCP")
+    expect_equal(fleet.dig(client, "west-1.node.starling"), ("NOERROR", [web[1].address]), "a remote member")
+    expect_equal(fleet.dig(client, "db.service.starling"), ("NXDOMAIN", []), "an unknown service")
+    expect_equal(len(fleet.http(client).json("/v1/services/web")["instances"]), 3, "instances over HTTP")
+    expect_equal(render(client), "west-0 west-1 west-2 ", "the rendered file")
+    fleet.expect("the subscriber stores the service", lambda: info(balancer)["members_stored"], "6")
+    web[2].kill()
+    fleet.expect("the handler runs", lambda: ("member-failed", "west-2") in balancer.member_events(), True, 40)
+    client.do("force-leave", "west-2")
+    fleet.expect("the member has left", lambda: statuses(client)["west-2"], "left")
+
+    directory.kill()
+    expect_error(client.cli("members"), "no directory is available")
+    expect_equal(sorted(client.members("-scope=cell")), ["balancer", "client", "directory"], "the own cell")
+    fleet.http(client).get("/v1/members", status=503)
+    expect_equal(fleet.dig(client, "WEST-1.node.starling"), ("NOERROR", [web[1].address]), "a stale answer")
+    fleet.expect("no NXDOMAIN", lambda: fleet.dig(client, "db.service.starling"), ("SERVFAIL", []))
+    expect_equal((render(client), render(balancer)), (None, "west-0 west-1 "), "the rendered files")
+    fleet.start(directory)
+    fleet.expect_formed()
+
+
+@check(60)
+def cells_report_a_lost_cell_until_it_is_removed(stage):
+    fleet, east, west = two_cells(stage, handle="user")
+    for agent in west:
+        agent.pause()
+    fleet.expect("the cell is unreachable", lambda: collections.Counter(statuses(east[0]).values()), {"alive": 6, "unreachable": 5}, 60)
+    expect_error(east[0].cli("query", "whoami"), "cell 'west': the cell is unreachable")
+    expect_error(east[0].cli("keys", f"-use={fleet.key}"), "no key was changed")
+    expect_error(east[0].cli("force-leave", "cell:south"), "unknown cell")
+    east[0].do("force-leave", "cell:west")
+    fleet.expect("the cell is gone", lambda: (len(statuses(east[0])), sorted(cells_of(east[0]))), (6, ["east", "hub"]))
+
+
+@check(60)
+def cells_fill_by_zone_and_keep_their_members(stage):
+    fleet = Fleet(stage)
+    seed = fleet.add("seed", "auto", "-view=all", "-cell-size=4", handle=None)
+    burst = [fleet.agent(f"{zone}-host-{number}", "auto", "-cell-size=4", f"-snapshot={stage.directory}/{zone}{number}", zone=zone, handle=None)
+             for zone in ("east", "west") for number in range(5)]
+    for agent in burst:
+        agent.start([seed], wait=False)
+    fleet.agents += burst
+    fleet.expect_formed(viewers=[seed])
+    fleet.expect("the sizes of the cells", lambda: {name: cell["Alive"] for name, cell in cells_of(seed).items()},
+                 {"east-1": 4, "east-2": 2, "west-1": 4, "west-2": 1})
+    restarted = next(agent for agent in burst if info(agent)["cell"] == "west-1")
+    restarted.signal(signal.SIGHUP)
+    restarted.expect_logged("Configuration unchanged")
+    restarted.kill()
+    expect_equal(info(fleet.start(restarted))["cell"], "west-1", "the cell after a restart")
+    expect_error(restarted.cli("tags", "-delete=cell"), "cannot change")
+    for arguments, error in ((["-zone=north"], "is in zone 'west', not 'north'"), (["-cell-serf"], "without -cell-serf"),
+                             (["-label=other"], "the same key and label")):
+        expect_error(stage.run([*fleet.agent("wrong", "west-1", *arguments).command, f"-join={seed.address}"]), error)
+
+
+@check(60)
+def cells_apply_the_policy_to_remote_commands(stage):
+    secret, public = key_pair(stage)
+    (stage.directory / "key").write_text(secret)
+    (stage.directory / "policy").write_text(f"domain prod\nkey ci {public}\nallow ci event deploy\nallow ci query whoami\n")
+    sign, fleet = (f"-sign-key={stage.directory}/key", "-sign-domain=prod"), Fleet(stage)
+    sender = fleet.add("sender", "east", "-view=all")
+    guarded = fleet.add("guarded", "west", config={"policy_file": f"{stage.directory}/policy"})
+    fleet.expect_formed()
+    received = record(guarded, "user")
+    sender.do("event", "-coalesce=false", "deploy", "unsigned")
+    sender.do("event", "-coalesce=false", *sign, "deploy", "signed")
+    fleet.expect("only the signed event arrives", lambda: payloads(received), ["signed"])
+    expect_error(sender.cli("query", "whoami"), "denied by policy")
+    expect_error(sender.cli("keys", f"-install={new_key()}"), "denied by policy")
+    expect_responses(sender, [*sign, "-node=guarded", "whoami"], ["guarded"], ["guarded"], "a signed query")
+
+
+@check(90)
+def cells_take_over_a_running_serf_cluster(stage):
+    """Follows the migration in docs/guides/capacity.md, with Serf, flat and library members in the first cell."""
+    fleet = Fleet(stage)
+    serf = stage.started("serf", "serf", key=fleet.key)
+    snapshot = f"-snapshot={stage.directory}/snapshot"
+    flat = stage.started("starling", "flat", join=[serf], key=fleet.key, args=[snapshot])
+    library = member_kinds.start(stage, "managed", "library", serf, encrypt_key=fleet.key)
+    fleet.start(fleet.agent("bridge", "legacy", "-cell-serf", "-view=all"), join=[serf])
+    new = fleet.add("new", "auto")
+    fleet.expect_formed(guests=[serf, flat, library])
+    expect_equal(sorted(statuses(new, Tags={"cell": "legacy"})), ["bridge", "flat", "library", "serf"], "the Serf cell")
+    received = [record(agent, "user") for agent in (serf, flat, fleet.agents[0])]
+    library.record_user_events()
+    new.do("event", "-coalesce=false", "deploy", "v2")
+    fleet.expect("all kinds of members receive the event", lambda: [*map(payloads, received), library.user_events("deploy")], [["v2"]] * 4, 40)
+    names = ["bridge", "flat", "library", "new", "serf"]
+    expect_responses(new, ["whoami"], names, names, "a query to the Serf cell")
+    expect_equal(keys_of(new), {fleet.key: 5}, "the keys")
+    flat.kill()
+    flat.command += ["-cell=auto", "-zone=east"]
+    fleet.start(flat)
+    fleet.expect("the member has moved", lambda: statuses(new, Tags={"cell": "east-1"}), {"flat": "alive", "new": "alive"})
