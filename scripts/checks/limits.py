@@ -40,7 +40,7 @@ def problems(rows, page):
         yield f"{name} is not listed; add a row to the limit table, or describe it in docs/reference/limits.md"
     for name in {name for row in rows if "option" in row for name in row["option"].split(",")} - keys:
         yield f"the limit table names the unknown option {name}"
-    reported = {name for layer in ("agent", "member", "order") for path in (ROOT / layer).rglob("*.cc")
+    reported = {name for layer in ("agent", "fleet", "member", "order") for path in (ROOT / layer).rglob("*.cc")
                 for name in re.findall(r'(?:count_limit\(\s*"|"limit:)(\w+)"', path.read_text())}
     for name in reported ^ {row["name"] for row in rows if "counter" not in row}:
         yield f"the limit {name} needs both a row without a counter and code that reports it"
