@@ -349,6 +349,12 @@ bool Agent::start_servers() {
                      .rpc_closed = [this] { return rpc_ ? rpc_->closed() : ClosedConnections(); },
                      .handler_stats = [this] { return router_->handler_stats(); },
                      .transport_stats = [this] { return transport_monitor_.total(); },
+                     .cell_stats =
+                         [this] {
+                           Tags stats;
+                           if (cells_) cells_->add_stats(stats);
+                           return stats;
+                         },
                      .advertise = advertise_,
                      .directories = cells_ ? &cells_->directories() : nullptr});
   if (!servers) {

@@ -35,6 +35,14 @@ constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
 
+// Only the agents of a member's own cell know the reasons for its status.
+std::string unexplained_error(const std::string& name, const Config& config,
+                              const MembersMirror& members) {
+  const std::string error = "unknown member " + go_quote(name);
+  if (config.cell.empty() || (config.view == "all" && !members.find(name))) return error;
+  return error + " in cell " + config.cell + "; use an agent in the member's cell";
+}
+
 }  // namespace
 
 AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -407,7 +415,7 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
           const auto name_of = [&](NameHash hash) { return names->name_of(hash); };
           const Stats explained = agent::explain(name, explanation, parts_.history.find(name),
                                                  name_of, names->observers());
-          if (explained.empty()) return done({}, "unknown member " + go_quote(name));
+          if (explained.empty()) return done({}, unexplained_error(name, parts_.config, members()));
           path_query_.ask(name, paths_of(explanation, names->observers()),
                           [this, explained, done](std::vector<ObserverPath> paths) {
                             respond_with_paths(explained, std::move(paths), done);

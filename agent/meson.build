@@ -103,6 +103,7 @@ agent_sources = files(
   'cluster/join_commands.cc',
   'log/printer.cc',
   'agent_signals.cc',
+  'members/cell_report.cc',
 )
 agent_lib = static_library('starling_agent', agent_sources, include_directories: root,
   dependencies: [io, fleet, member_services, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)

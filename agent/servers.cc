@@ -182,7 +182,7 @@ void Servers::add_metrics() {
                        propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
                        policy_metrics(parts_.backend.commands_denied()) +
                        transport_metrics(parts_.transport_stats()) + limits_.metrics() +
-                       process_metrics(),
+                       cell_metrics(parts_.cell_stats()) + process_metrics(),
                .type = metrics_type});
        }});
 }

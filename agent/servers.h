@@ -51,6 +51,7 @@ class Servers {
     std::function<ClosedConnections()> rpc_closed = [] { return ClosedConnections(); };
     std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
     std::function<io::TransportStats()> transport_stats = [] { return io::TransportStats(); };
+    std::function<Tags()> cell_stats = [] { return Tags(); };
     Endpoint advertise = {};
     Directories* directories = nullptr;  // null in a flat cluster
   };

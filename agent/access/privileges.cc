@@ -72,6 +72,7 @@ constexpr auto privilege_table = std::to_array<PrivilegeRow>({
     {"GET", "/v1/history", Privilege::read},
     {"GET", "/v1/suspicions", Privilege::read},
     {"GET", "/v1/coordinates", Privilege::read},
+    {"GET", "/v1/cells", Privilege::read},
     {"GET", "/v1/stream", Privilege::read},
     {"POST", "/v1/event", Privilege::admin},
     {"POST", "/v1/query", Privilege::admin},

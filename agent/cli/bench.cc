@@ -91,7 +91,7 @@ Help bench_help() {
                    "  Serf member. It competes with real events. The command stops when a member\n"
                    "  is suspected, fails or leaves. It exits with status 1 if it stopped early,\n"
                    "  or if an event was refused, lost, duplicated or reordered. See\n"
-                   "  docs/reference/bench.md.\n",
+                   "  docs/reference/bench.md. In a fleet, it measures the agent's cell.\n",
                    options.flags());
 }
 

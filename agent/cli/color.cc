@@ -42,7 +42,7 @@ bool supports_color(int descriptor) {
 
 Color color_of_status(std::string_view status) {
   if (status == "alive") return Color::green;
-  if (status == "leaving") return Color::yellow;
+  if (status == "leaving" || status == "unreachable") return Color::yellow;
   if (status == "failed") return Color::red;
   if (status == "left") return Color::gray;
   return Color::none;

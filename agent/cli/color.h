@@ -15,7 +15,7 @@ std::string paint(std::string_view text, Color color);
 // Returns true if the descriptor is a terminal that supports color (isatty, TERM, NO_COLOR).
 bool supports_color(int descriptor);
 
-// The color of a member status: alive green, leaving yellow, failed red, left gray.
+// The color of a status: alive green, leaving and unreachable yellow, failed red, left gray.
 Color color_of_status(std::string_view status);
 // The color of a log line, chosen by its level.
 Color color_of_log_line(std::string_view line);

@@ -196,11 +196,18 @@ std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console) {
 
 std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name) {
   bool known = false;
-  const auto done = client.members_filtered(
-      {.name = re2::RE2::QuoteMeta(name), .status = "", .tags = {}},
-      [&](const MemberInfo& member) { known = known || member.name == name; });
-  if (!done) return std::unexpected(done.error());
-  return known;
+  MembersFilteredRequest request{.name = re2::RE2::QuoteMeta(name), .status = "", .tags = {}};
+  const auto compare = [&](const MemberInfo& member) { known = known || member.name == name; };
+  const auto done = client.members_filtered(request, compare);
+  if (done) return known;
+  // A member of the agent's own cell is known without a directory.
+  request.cell_only = done.error().starts_with(no_directory_error);
+  if (request.cell_only && client.members_filtered(request, compare) && known) return true;
+  return std::unexpected(done.error());
+}
+
+std::string own_cell(RpcClient& client) {
+  return client.stats().value_or(Stats{})["starling"]["cell"];
 }
 
 int refuse(std::string_view message, std::string_view help, Console& console) {

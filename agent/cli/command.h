@@ -126,6 +126,7 @@ int refuse(std::string_view message, std::string_view help, Console& console);
 
 Command agent_command();
 Command bench_command();
+Command cells_command();
 Command check_command();
 Command completion_command();
 Command config_command();
@@ -160,6 +161,9 @@ Command version_command();
 
 // Returns whether the agent knows a member with this name, or the RPC error.
 std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name);
+
+// Returns the agent's cell, or "" in a flat cluster or if the request fails.
+std::string own_cell(RpcClient& client);
 
 // Returns all subcommands, sorted by name.
 std::vector<Command> all_commands();

@@ -29,6 +29,7 @@ std::vector<Command> all_commands() {
   std::vector<Command> commands;
   commands.push_back(agent_command());
   commands.push_back(bench_command());
+  commands.push_back(cells_command());
   commands.push_back(check_command());
   commands.push_back(completion_command());
   commands.push_back(config_command());

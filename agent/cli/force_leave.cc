@@ -1,4 +1,7 @@
+#include <algorithm>
+
 #include "agent/cli/command.h"
+#include "fleet/request_server.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -25,8 +28,28 @@ Help force_leave_help() {
       "  to it. A member that is still alive rejoins automatically.\n"
       "\n"
       "  As in Serf, an unknown name is not an error, and the request is still\n"
-      "  broadcast. With -strict, an unknown name is an error and nothing is sent.\n",
+      "  broadcast. With -strict, an unknown name is an error and nothing is sent.\n"
+      "\n"
+      "  The name cell:NAME makes the fleet forget the unreachable cell NAME.\n",
       options.flags());
+}
+
+// The check of -strict. In a flat cluster, cell:NAME is an ordinary member name.
+std::optional<std::string> force_leave_error(RpcClient& client, const std::string& name) {
+  if (name.starts_with(fleet::cell_name_prefix) && !own_cell(client).empty()) {
+    const auto list = client.cells();
+    if (!list) return "Error listing cells: " + list.error();
+    const std::string cell = name.substr(fleet::cell_name_prefix.size());
+    const auto found = std::ranges::find(list->cells, cell, &CellStatus::name);
+    if (found == list->cells.end()) return "Error force leaving: unknown cell " + go_quote(cell);
+    if (found->bridges > 0)
+      return "Error force leaving: cell " + go_quote(cell) + " is reachable; stop its agents first";
+    return std::nullopt;
+  }
+  const auto known = is_known(client, name);
+  if (!known) return "Error retrieving members: " + known.error();
+  if (!*known) return "Error force leaving: unknown member " + go_quote(name);
+  return std::nullopt;
 }
 
 int run_force_leave(std::span<const std::string> arguments, Console& console) {
@@ -41,13 +64,8 @@ int run_force_leave(std::span<const std::string> arguments, Console& console) {
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (options.rpc.strict) {
-    const auto known = is_known(*client, positional->front());
-    if (!known) {
-      return console.fail("Error retrieving members: " + known.error());
-    }
-    if (!*known) {
-      return console.fail("Error force leaving: unknown member " + go_quote(positional->front()));
-    }
+    if (const auto error = force_leave_error(*client, positional->front()))
+      return console.fail(*error);
   }
   const auto done = client->force_leave({.node = positional->front(), .prune = options.prune});
   if (!done) {

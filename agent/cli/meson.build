@@ -46,6 +46,7 @@ cli_sources = files(
   'inspect.cc',
   'check.cc',
   'services.cc',
+  'cells.cc',
 )
 cli_lib = static_library('starling_cli', cli_sources, include_directories: root,
   dependencies: [agent, decode, inspect, render])

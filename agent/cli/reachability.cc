@@ -7,6 +7,7 @@
 
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "agent/cli/scope_flag.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -16,10 +17,12 @@ struct ReachabilityFlags {
   RpcFlags rpc;
   FormatFlag format;
   bool verbose = false;
+  bool cell_only = false;
   FlagSet flags() {
     FlagSet set;
     set.boolean({"verbose", "", "Show each ack and the total response time."}, verbose);
     format.define(set);
+    define_scope(set, cell_only);
     rpc.define(set);
     return set;
   }
@@ -42,6 +45,7 @@ constexpr std::string_view troubleshooting =
     "* Check the members' logs and machines for overload and packet loss.\n";
 
 struct ReachabilityResult {
+  Tags incomplete;                  // the reason, for each cell whose acks may be missing
   std::set<std::string> live;       // members listed as alive
   std::set<std::string> acks_from;  // members that sent an ack
   std::size_t acks = 0;
@@ -66,14 +70,14 @@ int print_reachability_json(const ReachabilityResult& result, std::size_t member
                             Console& console) {
   const auto silent = missing_in(result.live, result.acks_from);
   const auto not_live = missing_in(result.acks_from, result.live);
-  const bool reachable = silent.empty() && not_live.empty() && !result.has_duplicate;
-  print_json(console.out, {{"members", members},
-                           {"live", result.live.size()},
-                           {"acks", result.acks},
-                           {"silent", silent},
-                           {"not_live", not_live},
-                           {"answered_twice", result.has_duplicate},
-                           {"reachable", reachable}});
+  const bool reachable =
+      silent.empty() && not_live.empty() && !result.has_duplicate && result.incomplete.empty();
+  nlohmann::ordered_json json = {{"members", members},    {"live", result.live.size()},
+                                 {"acks", result.acks},   {"silent", silent},
+                                 {"not_live", not_live},  {"answered_twice", result.has_duplicate},
+                                 {"reachable", reachable}};
+  if (!result.incomplete.empty()) json["incomplete"] = result.incomplete;
+  print_json(console.out, json);
   return reachable ? 0 : 1;
 }
 
@@ -82,6 +86,14 @@ int print_reachability_text(const ReachabilityResult& result, Console& console) 
   if (result.has_duplicate) {
     console.out
         << "Duplicate responses mean that two members share a name. Names must be unique.\n";
+    status = 1;
+  }
+  for (const auto& [cell, reason] : result.incomplete) {
+    console.out << "Incomplete results from cell '" << printable(cell) << "': " << printable(reason)
+                << "\n";
+  }
+  if (!result.incomplete.empty()) {
+    console.out << "To test one cell, run this command with -scope=cell on an agent in it.\n";
     status = 1;
   }
   if (result.acks == result.live.size()) {
@@ -117,10 +129,14 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
 
   ReachabilityResult result;
   std::size_t members = 0;
-  const auto listed = client->members([&](const MemberInfo& member) {
+  const auto add = [&](const MemberInfo& member) {
     ++members;
     if (member.status == "alive") result.live.insert(member.name);
-  });
+  };
+  const auto listed =
+      options.cell_only
+          ? client->members_filtered({.name = {}, .status = {}, .tags = {}, .cell_only = true}, add)
+          : client->members(add);
   if (!listed) {
     return console.fail("Error getting members: " + listed.error());
   }
@@ -133,7 +149,8 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
                                    .tags = {},
                                    .timeout_ns = 0,
                                    .relay_factor = 0,
-                                   .want_acks = true});
+                                   .want_acks = true,
+                                   .cell_only = options.cell_only});
   if (!sent) {
     return console.fail("Error sending query: " + sent.error());
   }
@@ -148,6 +165,7 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
     }
     const auto reply = decode_as<QueryRecord>(as_bytes((*record)->body));
     if (!reply || reply->type == "done") break;
+    if (reply->type == "incomplete") result.incomplete[reply->from] = reply->payload;
     // A Serf agent may send spurious acks without a sender; see query.cc.
     if (reply->type != "ack" || reply->from.empty()) continue;
     if (options.verbose && !json)

@@ -358,6 +358,13 @@ std::expected<RpcClient::KeysResponse, std::string> RpcClient::list_keys(
   return call_keys("list-keys", NoRequest{});
 }
 
+std::expected<CellsResponse, std::string> RpcClient::cells() {
+  auto response = call_decoded<CellsResponse>("cells", NoRequest{});
+  if (!response && response.error() == "Unsupported command")
+    return std::unexpected("the agent does not support cells; it runs Serf or an older starling");
+  return response;
+}
+
 std::expected<Stats, std::string> RpcClient::stats() {
   return call_decoded<Stats>("stats", NoRequest{});
 }

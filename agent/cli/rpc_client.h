@@ -60,6 +60,8 @@ class RpcClient {
   std::expected<void, std::string> update_check(const CheckUpdateRequest& request);
   std::expected<void, std::string> unhost_member(const UnhostMemberRequest& request);
   std::expected<Stats, std::string> stats();
+  // May take several seconds if the backbone is down.
+  std::expected<CellsResponse, std::string> cells();
   // Returns sections of key-value pairs; see agent/members/explain.h.
   std::expected<Stats, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);

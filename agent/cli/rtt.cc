@@ -14,7 +14,8 @@ Help rtt_help() {
   RequestFlags options;
   return help_text("rtt [options] node1 [node2]",
                    "  Estimates the round-trip time between two members from their network\n"
-                   "  coordinates. node2 defaults to the agent's own member.\n",
+                   "  coordinates. node2 defaults to the agent's own member. In a fleet, both\n"
+                   "  members must be in the agent's cell.\n",
                    options.flags());
 }
 
@@ -47,8 +48,9 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   Pair nodes{.from = positional->front(), .to = positional->back()};
+  std::optional<std::string> cell;
   if (positional->size() == 1) {
-    const auto stats = client->stats();
+    auto stats = client->stats();
     if (!stats) {
       return console.fail("Error querying agent: " + stats.error());
     }
@@ -57,6 +59,7 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
       return console.fail("Error querying agent: response contains no agent name");
     }
     nodes.to = agent->second.at("name");
+    cell = (*stats)["starling"]["cell"];
   }
   std::array<Coordinate, 2> coordinates;
   const std::array<std::string*, 2> names{&nodes.from, &nodes.to};
@@ -66,7 +69,10 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
       return console.fail("Error getting coordinates: " + known.error());
     }
     if (!*known) {
-      return console.fail("Could not find a coordinate for node " + go_quote(*names[i]));
+      if (!cell) cell = own_cell(*client);
+      return console.fail(
+          "Could not find a coordinate for node " + go_quote(*names[i]) +
+          (cell->empty() ? "" : "; this agent has coordinates only for cell " + go_quote(*cell)));
     }
     coordinates[i] = **known;
   }

@@ -92,7 +92,7 @@ int run_services(std::span<const std::string> arguments, Console& console) {
   if (!client) return 1;
   std::set<ListedInstance> instances;
   const InstanceFilter filter{.service = to_lower(options.service),
-                              .status = "(alive|leaving|failed)",
+                              .status = "(alive|leaving|failed|unreachable)",
                               .value_tags = options.value_tags};
   const auto done =
       visit_instances(*client, filter, [&](const MemberInfo& member, const ServiceTag& tag) {

@@ -1,8 +1,12 @@
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <iostream>
+#include <mutex>
+#include <thread>
 
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "agent/cli/command.h"
@@ -49,7 +53,10 @@ Help top_help() {
       "  packets, traffic, queues, digest syncs, current suspicions and the agent's\n"
       "  degraded paths. On a terminal the screen is refreshed in place; otherwise\n"
       "  each sample prints one line. Rates cover the time since the previous sample.\n"
-      "  The first sample appears after one interval, or one second if that is less.\n",
+      "  The first sample appears after one interval, or one second if that is less.\n"
+      "\n"
+      "  With cells, it also shows the unreachable cells and the totals of the fleet\n"
+      "  and its zones, updated every 3 seconds. The rest describes the agent's cell.\n",
       options.flags());
 }
 
@@ -84,6 +91,38 @@ class AlternateScreen {
   bool colored_;
 };
 
+// Polls the list of cells on its own thread and connection, because a request can take seconds.
+class CellPoller {
+ public:
+  explicit CellPoller(RpcClient client) : client_(std::move(client)) {}
+  ~CellPoller() {
+    stop_.set_value();
+    shutdown(client_.socket(), SHUT_RDWR);  // ends a pending request
+    thread_.join();
+  }
+
+  // Returns nullopt before the first response.
+  std::optional<std::expected<CellsResponse, std::string>> latest() {
+    const std::lock_guard lock(mutex_);
+    return latest_;
+  }
+
+ private:
+  void run(std::future<void> stopped) {
+    do {
+      auto cells = client_.cells();
+      const std::lock_guard lock(mutex_);
+      latest_.emplace(std::move(cells));
+    } while (stopped.wait_for(std::chrono::seconds(3)) == std::future_status::timeout);
+  }
+
+  RpcClient client_;
+  std::mutex mutex_;
+  std::optional<std::expected<CellsResponse, std::string>> latest_;  // guarded by mutex_
+  std::promise<void> stop_;
+  std::thread thread_{&CellPoller::run, this, stop_.get_future()};
+};
+
 int run_top(std::span<const std::string> arguments, Console& console) {
   TopFlags options;
   FlagSet flags = options.flags();
@@ -103,7 +142,9 @@ int run_top(std::span<const std::string> arguments, Console& console) {
   client->interrupt_by(interrupt.descriptor());
   std::optional<AlternateScreen> page;
   const bool json = options.format.json();
-  const auto show = [&](const TopStats& top) {
+  std::optional<CellPoller> cells;
+  const auto show = [&](TopStats top) {
+    if (cells) top.cell.fleet = cells->latest();
     if (json) {
       print_json(console.out, top_json(top));
     } else if (lines) {
@@ -123,6 +164,11 @@ int run_top(std::span<const std::string> arguments, Console& console) {
     if (!stats) {
       page.reset();
       return console.fail("Error querying agent: " + stats.error());
+    }
+    if (sample == 0 && (*stats)["starling"].contains("cell")) {
+      std::optional<RpcClient> second = connect(options.rpc, console);
+      if (!second) return 1;
+      cells.emplace(std::move(*second));
     }
     if (before) {
       show(top_stats(json ? *stats : printable_stats(*stats), before,

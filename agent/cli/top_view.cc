@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -9,6 +10,7 @@
 #include "agent/cli/color.h"
 #include "agent/members/degraded_paths.h"
 #include "member/base/durations.h"
+#include "member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -49,7 +51,75 @@ std::string top_path_text(const TopPath& path) {
                      detection_text(path.detect_in_effect));
 }
 
+// With these bounds, a fleet of any size takes at most seven lines.
+constexpr std::size_t top_zones_shown_max = 3, top_cell_names_columns = 50;
+
+// Names as many unreachable cells as fit in a line, and counts the others.
+std::string unreachable_cell_names(const std::vector<CellStatus>& cells) {
+  std::string names;
+  std::uint64_t hidden = 0;
+  for (const CellStatus& cell : cells) {
+    if (cell.bridges > 0) continue;
+    if (names.empty() || names.size() + cell.name.size() <= top_cell_names_columns) {
+      names.append(names.empty() ? "" : ", ").append(printable(cell.name));
+    } else {
+      ++hidden;
+    }
+  }
+  return hidden > 0 ? fmt::format("{} and {} more", names, grouped(hidden)) : names;
+}
+
+void add_zone_rows(std::vector<std::string>& lines, const std::vector<CellStatus>& cells,
+                   bool colored) {
+  const auto by_name = zone_totals(cells);
+  std::vector<std::pair<std::string, CellTotals>> zones(by_name.begin(), by_name.end());
+  std::ranges::stable_sort(zones, std::ranges::greater(), [](const auto& zone) {
+    return std::pair(zone.second.cells_unreachable, zone.second.failed);
+  });
+  const std::size_t shown = std::min(zones.size(), top_zones_shown_max);
+  for (const auto& [name, totals] : std::span(zones).first(shown)) {
+    lines.push_back(fmt::format("   {:10} {}", name.empty() ? "no zone" : printable(name),
+                                cell_totals_text(totals, colored)));
+  }
+  if (shown < zones.size())
+    lines.push_back(
+        fmt::format("   {} of {} zones shown; run starling cells", shown, zones.size()));
+}
+
+void add_fleet_rows(std::vector<std::string>& lines, const TopCell& cell, bool colored) {
+  if (cell.fleet && *cell.fleet) {
+    const std::vector<CellStatus>& cells = (*cell.fleet)->cells;
+    if (const std::string names = unreachable_cell_names(cells); !names.empty())
+      lines.push_back(row("unreachable", paint(names, colored ? Color::yellow : Color::none)));
+    lines.push_back(row("fleet", cell_totals_text(cell_totals(cells), colored)));
+    add_zone_rows(lines, cells, colored);
+  } else {
+    lines.push_back(row("fleet", cell.fleet ? printable(cell.fleet->error()) : "loading"));
+  }
+  lines.push_back(row("this agent",
+                      fmt::format("{} of cell {}, known directories: {}",
+                                  cell.bridge ? "bridge" : "member", cell.name, cell.directories)));
+}
+
+std::string top_fleet_text(const TopCell& cell) {
+  if (!cell.fleet) return "loading";
+  if (!*cell.fleet) return printable(cell.fleet->error());
+  const std::vector<CellStatus>& cells = (*cell.fleet)->cells;
+  const std::string names = unreachable_cell_names(cells);
+  return cell_totals_text(cell_totals(cells), false) +
+         (names.empty() ? "" : "; unreachable: " + names);
+}
+
 }  // namespace
+
+std::string cell_totals_text(const CellTotals& totals, bool colored) {
+  const std::string cells = grouped(totals.cells) + (totals.cells == 1 ? " cell" : " cells");
+  const std::string members =
+      fmt::format("{} alive, {}", grouped(totals.alive), alarm(totals.failed, "failed", colored));
+  if (totals.cells_unreachable == 0) return fmt::format("{}: {}", cells, members);
+  return fmt::format("{} ({} unreachable): {}, {} unreachable", cells,
+                     grouped(totals.cells_unreachable), members, grouped(totals.unreachable));
+}
 
 std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, bool colored) {
   const auto strong = [&](const std::string& text) {
@@ -58,8 +128,9 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   std::vector<std::string> lines;
   lines.push_back(fmt::format(" {}  {}", strong("starling top"), top.node));
   lines.push_back(top.warning.empty() ? "" : fmt::format(" {}", strong(top.warning)));
+  if (!top.cell.name.empty()) add_fleet_rows(lines, top.cell, colored);
   lines.push_back(
-      row("members",
+      row(top.cell.name.empty() ? "members" : "this cell",
           fmt::format("{} alive, {} leaving, {}, {} left", grouped(top.alive), grouped(top.leaving),
                       alarm(top.failed, "failed", colored), grouped(top.left))));
   lines.push_back(row("hosted", grouped(top.hosted) + " on this agent"));
@@ -132,15 +203,16 @@ std::string top_line(const TopStats& top) {
       "{:.1f} "
       "packets/s "
       "in, {:.1f} out, {}/s in, {}/s out, queued {}",
-      top.node, top.alive, top.leaving, top.failed, top.left, top.suspicions, top.health,
-      top.probes, top.packets_in, top.packets_out, bytes_text(top.bytes_in),
-      bytes_text(top.bytes_out),
+      top.cell.name.empty() ? top.node : top.node + " in cell " + top.cell.name, top.alive,
+      top.leaving, top.failed, top.left, top.suspicions, top.health, top.probes, top.packets_in,
+      top.packets_out, bytes_text(top.bytes_in), bytes_text(top.bytes_out),
       top.membership_queue + top.intent_queue + top.event_queue + top.query_queue);
   for (const auto& [name, by] : top.suspected) line += fmt::format("; suspected: {} {}", name, by);
   if (top.paths_degraded > 0) line += fmt::format("; degraded paths: {}", top.paths_degraded);
   for (const TopPath& path : top_paths_shown(top)) {
     line += fmt::format("; degraded: {} {}", path.member, top_path_text(path));
   }
+  if (!top.cell.name.empty()) line += "; fleet: " + top_fleet_text(top.cell);
   if (!top.warning.empty()) line += "; " + top.warning;
   return line;
 }

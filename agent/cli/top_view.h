@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/members/cell_report.h"
 #include "agent/metrics/top_stats.h"
 
 namespace starling::agent::cli {
@@ -16,5 +17,7 @@ struct TopSize {
 std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, bool colored);
 // Returns a one-line summary.
 std::string top_line(const TopStats& top);
+// Returns text such as "3 cells (1 unreachable): 20 alive, 0 failed, 9 unreachable".
+std::string cell_totals_text(const CellTotals& totals, bool colored);
 
 }  // namespace starling::agent::cli

@@ -38,7 +38,8 @@ Help trace_help() {
                    "  them: the latency, the path and the number of messages. Serf agents cannot\n"
                    "  be traced. A member has no record of the event if it joined or restarted\n"
                    "  later, or if newer events have displaced the record. Without a name, lists\n"
-                   "  the recent events that this agent has seen.\n",
+                   "  the recent events that this agent has seen. In a fleet, the sample is from\n"
+                   "  the agent's cell.\n",
                    options.flags());
 }
 

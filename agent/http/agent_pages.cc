@@ -11,6 +11,7 @@
 #include "agent/base/random_seed.h"
 #include "agent/base/version.h"
 #include "agent/http/member_json.h"
+#include "agent/members/cell_report.h"
 #include "agent/metrics/top_stats.h"
 #include "core/base/rng.h"
 #include "member/base/durations.h"
@@ -55,6 +56,7 @@ void AgentPages::add_to(HttpRoutes& routes) {
                   (this->*handler)(request, done);
                 }});
   };
+  add("/v1/cells", "Lists the zones and cells of the fleet.", &AgentPages::cells);
   add("/v1/agent", "Returns the agent's name, addresses, version and tags.", &AgentPages::agent);
   routes.add({.method = "GET",
               .path = "/v1/stats",
@@ -96,11 +98,19 @@ void AgentPages::agent(const HttpRequest&, const HttpDone& done) const {
                            {"io", parts_.facts.io},
                            {"shards", parts_.facts.shards},
                            {"profile", parts_.config.profile},
+                           {"cell", parts_.config.cell},
                            {"tags", tags == stats.end() ? Tags{} : tags->second},
                            {"members_max", parts_.config.members_max},
                            {"encrypted", text("serf", "encrypted") == "true"},
                            {"keys", std::atoi(text("starling", "keys").c_str())}}) +
                   "\n"});
+  });
+}
+
+void AgentPages::cells(const HttpRequest&, const HttpDone& done) const {
+  parts_.backend.cells([done](const CellsResponse& response, const std::string& error) {
+    if (!error.empty()) return done(http_busy(error));
+    done({.body = line_of(cells_json(response)) + "\n"});
   });
 }
 
@@ -144,7 +154,7 @@ void AgentPages::suspicions(const HttpRequest&, const HttpDone& done) const {
 }
 
 void AgentPages::coordinates(const HttpRequest& request, const HttpDone& done) const {
-  const MembersMirror& members = parts_.backend.members();
+  const MembersMirror& members = parts_.backend.cell_members();
   const std::uint64_t sample =
       std::min<std::uint64_t>(coordinates_max, request.number("sample", 0, UINT64_MAX));
   std::vector<std::string> names{parts_.config.node_name};

@@ -271,6 +271,24 @@ std::string transport_metrics(const io::TransportStats& stats) {
   return page;
 }
 
+std::string cell_metrics(Tags stats) {
+  std::string page;
+  if (stats.empty()) return page;
+  family(page, "starling_cell_info", "cell", "gauge",
+         "The cell of this agent, as a label. The value is always 1. Only with -cell.")
+      .with(label_value(stats["cell"]), 1);
+  stats["cell_bridge"] = std::to_string(stats["cell_bridge"] == "true" ? 1 : 0);
+  const auto add = [&](const std::string& key, const std::string& help) {
+    append_series(page, "starling_" + key, "gauge", help + " Only with -cell.");
+    fmt::format_to(std::back_inserter(page), "starling_{} {}\n", key, stats[key]);
+  };
+  add("cell_bridge", "1 if this agent is a bridge of its cell, otherwise 0.");
+  add("backbone_members", "Number of live backbone members, or 0 if this agent is not one.");
+  add("directories", "Number of directories to which this agent can send lookups.");
+  add("members_stored", "Number of members that this agent stores, from all cells.");
+  return page;
+}
+
 std::string process_metrics() {
   std::string page;
   const std::vector<std::string> fields = process_fields();

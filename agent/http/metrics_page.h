@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "agent/members/degraded_paths.h"
+#include "agent/members/requests.h"
 #include "agent/metrics/metrics.h"
 #include "core/api/counters.h"
 #include "core/serf/member_event.h"
@@ -43,6 +44,8 @@ struct MissedEvents {
 std::string missed_event_metrics(const MissedEvents& missed);
 // Returns the series of the losses and the link state of the transport.
 std::string transport_metrics(const io::TransportStats& stats);
+// Returns the series for the output of Cells::add_stats(), or "" if `stats` is empty.
+std::string cell_metrics(Tags stats);
 // Returns the standard process metrics: resident memory, CPU time, open files and start time.
 std::string process_metrics();
 // Returns the agent's statsd metrics under the names that the Prometheus statsd exporter would give

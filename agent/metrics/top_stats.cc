@@ -4,6 +4,7 @@
 #include <charconv>
 #include <chrono>
 
+#include "agent/members/cell_report.h"
 #include "member/base/durations.h"
 #include "member/base/go_text.h"
 
@@ -71,6 +72,9 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   if (own.number("discovery_stale") != 0)
     top.warning = "Discovery is stale: this agent lost contact with most peers";
   if (!own.text("not_ready").empty()) top.warning = "Not ready: " + own.text("not_ready");
+  top.cell.name = own.text("cell");
+  top.cell.bridge = own.text("cell_bridge") == "true";
+  top.cell.directories = own.number("directories");
   top.members = serf.number("members");
   top.failed = serf.number("failed");
   top.left = serf.number("left");
@@ -130,54 +134,60 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
 }
 
 nlohmann::ordered_json top_json(const TopStats& top) {
-  return {{"node", top.node},
-          {"members",
-           {{"total", top.members},
-            {"alive", top.alive},
-            {"leaving", top.leaving},
-            {"failed", top.failed},
-            {"left", top.left}}},
-          {"hosted", top.hosted},
-          {"health_score", top.health},
-          {"per_second",
-           {{"probes", top.probes},
-            {"acks", top.acks},
-            {"packets_in", top.packets_in},
-            {"packets_out", top.packets_out},
-            {"bytes_in", top.bytes_in},
-            {"bytes_out", top.bytes_out}}},
-          {"queued",
-           {{"membership", top.membership_queue},
-            {"intent", top.intent_queue},
-            {"event", top.event_queue},
-            {"query", top.query_queue}}},
-          {"queue_age_ms",
-           {{"membership", top.membership_age_ms},
-            {"intent", top.intent_age_ms},
-            {"event", top.event_age_ms},
-            {"query", top.query_age_ms}}},
-          {"syncs",
-           {{"equal", top.syncs_equal},
-            {"converged", top.syncs_converged},
-            {"differing", top.syncs_differing},
-            {"failed", top.syncs_failed}}},
-          {"events",
-           {{"delivered", top.user_events},
-            {"repaired", top.user_events_repaired},
-            {"copies", top.event_copies},
-            {"ids", top.event_ids},
-            {"lists", top.event_lists}}},
-          {"suspicions", top.suspicions},
-          {"suspected", top.suspected},
-          {"missed_heartbeats", top.missed_heartbeats},
-          {"paths_degraded", top.paths_degraded},
-          {"degraded_paths", top_paths_json(top.degraded_paths)},
-          {"streams", top.streams},
-          {"rpc_clients", top.rpc_clients},
-          {"refutations", top.refutations},
-          {"probes_failed", top.probes_failed},
-          {"packets_dropped", top.packets_dropped},
-          {"warning", top.warning}};
+  nlohmann::ordered_json json = {{"node", top.node},
+                                 {"members",
+                                  {{"total", top.members},
+                                   {"alive", top.alive},
+                                   {"leaving", top.leaving},
+                                   {"failed", top.failed},
+                                   {"left", top.left}}},
+                                 {"hosted", top.hosted},
+                                 {"health_score", top.health},
+                                 {"per_second",
+                                  {{"probes", top.probes},
+                                   {"acks", top.acks},
+                                   {"packets_in", top.packets_in},
+                                   {"packets_out", top.packets_out},
+                                   {"bytes_in", top.bytes_in},
+                                   {"bytes_out", top.bytes_out}}},
+                                 {"queued",
+                                  {{"membership", top.membership_queue},
+                                   {"intent", top.intent_queue},
+                                   {"event", top.event_queue},
+                                   {"query", top.query_queue}}},
+                                 {"queue_age_ms",
+                                  {{"membership", top.membership_age_ms},
+                                   {"intent", top.intent_age_ms},
+                                   {"event", top.event_age_ms},
+                                   {"query", top.query_age_ms}}},
+                                 {"syncs",
+                                  {{"equal", top.syncs_equal},
+                                   {"converged", top.syncs_converged},
+                                   {"differing", top.syncs_differing},
+                                   {"failed", top.syncs_failed}}},
+                                 {"events",
+                                  {{"delivered", top.user_events},
+                                   {"repaired", top.user_events_repaired},
+                                   {"copies", top.event_copies},
+                                   {"ids", top.event_ids},
+                                   {"lists", top.event_lists}}},
+                                 {"suspicions", top.suspicions},
+                                 {"suspected", top.suspected},
+                                 {"missed_heartbeats", top.missed_heartbeats},
+                                 {"paths_degraded", top.paths_degraded},
+                                 {"degraded_paths", top_paths_json(top.degraded_paths)},
+                                 {"streams", top.streams},
+                                 {"rpc_clients", top.rpc_clients},
+                                 {"refutations", top.refutations},
+                                 {"probes_failed", top.probes_failed},
+                                 {"packets_dropped", top.packets_dropped},
+                                 {"warning", top.warning}};
+  const TopCell& cell = top.cell;
+  if (cell.name.empty()) return json;
+  json["cell"] = {{"name", cell.name}, {"bridge", cell.bridge}, {"directories", cell.directories}};
+  if (cell.fleet && *cell.fleet) json["fleet"] = cells_json(**cell.fleet);
+  if (cell.fleet && !*cell.fleet) json["fleet"]["error"] = cell.fleet->error();
+  return json;
 }
 
 }  // namespace starling::agent

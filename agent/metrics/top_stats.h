@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,8 +26,18 @@ struct TopPath {
   Duration age{};               // the time since the path stopped being healthy
 };
 
+// The agent's cell and the fleet. All other statistics describe only the agent's cell.
+struct TopCell {
+  std::string name;  // empty in a flat cluster
+  bool bridge = false;
+  std::uint64_t directories = 0;
+  // The cells, or the reason why they are unavailable. top_stats() does not set it.
+  std::optional<std::expected<CellsResponse, std::string>> fleet;
+};
+
 struct TopStats {
   std::string node;
+  TopCell cell;
   std::string warning;  // why the agent is not ready, or that discovery is stale; usually empty
   std::uint64_t members = 0, alive = 0, leaving = 0, failed = 0, left = 0;
   std::uint64_t hosted = 0;

@@ -97,6 +97,13 @@ groups:
           summary: "{{ $labels.instance }} lost contact with most peers and serves stale instances"
           action: Check this agent's network. If the failed members are gone, remove them with starling force-leave.
 
+      - alert: StarlingNoDirectory
+        expr: count by (job) (starling_directories == 0)
+        for: 2m
+        annotations:
+          summary: "{{ $value }} agents have no directory"
+          action: Lookups of members and services in other cells fail. Start an agent with -view all, or check the backbone with starling cells.
+
       - alert: StarlingJournalFailing
         expr: starling_sequencer_state{state="failing"} == 1
         for: 1m

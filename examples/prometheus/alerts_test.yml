@@ -171,6 +171,21 @@ tests:
               action: Check this agent's network. If the failed members are gone, remove them with starling force-leave.
 
   - interval: 1m
+    name: agents without a directory fire one alert
+    input_series:
+      - {series: 'starling_directories{job="starling", instance="a"}', values: "1x10 0x50"}
+      - {series: 'starling_directories{job="starling", instance="b"}', values: "1x10 0x50"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: StarlingNoDirectory, exp_alerts: []}
+      - eval_time: 20m
+        alertname: StarlingNoDirectory
+        exp_alerts:
+          - exp_labels: {job: starling}
+            exp_annotations:
+              summary: 2 agents have no directory
+              action: Lookups of members and services in other cells fail. Start an agent with -view all, or check the backbone with starling cells.
+
+  - interval: 1m
     name: a dead journal and slow consumers fire every ordering alert
     input_series:
       - {series: 'starling_sequencer_state{job="starling", instance="a", state="failing"}', values: "0x10 1x50"}

@@ -202,6 +202,8 @@ render_test = executable('render_test',
   'render/debouncer_test.cc',
   'render/swap_test.cc',
   'render/template_test.cc',
+  'cli/cells_test.cc',
+  'members/cell_report_test.cc',
   dependencies: [cli, gtest, json], cpp_args: test_arguments)
 test('render', render_test)
 inspect_test = executable('inspect_test',

@@ -22,8 +22,8 @@ import time
 import urllib.parse
 
 ROOT = pathlib.Path(__file__).parents[2]
-ALIVE, LEAVING, LEFT, FAILED, SUSPECTED = range(1, 6)
-STATUS_NAMES = ("none", "alive", "leaving", "left", "failed", "alive")
+ALIVE, LEAVING, LEFT, FAILED, SUSPECTED, UNREACHABLE = range(1, 7)
+STATUS_NAMES = ("none", "alive", "leaving", "left", "failed", "alive", "unreachable")
 ZONES = ("ap-south-1a", "ap-south-1b", "eu-central-1a", "eu-central-1b", "eu-west-1a", "eu-west-1b", "us-east-1a", "us-east-1b", "us-west-2a")
 ROLES = ("web", "db", "cache", "edge", "queue")
 HOSTILE = "<img src=x onerror=alert(1)>"
@@ -54,6 +54,10 @@ class Cluster:
         self.log = []  # [row, byte, name]
         self.accused = {}  # row: (since, accusers)
         self.changes = changes
+        if scene == "cells":  # cells of 1,000 members; the last three are unreachable
+            self.group = bytes(row // 1000 % 3 for row in range(members))
+            self.states[-3000:] = [UNREACHABLE] * 3000
+            self.states[7000:7030] = [FAILED] * 30
         if scene == "trouble":
             for row in self.rng.sample(range(members), max(1, members // 1500)):
                 self.states[row] = FAILED
@@ -131,6 +135,18 @@ class Cluster:
         details["history"] = [{"ago_s": ago, "message": what} for ago, what in happened]
         return {"member": self.info(row), "explain": details}
 
+    def cells(self):
+        def totals(some):
+            return {"cells": len(some), "cells_unreachable": sum(not cell["bridges"] for cell in some),
+                    **{key: sum(cell[key] for cell in some) for key in ("alive", "failed", "unreachable")}}
+        cells = []
+        for row in range(0, self.members, 1000):
+            counts = {STATUS_NAMES[state]: self.states.count(state, row, row + 1000) for state in (ALIVE, FAILED, UNREACHABLE)}
+            status, bridges = ("unreachable", 0) if counts["unreachable"] else ("reachable", 3)
+            cells.append({"name": f"c{row // 1000}", "zone": ZONES[self.group[row]], "status": status, "bridges": bridges, **counts})
+        zones = [{"name": zone, **totals([cell for cell in cells if cell["zone"] == zone])} for zone in ZONES[:3]]
+        return {"cell": "c0", "total": totals(cells), "zones": zones, "cells": cells}
+
     def history(self):
         points = []
         failed, suspected = self.states.count(FAILED), self.states.count(SUSPECTED)
@@ -198,12 +214,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.respond({"error": "no such member"}, status=404) if row is None else self.respond(cluster.explain(row))
         elif url.path == "/v1/coordinates":
             self.respond(cluster.coordinates(int(parameters["sample"])))
-        elif url.path in ("/v1/history", "/v1/suspicions"):
+        elif url.path in ("/v1/cells", "/v1/history", "/v1/suspicions"):
             self.respond(getattr(cluster, url.path.removeprefix("/v1/"))())
         elif url.path == "/v1/services":
             self.respond({"services": []})
         elif url.path == "/v1/agent":
-            self.respond({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2})
+            self.respond({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2,
+                          "cell": "c0" if cluster.scene == "cells" else ""})
         else:
             self.respond({"error": "no such page"}, status=404)
 
@@ -287,7 +304,7 @@ def take_screenshots(directory):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--members", type=int, default=1000)
-    parser.add_argument("--scene", choices=("quiet", "trouble", "outage", "hostile"), default="quiet")
+    parser.add_argument("--scene", choices=("quiet", "trouble", "outage", "hostile", "cells"), default="quiet")
     parser.add_argument("--changes", type=int, default=0, help="state changes per second")
     parser.add_argument("--port", type=int, default=7380)
     parser.add_argument("--pictures", metavar="DIRECTORY")

@@ -1,5 +1,6 @@
 #include "agent/cli/top_view.h"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "agent/base/humanize.h"
@@ -106,6 +107,33 @@ TEST(TopView, ListsDegradedPathsAndCountsTheRest) {
       << text;
   EXPECT_TRUE(top_line(top).contains("; degraded paths: 70; "));
   EXPECT_TRUE(top_line(top).ends_with("; degraded: c tcp-only for 3 s, detection time SWIM"));
+}
+
+TEST(TopView, ThousandCellsTakeSevenLinesWithUnreachableFirst) {
+  CellsResponse list;
+  for (unsigned i = 0; i < 1000; ++i)
+    list.cells.push_back(
+        {fmt::format("c{}", i), fmt::format("z{}", i / 100), 1000, 0, i < 980 ? 2U : 0U});
+  TopStats top;
+  const std::size_t flat_lines = top_frame(top, {}, false).size();
+  top.cell.name = "c0";
+  top.cell.fleet.emplace(list);
+  const std::vector<std::string> lines = top_frame(top, {.columns = 100}, false);
+  ASSERT_EQ(lines.size(), flat_lines + 7);
+  EXPECT_EQ(lines[2],
+            " unreachable  c980, c981, c982, c983, c984, c985, c986, c987, c988 and 11 more");
+  EXPECT_EQ(lines[4],
+            "   z9         100 cells (20 unreachable): 80 000 alive, 0 failed, 20 000 unreachable");
+  EXPECT_EQ(lines[7], "   3 of 10 zones shown; run starling cells");
+}
+
+TEST(TopView, ShowsWhyCellsAreUnavailable) {
+  TopStats top;
+  top.cell.name = "a";
+  top.cell.fleet.emplace(std::unexpected("no bridge"));
+  EXPECT_EQ(top_frame(top, {}, false)[2], " fleet        no bridge");
+  EXPECT_TRUE(top_line(top).ends_with("; fleet: no bridge"));
+  EXPECT_EQ(top_json(top)["fleet"]["error"], "no bridge");
 }
 
 }  // namespace
