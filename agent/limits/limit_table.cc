@@ -50,7 +50,7 @@ std::span<const LimitRow> limit_table() {
        .bound = "65,536 unexpired commands per signer",
        .policy = "Further commands of the signer are denied"},
       {.name = "intents",
-       .bound = "4,096 for unknown members",
+       .bound = "4,096 for unknown members, or the table size if smaller (at least 256)",
        .policy = "The oldest intent is evicted",
        .counter = &LimitInputs::intents_evicted},
       {.name = "indirect_pings",

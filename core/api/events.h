@@ -339,6 +339,8 @@ class EventWriter {
   bool has_headroom() const;
   // Returns true while at least half of the ring is free.
   bool half_free() const { return ring_.space() == ring_.record_bytes_max(); }
+  // See RingWriter::take_idle_memory().
+  MutableBytes take_idle_memory() { return ring_.take_idle_memory(); }
 
  private:
   RingWriter ring_;

@@ -4,8 +4,12 @@
 // an Arena at startup. Allocations are never freed individually. Each starts on a cache line, so
 // their sizes can be summed in any order to give the block size. Running out of memory means that
 // this sum was wrong, so it fails a CHECK. Used only by the thread that constructs the shards.
+//
+// Most large arrays are touched only at their start. Allocations smaller than a page therefore come
+// from the end of the block, where they share pages.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -19,6 +23,8 @@
 namespace starling {
 
 constexpr std::size_t cache_line_bytes = 64;
+// The smallest page size of the supported systems. Correctness does not depend on it.
+constexpr std::size_t small_page_bytes = 4096;
 
 // Prefetches a cache line in exclusive state. On x86-64 the compiler builtin emits only a read
 // prefetch.
@@ -43,7 +49,7 @@ class Arena {
  public:
   // `memory` must be zeroed and must outlive all allocations. If it does not start on a cache line,
   // the bytes before the first boundary are skipped.
-  explicit Arena(MutableBytes memory) : memory_(memory) {
+  explicit Arena(MutableBytes memory) : memory_(memory), end_(memory.size()) {
     const auto start = reinterpret_cast<std::uintptr_t>(memory.data());
     used_ = round_up(start, cache_line_bytes) - start;
     CHECK(used_ <= memory.size());
@@ -70,18 +76,33 @@ class Arena {
     return {allocate_array<T>(count), count};
   }
 
-  MutableBytes bytes(std::size_t count, std::size_t align = cache_line_bytes) {
+  [[gnu::noinline]] MutableBytes bytes(std::size_t count, std::size_t align = cache_line_bytes) {
     const auto start = reinterpret_cast<std::uintptr_t>(memory_.data());
+    if (count < small_page_bytes && align <= cache_line_bytes && count <= left()) {
+      end_ = (start + end_ - count) / cache_line_bytes * cache_line_bytes - start;
+      end_ = std::max(end_, used_);
+      return memory_.subspan(end_, count);
+    }
     const std::size_t at =
         round_up(start + used_, align < cache_line_bytes ? cache_line_bytes : align) - start;
-    CHECK(at <= memory_.size() && count <= memory_.size() - at);
+    CHECK(at <= end_ && count <= end_ - at);
     // The last allocation may end in a cache line that is only partly inside the block.
-    used_ = std::min(round_up(at + start + count, cache_line_bytes) - start, memory_.size());
+    used_ = std::min(round_up(at + start + count, cache_line_bytes) - start, end_);
     return memory_.subspan(at, count);
   }
 
-  std::size_t used() const { return used_; }
-  std::size_t left() const { return memory_.size() - used_; }
+  // Allocates at least `count` bytes as whole pages, which can be released to the system without
+  // affecting other allocations.
+  MutableBytes pages(std::size_t count) {
+    const std::size_t size = round_up(count, small_page_bytes);
+    const MutableBytes padded = bytes(size + small_page_bytes);
+    const auto start = reinterpret_cast<std::uintptr_t>(padded.data());
+    return padded.subspan(round_up(start, small_page_bytes) - start, size);
+  }
+
+  MutableBytes memory() const { return memory_; }
+  std::size_t used() const { return memory_.size() - left(); }
+  std::size_t left() const { return end_ - used_; }
 
  private:
   template <class T>
@@ -91,7 +112,7 @@ class Arena {
   }
 
   MutableBytes memory_;
-  std::size_t used_ = 0;
+  std::size_t used_ = 0, end_;  // the bounds of the free range
 };
 
 // Mirrors the Arena interface, but only sums the sizes.
@@ -111,6 +132,7 @@ class Footprint {
     total_ += round_up(count, cache_line_bytes);
     if (align > cache_line_bytes) total_ += align - cache_line_bytes;
   }
+  void pages(std::size_t count) { total_ += round_up(count, small_page_bytes) + small_page_bytes; }
   // Adds the footprint of another component.
   void add(std::size_t footprint) { total_ += round_up(footprint, cache_line_bytes); }
 

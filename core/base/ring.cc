@@ -77,6 +77,16 @@ std::size_t RingWriter::space() const {
   return std::min(piece - RingRecord::header_bytes, record_bytes_max());
 }
 
+MutableBytes RingWriter::take_idle_memory() {
+  constexpr std::uint64_t busy_bytes = 64 << 10;
+  const bool busy = tail_ - std::exchange(tail_checked_, tail_) > busy_bytes;
+  if (busy || tail_ == tail_returned_) return {};
+  // Pairs with the release store of head in RingReader::drain().
+  if (memory_->head.load(std::memory_order_acquire) != tail_) return {};
+  tail_returned_ = tail_;
+  return {memory_->bytes, memory_->capacity};
+}
+
 Bytes RingReader::front() {
   // Pairs with the release store of tail in RingWriter::commit().
   const std::uint64_t tail = memory_->tail.load(std::memory_order_acquire);
@@ -99,7 +109,9 @@ bool RingReader::empty() const {
 
 std::pair<RingWriter, RingReader> make_ring(Arena& arena, std::size_t bytes) {
   RingMemory& memory = arena.make<RingMemory>(1).front();
-  const MutableBytes buffer = arena.bytes(capacity_for(bytes));
+  const std::size_t capacity = capacity_for(bytes);
+  const MutableBytes buffer =
+      capacity > small_page_bytes ? arena.pages(capacity) : arena.bytes(capacity);
   memory.bytes = buffer.data();
   memory.capacity = buffer.size();
   return {RingWriter(memory), RingReader(memory)};
@@ -108,7 +120,8 @@ std::pair<RingWriter, RingReader> make_ring(Arena& arena, std::size_t bytes) {
 std::size_t ring_footprint(std::size_t bytes) {
   Footprint sum;
   sum.make<RingMemory>(1);
-  sum.bytes(capacity_for(bytes));
+  const std::size_t capacity = capacity_for(bytes);
+  capacity > small_page_bytes ? sum.pages(capacity) : sum.bytes(capacity);
   return sum.total();
 }
 

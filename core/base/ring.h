@@ -53,6 +53,11 @@ class RingWriter {
   std::size_t space() const;
   std::size_t record_bytes_max() const { return memory_->capacity / 2 - RingRecord::header_bytes; }
 
+  // Returns the buffer if the ring is empty and was written since it was last returned, or else an
+  // empty span. The caller may zero it before the next claim. A busy ring, which took more than
+  // 64 KiB since the previous call, is not returned. No claim may be open.
+  MutableBytes take_idle_memory();
+
  private:
   friend std::pair<RingWriter, class RingReader> make_ring(Arena&, std::size_t bytes);
   explicit RingWriter(RingMemory& memory) : memory_(&memory) {}
@@ -62,6 +67,7 @@ class RingWriter {
   std::uint64_t head_seen_ = 0;  // cached copy of memory_->head, to avoid a cache miss
   std::uint64_t claimed_at_ = 0;
   std::size_t claimed_bytes_ = 0;
+  std::uint64_t tail_checked_ = 0, tail_returned_ = 0;  // for take_idle_memory()
 };
 
 class RingReader {

@@ -76,6 +76,12 @@ void Slab::release(SlabRef ref) {
   used_bytes_ -= class_bytes(size_class);
 }
 
+void Slab::reset() {
+  CHECK(used_bytes_ == 0);
+  carved_bytes_ = unit_bytes;
+  free_ = {};
+}
+
 SlabRef Slab::take_block(std::size_t size_class) {
   const bool has_free = free_[size_class] != SlabRef::none;
   const std::size_t fresh_bytes = class_bytes(size_class);
@@ -100,8 +106,7 @@ SlabRef Slab::take_block(std::size_t size_class) {
   }
   if (used_bytes_ > 0 || carved_bytes_ == unit_bytes) return SlabRef::none;
   // Without a reset, one burst of short strings would keep longer ones out permanently.
-  carved_bytes_ = unit_bytes;
-  free_ = {};
+  reset();
   return take_block(size_class);
 }
 

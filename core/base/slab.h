@@ -50,6 +50,9 @@ class Slab {
     return memory_.subspan(static_cast<std::size_t>(string.data() - memory_.data()), string.size());
   }
   void release(SlabRef ref);
+  // Discards the free blocks, so that the slab no longer depends on the contents of its memory.
+  // Requires used_bytes() == 0.
+  void reset();
   void prefetch(SlabRef ref) const { __builtin_prefetch(block(ref)); }
 
   // Returns the total size of the blocks in use, including headers and rounding.

@@ -18,7 +18,8 @@ TimerWheel::TimerWheel(Arena& arena, std::uint32_t timers_max, Instant start)
                 tick_ns),
       timers_max_(timers_max) {
   CHECK(timers_max <= 0xffff'ffff - timers_first);
-  for (std::uint32_t head = slot_heads; head < timers_first; ++head) {
+  // append() initializes the head of a slot, so that the upper levels stay untouched.
+  for (std::uint32_t head = far_head; head < timers_first; ++head) {
     nodes_[head].next = nodes_[head].previous = head;
   }
 }
@@ -89,7 +90,7 @@ std::uint32_t TimerWheel::head_for(std::uint64_t tick, std::uint32_t due_head) c
 }
 
 void TimerWheel::append(std::uint32_t head, std::uint32_t node) {
-  const std::uint32_t last = nodes_[head].previous;
+  const std::uint32_t last = nodes_[head].previous == nil ? head : nodes_[head].previous;
   nodes_[node].next = head;
   nodes_[node].previous = last;
   nodes_[last].next = node;

@@ -38,7 +38,7 @@ void DigestSum::sum_groups(std::size_t first_group, std::uint32_t group,
                            std::span<std::uint64_t> out) const {
   std::ranges::fill(out, std::uint64_t{0});
   for (const DigestTable* table : tables_) {
-    if (table == own_) {
+    if (table == own_ && !own_->sums().empty()) {
       kernels().sum_groups(own_->sums().subspan(first_group * group, out.size() * group), group,
                            out);
       continue;

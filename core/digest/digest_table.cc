@@ -75,36 +75,38 @@ class DigestTable::Change {
 };
 
 DigestTable::DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols,
-                         const DigestKernels& kernels)
+                         const DigestKernels& kernels, BucketLayout layout)
     : key_(key),
       kernels_(kernels),
-      sums_(arena.make<std::uint64_t>(bucket_count)),
-      counts_(arena.make<std::uint32_t>(bucket_count)),
+      sums_(arena, layout),
+      counts_(arena, layout),
       coded_symbols_(arena.make_zeroed<CodedSymbol>(coded_symbols)) {
   CHECK(coded_symbols <= coded_symbols_limit);
 }
 
-std::size_t DigestTable::footprint(std::uint32_t coded_symbols) {
+std::size_t DigestTable::footprint(std::uint32_t coded_symbols, BucketLayout layout) {
   Footprint sum;
-  sum.make<std::uint64_t>(bucket_count);
-  sum.make<std::uint32_t>(bucket_count);
+  sum.add(BucketArray<std::uint64_t>::footprint(layout));
+  sum.add(BucketArray<std::uint32_t>::footprint(layout));
   sum.make_zeroed<CodedSymbol>(coded_symbols);
   return sum.total();
 }
 
 inline void DigestTable::add_to_leaf(const DigestTerm& term) {
   const std::size_t bucket = to_number(bucket_of(term.symbol));
-  put(sums_[bucket], sums_[bucket] + term.weight);
-  ++counts_[bucket];
+  std::uint64_t& weights = sums_.edit(bucket);
+  put(weights, weights + term.weight);
+  ++counts_.edit(bucket);
   const Root before = root();
   put_root({before.sum + term.weight, before.count + 1});
 }
 
 inline void DigestTable::remove_from_leaf(const DigestTerm& term) {
   const std::size_t bucket = to_number(bucket_of(term.symbol));
-  DCHECK(counts_[bucket] > 0);
-  put(sums_[bucket], sums_[bucket] - term.weight);
-  --counts_[bucket];
+  DCHECK(counts_.get(bucket) > 0);
+  std::uint64_t& weights = sums_.edit(bucket);
+  put(weights, weights - term.weight);
+  --counts_.edit(bucket);
   const Root before = root();
   put_root({before.sum - term.weight, before.count - 1});
 }
@@ -168,8 +170,10 @@ void DigestTable::clear_coded_symbols() {
 
 void DigestTable::clear() {
   const Change change(*this);
-  for (std::uint64_t& sum : sums_) put(sum, std::uint64_t{0});
-  for (std::uint32_t& count : counts_) count = 0;
+  for (std::size_t bucket = 0; bucket < bucket_count; ++bucket) {
+    if (sums_.get(bucket) != 0) put(sums_.edit(bucket), std::uint64_t{0});
+    if (counts_.get(bucket) != 0) counts_.edit(bucket) = 0;
+  }
   clear_coded_symbols();
   put_root({});
 }
@@ -181,7 +185,10 @@ void DigestTable::rekey(const DigestKey& key) {
 
 std::uint64_t DigestTable::sum(Bucket first, std::uint32_t buckets) const {
   std::uint64_t total = 0;
-  for (std::uint64_t& sum : sums_.subspan(to_number(first), buckets)) total += get(sum);
+  const std::span<std::uint64_t> dense = sums_.dense();
+  for (std::size_t bucket = to_number(first); bucket < to_number(first) + buckets; ++bucket) {
+    total += dense.empty() ? sums_.get(bucket) : get(dense[bucket]);
+  }
   return total;
 }
 

@@ -15,6 +15,7 @@
 #include <span>
 
 #include "core/base/arena.h"
+#include "core/base/bucket_array.h"
 #include "core/digest/kernels.h"
 #include "core/digest/rateless.h"
 #include "core/digest/symbol.h"
@@ -35,9 +36,12 @@ class DigestTable {
 
   // `coded_symbols` is the number of coded symbols to store, from 0 to coded_symbols_limit. The
   // cost of a row change grows with its logarithm: a change updates about 15 of 4096 coded symbols.
+  // With the sparse layout, no other thread may call sum().
   DigestTable(Arena& arena, const DigestKey& key, std::uint32_t coded_symbols,
-              const DigestKernels& kernels = fastest_digest_kernels());
-  static std::size_t footprint(std::uint32_t coded_symbols);
+              const DigestKernels& kernels = fastest_digest_kernels(),
+              BucketLayout layout = BucketLayout::dense);
+  static std::size_t footprint(std::uint32_t coded_symbols,
+                               BucketLayout layout = BucketLayout::dense);
   DigestTable(const DigestTable&) = delete;
   DigestTable& operator=(const DigestTable&) = delete;
 
@@ -53,8 +57,9 @@ class DigestTable {
                InCodedSymbols coded_symbols = InCodedSymbols::yes);
   // Prefetches the bucket that a change of this member's row writes. For batch processing.
   void prefetch(NameHash hash) const {
-    prefetch_to_write(&sums_[to_number(bucket_of(hash))]);
-    prefetch_to_write(&counts_[to_number(bucket_of(hash))]);
+    if (sums().empty()) return;
+    prefetch_to_write(&sums_.dense()[to_number(bucket_of(hash))]);
+    prefetch_to_write(&counts_.dense()[to_number(bucket_of(hash))]);
   }
   // Faster than repeated add() if the table has coded symbols.
   void add_all(std::span<const DigestTerm> terms);
@@ -80,9 +85,9 @@ class DigestTable {
     return {root_sum_.load(std::memory_order_acquire), root_count_.load(std::memory_order_acquire)};
   }
   std::uint32_t count() const { return root().count; }
-  std::uint32_t count(Bucket bucket) const { return counts_[to_number(bucket)]; }
-  // The sum of the weights in each bucket.
-  std::span<const std::uint64_t> sums() const { return sums_; }
+  std::uint32_t count(Bucket bucket) const { return counts_.get(to_number(bucket)); }
+  // The sum of the weights in each bucket. Empty with the sparse layout.
+  std::span<const std::uint64_t> sums() const { return sums_.dense(); }
   // Any thread. Sum of the weights in `buckets` buckets from `first` on.
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
@@ -114,8 +119,8 @@ class DigestTable {
 
   DigestKey key_;
   const DigestKernels& kernels_;
-  std::span<std::uint64_t> sums_;
-  std::span<std::uint32_t> counts_;
+  BucketArray<std::uint64_t> sums_;
+  BucketArray<std::uint32_t> counts_;
   std::span<CodedSymbol> coded_symbols_;
   std::atomic<std::uint64_t> root_sum_{0};
   std::atomic<std::uint32_t> root_count_{0};

@@ -19,14 +19,14 @@ std::uint32_t home_index(NameHash name) {
 
 }  // namespace
 
-RangeWindow::RangeWindow(Arena& arena) : slots_(arena.make<RangeSlot>(ranges_max)) {
-  for (RangeSlot& slot : slots_) slot.names = arena.make<std::uint32_t>(table_size);
-}
+RangeWindow::RangeWindow(Arena& arena)
+    : slots_(arena.make_zeroed<RangeSlot>(ranges_max)),
+      names_(arena.make<std::uint32_t>(ranges_max * table_size)) {}
 
 std::size_t RangeWindow::footprint() {
   Footprint sum;
   sum.make<RangeSlot>(ranges_max);
-  for (std::size_t i = 0; i < ranges_max; ++i) sum.make<std::uint32_t>(table_size);
+  sum.make<std::uint32_t>(ranges_max * table_size);
   return sum.total();
 }
 
@@ -37,7 +37,8 @@ void RangeWindow::clear() {
 RangeSlot* RangeWindow::open(Bucket first, std::uint32_t buckets) {
   const auto slot = std::ranges::find(slots_, false, &RangeSlot::used);
   if (slot == slots_.end()) return nullptr;
-  const std::span<std::uint32_t> names = slot->names;
+  const std::span<std::uint32_t> names =
+      names_.subspan(static_cast<std::size_t>(slot - slots_.begin()) * table_size, table_size);
   std::ranges::fill(names, 0U);
   *slot = RangeSlot{.used = true, .first = first, .buckets = buckets, .names = names};
   return &*slot;

@@ -72,6 +72,7 @@ class RangeWindow {
 
  private:
   std::span<RangeSlot> slots_;
+  std::span<std::uint32_t> names_;  // one hash table per slot
 };
 
 }  // namespace starling

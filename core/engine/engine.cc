@@ -46,7 +46,7 @@ std::uint32_t Engine::member_index_limit(const EngineOptions& options) {
 }
 
 std::expected<Engine, std::string> Engine::create(const EngineOptions& options, MutableBytes memory,
-                                                  Instant start) {
+                                                  Instant start, Workspace* workspace) {
   if (std::optional<std::string> error = validate(options)) {
     return std::unexpected(*std::move(error));
   }
@@ -76,7 +76,8 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
     ShardPlacement placement{.id = ShardId{static_cast<std::uint8_t>(shard)},
                              .shards = options.shards,
                              .view = engine.view_.get(),
-                             .queues = std::move(shard_queues[shard])};
+                             .queues = std::move(shard_queues[shard]),
+                             .workspace = workspace};
     engine.impls_.push_back(
         std::make_unique<ShardImpl>(arena, shard_option, start,
                                     ShardRings{.events = EventWriter(std::move(event_writer)),

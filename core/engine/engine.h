@@ -18,6 +18,7 @@
 namespace starling {
 
 class NodeView;
+struct Workspace;
 
 // Move-only. Destroying an engine does not notify peers; send commands::Leave first. No other
 // thread may be using the engine while it is moved or destroyed.
@@ -35,9 +36,14 @@ class Engine {
   // passed to Shard::poll(). The node's first alive message is queued, and its timers start, at
   // that time.
   //
+  // By default, each shard has its own scratch buffers. Engines whose shards all run on one thread
+  // may share a `workspace` (core/node/workspace.h) instead. It must outlive them, and its limits
+  // replace options.envelope_limits.
+  //
   // Returns an error message if an option is invalid or `memory` is too small.
   static std::expected<Engine, std::string> create(const EngineOptions& options,
-                                                   MutableBytes memory, Instant start);
+                                                   MutableBytes memory, Instant start,
+                                                   Workspace* workspace = nullptr);
   ~Engine();
   Engine(Engine&&) noexcept;
   Engine& operator=(Engine&&) noexcept;

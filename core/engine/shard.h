@@ -64,9 +64,11 @@ class Shard {
   // as StreamOp describes.
   std::span<const StreamOp> take_stream_ops();
 
-  // Returns a range of the engine's memory that held a large stream frame and is now unused, or an
-  // empty span if there is none. The caller may release its pages, for example with madvise(), but
-  // must keep the range mapped. Calling this is optional; without it, those pages stay resident.
+  // Returns a range of the engine's memory that was used and is now idle, or an empty span if there
+  // is none. The buffer of a large stream frame is returned at once. Empty broadcast queues, an
+  // empty event ring and an unused pool of streams are returned at most once per second. Until its
+  // next call to the shard, the caller may release the pages with madvise() or zero them. It must
+  // keep the range mapped. Calling this is optional; without it, those pages stay resident.
   MutableBytes take_idle_memory();
 
  private:

@@ -4,7 +4,7 @@
 // affect the same members across the cluster. Immutable, and identical in all shards of a node.
 #pragma once
 
-#include <array>
+#include <vector>
 
 #include "core/base/bucket.h"
 #include "core/base/rng.h"
@@ -16,17 +16,20 @@ enum class ShardId : std::uint8_t {};
 class BucketMap {
  public:
   // Distributes the buckets evenly over `shards` shards, in an order shuffled with `rng`.
-  BucketMap(std::uint32_t shards, Rng& rng) {
+  BucketMap(std::uint32_t shards, Rng& rng) : owners_(bucket_count) {
     for (std::size_t i = 0; i < bucket_count; ++i) {
       owners_[i] = ShardId{static_cast<std::uint8_t>(i % shards)};
     }
     rng.shuffle(std::span(owners_));
+    if (shards == 1) owners_ = std::vector<ShardId>();
   }
   ShardId owner(NameHash hash) const { return owner(bucket_of(hash)); }
-  ShardId owner(Bucket bucket) const { return owners_[to_number(bucket)]; }
+  ShardId owner(Bucket bucket) const {
+    return owners_.empty() ? ShardId{} : owners_[to_number(bucket)];
+  }
 
  private:
-  std::array<ShardId, bucket_count> owners_;
+  std::vector<ShardId> owners_;  // empty with one shard
 };
 
 }  // namespace starling

@@ -8,6 +8,15 @@
 
 namespace starling {
 
+namespace {
+
+// Shards read each other's sums, which requires the dense layout.
+BucketLayout digest_layout(const EngineOptions& options) {
+  return options.shards > 1 ? BucketLayout::dense : bucket_layout_for(options.capacity.members_max);
+}
+
+}  // namespace
+
 // N symbols can decode a difference of about N/3
 // rows. A small table needs few, because sending the whole table is fast. The symbols of all shards
 // are summed, so each shard keeps as many as the whole node needs.
@@ -19,7 +28,7 @@ std::uint32_t DigestState::coded_symbols_for(const EngineOptions& options) {
 DigestState::DigestState(Arena& arena, const EngineOptions& options)
     : digest(arena,
              DigestKey(options.keyring.empty() ? Bytes{} : options.keyring.primary().bytes()),
-             coded_symbols_for(options)) {
+             coded_symbols_for(options), fastest_digest_kernels(), digest_layout(options)) {
   // A single shard builds the symbols of a small table in the poll that needs them. Several shards
   // take longer, so they start with symbols to avoid delaying the first exchange.
   if (options.shards > 1) return;
@@ -28,7 +37,7 @@ DigestState::DigestState(Arena& arena, const EngineOptions& options)
 }
 
 std::size_t DigestState::footprint(const EngineOptions& options) {
-  return DigestTable::footprint(coded_symbols_for(options));
+  return DigestTable::footprint(coded_symbols_for(options), digest_layout(options));
 }
 
 bool DigestState::possible(const EngineOptions& options) {

@@ -88,6 +88,8 @@ class Reporter {
   }
   // Whether any event was written to the ring since the last call.
   bool take_sent() { return events_.take_sent(); }
+  // See RingWriter::take_idle_memory().
+  MutableBytes take_idle_memory() { return events_.take_idle_memory(); }
 
   struct TraceDetails {
     std::string_view name = {};

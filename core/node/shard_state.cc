@@ -8,11 +8,12 @@ namespace starling {
 
 namespace {
 
-// Messages buffered in one poll before they are applied. One datagram can hold up to parts_max.
-constexpr std::size_t parts_per_poll = 4096;
-constexpr std::size_t scratch_bytes = 65'536;
-constexpr std::uint32_t recent_intents_max = 4096;
 constexpr std::uint32_t serf_updates_max = 16'384;
+
+// An intent waits for its member's row, so a small table needs few.
+std::uint32_t recent_intents_max(const EngineOptions& options) {
+  return std::clamp(options.capacity.members_max, 256u, 4096u);
+}
 
 // One subject per slot, followed by one per hosted member for its refutations.
 std::uint32_t subjects_of(const EngineOptions& options) {
@@ -197,10 +198,7 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(TimerWheel::footprint(first_component_timer + component_timers));
   need.make_zeroed<StreamOp>(stream_ops_max(capacity));
   need.add(Reporter::footprint(report_limits(capacity)));
-  need.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits));
-  need.make_zeroed<Bytes>(parts_per_poll);
-  need.bytes(scratch_bytes);
-  need.bytes(scratch_bytes);
+  need.add(Workspace::footprint(options.envelope_limits));
   need.add(MemberTable::footprint(members, capacity.slab_bytes()));
   need.add(PeerList::footprint(members));
   need.add(Suspicions::footprint(members));
@@ -208,7 +206,7 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(Dissemination::footprint(membership_limits(options)));
   need.add(HostedMembers::footprint(capacity.hosted_max, members));
   need.add(SerfMembers::footprint(members));
-  need.add(RecentIntents::footprint(recent_intents_max));
+  need.add(RecentIntents::footprint(recent_intents_max(options)));
   need.add(EventBuffer::footprint(event_limits(options)));
   need.add(QueryBuffer::footprint(query_limits(options)));
   need.add(Dissemination::footprint(intent_limits(options)));
@@ -249,11 +247,15 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       cluster_clock(view->cluster_time, start),
       freshness{.filter = {.serf = options.serf_envelope,
                            .timed = options.environment.wall_us != nullptr}},
-      envelope_decoder(options.envelope_limits,
-                       arena.bytes(EnvelopeDecoder::workspace_bytes(options.envelope_limits))),
-      parts(arena.make_zeroed<Bytes>(parts_per_poll)),
-      packet_scratch(arena.bytes(scratch_bytes)),
-      user_scratch(arena.bytes(scratch_bytes)),
+      own_workspace(placement.workspace != nullptr
+                        ? nullptr
+                        : std::make_unique<Workspace>(arena, options.envelope_limits)),
+      workspace(own_workspace ? *own_workspace : *placement.workspace),
+      envelope_decoder(workspace.decoder),
+      envelope_encoder(workspace.encoder),
+      parts(workspace.parts),
+      packet_scratch(workspace.packet),
+      user_scratch(workspace.user),
       members(arena, options.capacity.members_max, options.capacity.slab_bytes(),
               table_hash_key(given, placement.id)),
       peers(arena, options.capacity.members_max),
@@ -264,7 +266,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       gossip_limits{.allowance = TokenBucket(gossip_rate(options.swim), start)},
       admission(allow_list_of(options)),
       serf(arena, options.capacity.members_max, options.serf.flap_timeout),
-      recent_intents(arena, recent_intents_max, table_hash_key(given, placement.id)),
+      recent_intents(arena, recent_intents_max(options), table_hash_key(given, placement.id)),
       events(arena, event_limits(options), table_hash_key(given, placement.id)),
       queries(arena, query_limits(options)),
       intent_queue(arena, intent_limits(given)),

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <array>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -31,6 +32,7 @@
 #include "core/node/shard_queues.h"
 #include "core/node/shard_requests.h"
 #include "core/node/urgent_queue.h"
+#include "core/node/workspace.h"
 #include "core/serf/event_buffer.h"
 #include "core/serf/intents.h"
 #include "core/serf/lamport.h"
@@ -59,6 +61,7 @@ struct ShardPlacement {
   std::uint32_t shards = 1;
   NodeView* view = nullptr;  // shared by all shards; if nullptr, the shard creates its own
   ShardQueues queues;
+  Workspace* workspace = nullptr;  // if nullptr, the shard creates its own
 };
 
 // Returns the hash key of the KnownAlives table. All shards of a node get the same key.
@@ -159,8 +162,10 @@ struct ShardState {
   Cipher cipher;
   ClusterClock cluster_clock;
   Freshness freshness;
-  EnvelopeDecoder envelope_decoder;
-  EnvelopeEncoder envelope_encoder;
+  std::unique_ptr<Workspace> own_workspace;
+  Workspace& workspace;  // provides the next five members
+  EnvelopeDecoder& envelope_decoder;
+  EnvelopeEncoder& envelope_encoder;
   std::span<Bytes> parts;       // messages of the packets received in this poll
   MutableBytes packet_scratch;  // buffer for the datagram being built
   MutableBytes user_scratch;    // buffer for prefixing one user message with its type byte

@@ -22,12 +22,18 @@ constexpr Duration timer_yield_max = std::chrono::milliseconds(1);
 // have read their input after a pause.
 constexpr Duration backlog_recheck_interval = std::chrono::milliseconds(10);
 
+// Each release of idle memory costs a system call, and page faults at the next use.
+constexpr Duration idle_check_interval = std::chrono::seconds(1);
+// The four broadcast queues, the event ring and the stream sessions.
+constexpr std::uint32_t idle_parts = 6;
+
+std::array<Dissemination*, 4> broadcast_queues(ShardState& shard) {
+  return {&shard.broadcasts, &shard.intent_queue, &shard.query_queue, &shard.event_queue};
+}
+
 // Sets the enqueue time for messages queued during this poll.
 void set_queue_times(ShardState& shard, Instant now) {
-  for (Dissemination* queue :
-       {&shard.broadcasts, &shard.intent_queue, &shard.query_queue, &shard.event_queue}) {
-    queue->set_time(now);
-  }
+  for (Dissemination* queue : broadcast_queues(shard)) queue->set_time(now);
 }
 
 }  // namespace
@@ -132,7 +138,24 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   }
   shard_.pause_guard.end(result.next_due);
   shard_.overload.poll_due = result.next_due;
+  if (now >= next_idle_check_) {
+    next_idle_check_ = now + idle_check_interval;
+    idle_parts_left_ = idle_parts;
+  }
   return result;
+}
+
+MutableBytes ShardImpl::take_idle_memory() {
+  MutableBytes idle = take_idle_stream_memory(*components_.sync);
+  while (idle.empty() && idle_parts_left_ > 0) idle = take_idle_part(--idle_parts_left_);
+  return idle;
+}
+
+MutableBytes ShardImpl::take_idle_part(std::uint32_t part) {
+  const auto queues = broadcast_queues(shard_);
+  if (part < queues.size()) return queues[part]->take_idle_memory();
+  return part == queues.size() ? shard_.report.take_idle_memory()
+                               : take_idle_stream_pool(*components_.sync);
 }
 
 // Takes commands one at a time, because the response to one may fill the event ring, and no command

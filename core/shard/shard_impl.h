@@ -36,7 +36,7 @@ class ShardImpl {
   bool has_shard_messages() const { return shard_.queues.waiting(); }
   std::span<const StreamOp> take_stream_ops() { return shard_.out.take_stream_ops(); }
   // See Shard::take_idle_memory.
-  MutableBytes take_idle_memory() { return take_idle_stream_memory(*components_.sync); }
+  MutableBytes take_idle_memory();
 
  private:
   void start(Instant now);
@@ -51,6 +51,11 @@ class ShardImpl {
   // Fires one timer. If too few tx buffers remain, rearms it for the next poll and returns false.
   bool fire(Instant now, TimerId id);
 
+  // Returns the memory of one of the parts that are checked periodically, if it is idle.
+  MutableBytes take_idle_part(std::uint32_t part);
+
+  Instant next_idle_check_{};
+  std::uint32_t idle_parts_left_ = 0;  // in the current check
   ShardState shard_;
   Components components_;
   UserEventQueue user_events_;

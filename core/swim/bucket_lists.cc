@@ -3,7 +3,7 @@
 namespace starling {
 
 void BucketLists::insert(Bucket bucket, Slot slot) {
-  std::uint32_t& first = first_[to_number(bucket)];
+  std::uint32_t& first = first_.edit(to_number(bucket));
   const std::uint32_t row = to_number(slot) + 1;
   if (first != 0) links_[first - 1].previous = row;
   links_[row - 1] = {.next = first, .previous = 0};
@@ -16,8 +16,8 @@ void BucketLists::erase(Bucket bucket, Slot slot) {
   if (links.previous != 0) {
     links_[links.previous - 1].next = links.next;
   } else {
-    DCHECK(first_[to_number(bucket)] == to_number(slot) + 1);
-    first_[to_number(bucket)] = links.next;
+    DCHECK(first_.get(to_number(bucket)) == to_number(slot) + 1);
+    first_.edit(to_number(bucket)) = links.next;
   }
 }
 

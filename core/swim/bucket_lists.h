@@ -11,7 +11,7 @@
 #include <span>
 
 #include "core/base/arena.h"
-#include "core/base/bucket.h"
+#include "core/base/bucket_array.h"
 #include "core/swim/slot.h"
 #include "wire/base/check.h"
 
@@ -20,11 +20,10 @@ namespace starling {
 class BucketLists {
  public:
   BucketLists(Arena& arena, std::uint32_t rows_max)
-      : first_(arena.make_zeroed<std::uint32_t>(bucket_count)),
-        links_(arena.make_zeroed<Links>(rows_max)) {}
+      : first_(arena, bucket_layout_for(rows_max)), links_(arena.make_zeroed<Links>(rows_max)) {}
   static std::size_t footprint(std::uint32_t rows_max) {
     Footprint sum;
-    sum.make_zeroed<std::uint32_t>(bucket_count);
+    sum.add(BucketArray<std::uint32_t>::footprint(bucket_layout_for(rows_max)));
     sum.make_zeroed<Links>(rows_max);
     return sum.total();
   }
@@ -35,7 +34,7 @@ class BucketLists {
   void erase(Bucket bucket, Slot slot);
   // Prefetches the memory that insert writes.
   void prefetch(Bucket bucket) const {
-    const std::uint32_t first = first_[to_number(bucket)];
+    const std::uint32_t first = first_.get(to_number(bucket));
     if (first != 0) prefetch_to_write(&links_[first - 1]);
   }
 
@@ -44,8 +43,8 @@ class BucketLists {
   template <std::invocable<Slot> Fn>
   void for_each(Bucket first, std::size_t count, Fn&& fn) const {
     CHECK(to_number(first) + count <= bucket_count);
-    for (const std::uint32_t head : first_.subspan(to_number(first), count)) {
-      for (std::uint32_t row = head; row != 0;) {
+    for (std::size_t bucket = to_number(first); bucket < to_number(first) + count; ++bucket) {
+      for (std::uint32_t row = first_.get(bucket); row != 0;) {
         const std::uint32_t next = links_[row - 1].next;  // the load overlaps with fn
         fn(Slot{row - 1});
         row = next;
@@ -61,7 +60,7 @@ class BucketLists {
     std::uint32_t next, previous;
   };
 
-  std::span<std::uint32_t> first_;
+  BucketArray<std::uint32_t> first_;
   std::span<Links> links_;
 };
 

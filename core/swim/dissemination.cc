@@ -24,8 +24,12 @@ std::size_t lists_for(const DisseminationLimits& limits) {
 }  // namespace
 
 Dissemination::Dissemination(Arena& arena, const DisseminationLimits& limits)
+    : Dissemination(limits, Arena(arena.pages(memory_bytes(limits)))) {}
+
+Dissemination::Dissemination(const DisseminationLimits& limits, Arena&& arena)
     : message_bytes_max_(limits.message_bytes_max),
       transmits_max_(limits.transmits_max),
+      memory_(arena.memory()),
       slab_(arena, limits.slab_bytes),
       updates_(arena.make_zeroed<Update>(limits.updates_max)),
       update_about_(arena.make<std::uint32_t>(limits.subjects_max)),
@@ -39,6 +43,12 @@ Dissemination::Dissemination(Arena& arena, const DisseminationLimits& limits)
 }
 
 std::size_t Dissemination::footprint(const DisseminationLimits& limits) {
+  Footprint sum;
+  sum.pages(memory_bytes(limits));
+  return sum.total();
+}
+
+std::size_t Dissemination::memory_bytes(const DisseminationLimits& limits) {
   Footprint sum;
   sum.add(Slab::footprint(limits.slab_bytes));
   sum.make_zeroed<Update>(limits.updates_max);
@@ -137,6 +147,15 @@ void Dissemination::prune(std::uint32_t keep) {
     unlink(update);
     finish(update);
   }
+}
+
+MutableBytes Dissemination::take_idle_memory() {
+  if (size_ > 0 || finished_count_ > 0 || used_ == 0) return {};
+  // The lists and indexes of an empty queue are zero already.
+  slab_.reset();
+  free_ = nil;
+  used_ = 0;
+  return memory_;
 }
 
 std::uint32_t Dissemination::longest(std::uint32_t tier, std::size_t bytes_max) {

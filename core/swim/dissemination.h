@@ -118,6 +118,10 @@ class Dissemination {
   // Drops the lowest-priority updates until at most `keep` remain.
   void prune(std::uint32_t keep);
 
+  // Returns all of the queue's memory if the queue is empty and was used since the memory was last
+  // returned, or else an empty span. The caller may zero any part of it before the next enqueue.
+  MutableBytes take_idle_memory();
+
   std::uint32_t size() const { return size_; }
   std::uint32_t message_bytes_max() const { return message_bytes_max_; }
   bool empty() const { return size_ == 0; }
@@ -158,14 +162,18 @@ class Dissemination {
     std::uint32_t latest;  // search hint: the last update inserted mid-list, or nil
   };
 
+  Dissemination(const DisseminationLimits& limits, Arena&& arena);
+  static std::size_t memory_bytes(const DisseminationLimits& limits);
+
   // Wraps around, which does not affect unsigned differences.
   static std::uint32_t milliseconds_of(Instant now) {
     return static_cast<std::uint32_t>(now.time_since_epoch() / std::chrono::milliseconds(1));
   }
   Update& update_at(std::uint32_t update) { return updates_[update - 1]; }
   const Update& update_at(std::uint32_t update) const { return updates_[update - 1]; }
+  // An update passes through every tier with one length, so its lists share a page.
   std::size_t list_number(std::uint32_t tier, std::size_t length) const {
-    return std::size_t{tier} * (message_bytes_max_ + 1) + length;
+    return length * transmits_max_ + tier;
   }
   List& list_of(std::uint32_t tier, std::uint32_t length) {
     return lists_[list_number(tier, length)];
@@ -186,10 +194,11 @@ class Dissemination {
 
   std::uint32_t message_bytes_max_;
   std::uint32_t transmits_max_;
+  MutableBytes memory_;  // holds the slab and all arrays
   Slab slab_;
   std::span<Update> updates_;
   std::span<std::uint32_t> update_about_;  // by subject
-  std::span<List> lists_;                  // indexed by tier, then length
+  std::span<List> lists_;                  // indexed by length, then tier
   std::span<std::uint64_t> lengths_;       // per tier, a bitmap of the lengths in use
   std::span<std::uint32_t> tier_sizes_;
   std::span<std::uint32_t> finished_;

@@ -45,6 +45,13 @@ std::size_t Sessions::local_state_bytes_max(const EngineOptions& options) {
 
 std::size_t Sessions::footprint(const EngineOptions& options) {
   Footprint need;
+  need.pages(memory_bytes(options));
+  return need.total();
+}
+
+std::size_t Sessions::memory_bytes(const EngineOptions& options) {
+  Footprint need;
+  need.make<Session>(options.capacity.streams_max);
   need.bytes(options.capacity.streams_max * buffer_bytes(limits_of(options)));
   const std::size_t state_bytes = local_state_bytes_max(options);
   for (std::uint32_t i = 0; i < local_states_max; ++i)
@@ -59,28 +66,33 @@ Sessions::Sessions(Arena& arena, const EngineOptions& options, const EnvelopePol
     : limits_(limits_of(options)),
       policy_(&policy),
       cipher_(&cipher),
-      buffers_(arena.bytes(options.capacity.streams_max * buffer_bytes(limits_))) {
-  sessions_.reserve(options.capacity.streams_max);
+      memory_(arena.pages(memory_bytes(options))) {
+  static_assert(std::is_trivially_destructible_v<Session>);
+  Arena pool(memory_);
+  const MutableBytes storage = pool.bytes(options.capacity.streams_max * sizeof(Session));
+  sessions_ = {reinterpret_cast<Session*>(storage.data()), std::size_t{0}};
+  buffers_ = pool.bytes(options.capacity.streams_max * buffer_bytes(limits_));
   sources_.resize(options.capacity.streams_max);
   const std::size_t state_bytes = local_state_bytes_max(options);
   for (MutableBytes& buffer : local_state_buffers_)
-    buffer = arena.bytes(EnvelopeEncoder::stream_bound(state_bytes));
-  message_ = arena.bytes(state_bytes);
+    buffer = pool.bytes(EnvelopeEncoder::stream_bound(state_bytes));
+  message_ = pool.bytes(state_bytes);
   compressed_ =
-      arena.bytes(EnvelopeEncoder::stream_bound(options.capacity.stream_compress_bytes_max));
+      pool.bytes(EnvelopeEncoder::stream_bound(options.capacity.stream_compress_bytes_max));
 }
 
 Session* Sessions::make() {
   const std::size_t bytes = buffer_bytes(limits_);
   const std::size_t number = sessions_.size();
-  if (number == sessions_.capacity() || (number + 1) * bytes > buffers_.size()) return nullptr;
+  if ((number + 1) * bytes > buffers_.size()) return nullptr;
   Arena buffers(buffers_.subspan(number * bytes, bytes));
   const InboundMemory memory{.frame = buffers.bytes(InboundStream::frame_buffer_bytes(limits_)),
                              .carry = buffers.bytes(carry_bytes),
                              .window = buffers.bytes(window_bytes)};
   const MutableBytes state_carry = buffers.bytes(carry_bytes);
-  return &sessions_.emplace_back(limits_, *policy_, *cipher_, memory, state_carry,
-                                 buffers.bytes(small_bytes));
+  sessions_ = {sessions_.data(), number + 1};
+  return std::construct_at(&sessions_.back(), limits_, *policy_, *cipher_, memory, state_carry,
+                           buffers.bytes(small_bytes));
 }
 
 Session* Sessions::acquire(Session::Kind kind) {
@@ -129,6 +141,12 @@ MutableBytes Sessions::take_idle_memory() {
   }
   idle_frames_ = false;
   return {};
+}
+
+MutableBytes Sessions::take_idle_pool() {
+  if (used_ > 0 || sessions_.empty()) return {};
+  sessions_ = sessions_.first(0);
+  return memory_;
 }
 
 void Sessions::begin_waiting(Session& session, const IpAddress& source) {

@@ -159,20 +159,25 @@ class Sessions {
   // Returns an idle frame buffer, or an empty span; see Shard::take_idle_memory. Searches the
   // sessions only if a stream or frame has ended since the last search that found nothing.
   MutableBytes take_idle_memory();
+  // If sessions were constructed and none is in use, discards them and returns their memory and all
+  // buffers, which the caller may zero. Otherwise returns an empty span.
+  MutableBytes take_idle_pool();
   void record_ended_frame() { idle_frames_ = true; }
   MutableBytes message_buffer() { return message_; }
   MutableBytes compress_buffer() { return compressed_; }
 
  private:
+  static std::size_t memory_bytes(const EngineOptions& options);
   // Constructs a new session. Returns nullptr if the pool is exhausted.
   Session* make();
 
   InboundLimits limits_;
   const EnvelopePolicy* policy_;
   Cipher* cipher_;
-  MutableBytes buffers_;           // backing memory for all sessions
-  std::vector<Session> sessions_;  // constructed so far; full capacity is reserved
-  std::vector<Source> sources_;    // one entry per session; an entry with waiting == 0 is free
+  MutableBytes memory_;          // holds the sessions and all buffers
+  MutableBytes buffers_;         // backing memory for all sessions
+  std::span<Session> sessions_;  // constructed so far; space for all is reserved
+  std::vector<Source> sources_;  // one entry per session; an entry with waiting == 0 is free
   std::array<MutableBytes, local_states_max> local_state_buffers_;
   std::array<bool, local_states_max> local_state_lent_{};
   MutableBytes message_;

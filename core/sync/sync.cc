@@ -167,6 +167,10 @@ std::uint32_t open_stream_pings(SyncState& sync) {
       std::ranges::count(sync.sessions.constructed(), Session::Kind::ping, &Session::kind));
 }
 
+MutableBytes take_idle_stream_pool(SyncState& sync) {
+  return sync.sessions.take_idle_pool();
+}
+
 MutableBytes take_idle_stream_memory(SyncState& sync) {
   return sync.sessions.take_idle_memory();
 }

@@ -74,6 +74,7 @@ std::uint32_t open_streams(const SyncState& sync);
 std::uint32_t open_stream_pings(SyncState& sync);
 // See Shard::take_idle_memory.
 MutableBytes take_idle_stream_memory(SyncState& sync);
+MutableBytes take_idle_stream_pool(SyncState& sync);
 // Returns the part of sync_needs() that the sessions use, in bytes.
 std::size_t sessions_footprint(const EngineOptions& options);
 

@@ -141,9 +141,11 @@ std::vector<StreamOp> LoneNode::take_stream_ops() {
   return std::exchange(ops_, {});
 }
 
-std::size_t LoneNode::take_idle_bytes() {
+std::size_t LoneNode::take_idle_bytes(std::size_t range_bytes_max) {
   std::size_t bytes = 0;
-  for (Bytes idle; !(idle = engine_->shard().take_idle_memory()).empty();) bytes += idle.size();
+  for (Bytes idle; !(idle = engine_->shard().take_idle_memory()).empty();) {
+    if (idle.size() <= range_bytes_max) bytes += idle.size();
+  }
   return bytes;
 }
 

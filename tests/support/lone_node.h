@@ -112,7 +112,8 @@ class LoneNode {
   std::vector<StreamOp> take_stream_ops();
   std::vector<CapturedEvent> take_events();
   // Returns the number of bytes that the node has released since the last call.
-  std::size_t take_idle_bytes();
+  // Ranges above `range_bytes_max`, such as whole rings and queues, are not counted.
+  std::size_t take_idle_bytes(std::size_t range_bytes_max);
   // Returns the current stats.
   Stats stats();
 

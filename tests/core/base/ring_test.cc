@@ -28,6 +28,20 @@ std::vector<std::byte> numbered(std::uint64_t number, std::size_t size) {
   return bytes;
 }
 
+TEST(Ring, ReturnsIdleMemoryOnceAndOnlyIfEmptyAndNotBusy) {
+  Pair ring(1 << 20);
+  ASSERT_TRUE(ring.writer().write(numbered(1, 100)));
+  EXPECT_TRUE(ring.writer().take_idle_memory().empty());
+  ring.reader().drain(1, [](Bytes) {});
+  EXPECT_EQ(ring.writer().take_idle_memory().size(), 1u << 20);
+  EXPECT_TRUE(ring.writer().take_idle_memory().empty());
+
+  ASSERT_TRUE(ring.writer().write(numbered(2, 100'000)));
+  ring.reader().drain(1, [](Bytes) {});
+  EXPECT_TRUE(ring.writer().take_idle_memory().empty());
+  EXPECT_FALSE(ring.writer().take_idle_memory().empty());
+}
+
 TEST(Ring, FrontPeeksWithoutConsuming) {
   Pair ring(64);
   EXPECT_TRUE(ring.reader().front().empty());

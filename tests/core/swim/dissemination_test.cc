@@ -45,6 +45,22 @@ std::string message_of(std::string tag, std::size_t size) {
   return tag;
 }
 
+TEST(Dissemination, WorksWhetherOrNotIdleMemoryIsZeroed) {
+  Queue q;
+  for (const bool zeroed : {true, false, true}) {
+    q.queue.enqueue(Subject{1}, as_bytes(message_of("a", 3)), 7);
+    q.queue.enqueue(Subject{2}, as_bytes(message_of("b", 3)), 0);
+    EXPECT_TRUE(q.queue.take_idle_memory().empty());
+    EXPECT_EQ(q.fetch({.bytes_max = 100, .transmits_max = 1}), (Texts{"b..", "a.."}));
+    EXPECT_TRUE(q.queue.take_idle_memory().empty()) << "a ticket is pending";
+    EXPECT_EQ(q.finished(), Tickets{7});
+    const MutableBytes idle = q.queue.take_idle_memory();
+    EXPECT_GT(idle.size(), limits.slab_bytes);
+    if (zeroed) std::ranges::fill(idle, std::byte{});
+    EXPECT_TRUE(q.queue.take_idle_memory().empty());
+  }
+}
+
 TEST(Dissemination, FetchUsesSizeReturnedByCallback) {
   Queue q;
   for (std::uint32_t i = 0; i < 10; ++i) {

@@ -40,6 +40,22 @@ TEST(Sessions, AcquireAndReleaseReuseSessionsAndBuffers) {
   EXPECT_EQ(sessions.used(), options.capacity.streams_max);
 }
 
+TEST(Sessions, ReturnsPoolOnlyAfterLastSessionEnds) {
+  const EngineOptions options = LoneNode::options_named("me");
+  ArenaBlock memory(Sessions::footprint(options));
+  Cipher cipher(options.keyring);
+  const EnvelopePolicy policy;
+  Sessions sessions(memory.arena(), options, policy, cipher);
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_TRUE(sessions.take_idle_pool().empty());
+    Session* const session = sessions.acquire(Session::Kind::inbound);
+    EXPECT_TRUE(sessions.take_idle_pool().empty());
+    sessions.release(*session);
+    EXPECT_FALSE(sessions.take_idle_pool().empty());
+    EXPECT_TRUE(sessions.constructed().empty());
+  }
+}
+
 TEST(Sessions, CountsWaitingStreamsPerSource) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);

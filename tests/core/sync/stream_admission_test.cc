@@ -254,17 +254,17 @@ TEST_F(FrameFlood, IncompleteFramesShareMemoryLimitAndAreReleased) {
   for (std::uint32_t id = 1; id <= 20; ++id) {
     send_nearly_all(id);
     node_.advance(200ms);  // let the stream go idle
-    given_back += node_.take_idle_bytes();
+    given_back += node_.take_idle_bytes(frame);
     // Each stream has touched all pages of its frame.
     const std::size_t touched = id * (frame - 1 - kept);
     EXPECT_LE(touched - given_back, together) << id;
   }
   EXPECT_LE(node_.stats().streams, 3u);
   node_.advance(11s);
-  given_back += node_.take_idle_bytes();
+  given_back += node_.take_idle_bytes(frame);
   EXPECT_EQ(node_.stats().streams, 0u);
   EXPECT_GE(given_back, 20 * (frame - 1 - kept) - kept);
-  EXPECT_EQ(node_.take_idle_bytes(), 0u) << "idle bytes must be reported only once";
+  EXPECT_EQ(node_.take_idle_bytes(frame), 0u) << "idle bytes must be reported only once";
 }
 
 TEST_F(FrameFlood, AcceptsAuthenticFrameDuringFlood) {
