@@ -16,7 +16,10 @@ constexpr std::size_t events_drained_max = 1u << 20;
 }  // namespace
 
 PollBuffers::PollBuffers(std::size_t tx_buffer_bytes)
-    : storage(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)) {
+    : storage(Shard::tx_buffers_preferred, std::vector<std::byte>(tx_buffer_bytes)),
+      workspace_memory(Workspace::footprint(envelope_limits) + cache_line_bytes) {
+  Arena arena(workspace_memory);
+  workspace = std::make_unique<Workspace>(arena, envelope_limits);
   // Initialize once: a shard sets only the address and length of each tx buffer that it uses.
   for (std::size_t i = 0; i < storage.size(); ++i) {
     tx.push_back({.to = {}, .buffer = storage[i], .bytes = 0, .user_data = i});
@@ -28,7 +31,7 @@ Machine::Machine(NodeId id, PollBuffers& buffers, MachineOutput& output, double 
 
 void Machine::start(const EngineOptions& options, Instant now) {
   CHECK(!running());
-  process_ = std::make_unique<Process>(options, now);
+  process_ = std::make_unique<Process>(options, now, buffers_.workspace.get());
   paused_ = 0;
   application_slow_ = false;
   slots_ = std::vector<ShardSlot>(options.shards);
@@ -167,6 +170,7 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
     }
   }
   output_.on_stream_ops(id_, shard.take_stream_ops());
+  Process::release_idle_memory(shard);
   for (std::uint32_t i = 0; i < result.rx_consumed; ++i) {
     network.recycle(std::move(slot.rx_queue.front().bytes));
     slot.rx_queue.pop_front();

@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/node/workspace.h"
 #include "sim/network.h"
 #include "sim/process.h"
 #include "sim/random.h"
@@ -27,6 +28,9 @@ class MachineOutput {
 
 // The buffers of one poll. Machines are polled one at a time, so all of them share one instance.
 struct PollBuffers {
+  static constexpr EnvelopeLimits envelope_limits{
+      .inflated_bytes_max = 1u << 18, .nesting_max = 8, .parts_max = 1024};
+
   // `tx_buffer_bytes` is the size that EngineOptions requires.
   explicit PollBuffers(std::size_t tx_buffer_bytes);
   PollBuffers(const PollBuffers&) = delete;
@@ -35,6 +39,8 @@ struct PollBuffers {
   std::vector<std::vector<std::byte>> storage;
   std::vector<TxPacket> tx;
   std::vector<RxPacket> rx;
+  std::vector<std::byte> workspace_memory;
+  std::unique_ptr<Workspace> workspace;
 };
 
 class Machine {

@@ -10,7 +10,7 @@
 
 namespace starling::sim {
 
-Process::Process(const EngineOptions& options, Instant start) {
+Process::Process(const EngineOptions& options, Instant start, Workspace* workspace) {
   CHECK(!validate(options).has_value());
   const std::size_t bytes = Engine::footprint(options);
   // Most pages stay untouched. Reserving them would make fork() fail for a large cluster.
@@ -21,7 +21,7 @@ Process::Process(const EngineOptions& options, Instant start) {
   madvise(pages, bytes, MADV_NOHUGEPAGE);
   memory_ = {static_cast<std::byte*>(pages), Unmap{bytes}};
   std::expected<Engine, std::string> engine =
-      Engine::create(options, {memory_.get(), bytes}, start);
+      Engine::create(options, {memory_.get(), bytes}, start, workspace);
   CHECK(engine.has_value());
   engine_.emplace(std::move(*engine));
 }
@@ -33,6 +33,16 @@ std::size_t Process::resident_bytes() const {
   CHECK(mincore(memory_.get(), bytes, pages.data()) == 0);
   const auto resident = std::ranges::count_if(pages, [](unsigned char page) { return page & 1; });
   return static_cast<std::size_t>(resident) * page_bytes;
+}
+
+void Process::release_idle_memory(Shard& shard) {
+  for (MutableBytes idle; !(idle = shard.take_idle_memory()).empty();) {
+    const auto page_bytes = static_cast<std::size_t>(sysconf(_SC_PAGESIZE));
+    void* first = idle.data();
+    std::size_t bytes = idle.size();
+    if (std::align(page_bytes, page_bytes, first, bytes) == nullptr) continue;
+    CHECK(madvise(first, bytes - bytes % page_bytes, MADV_DONTNEED) == 0);
+  }
 }
 
 void Process::Unmap::operator()(std::byte* memory) const {

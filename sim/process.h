@@ -14,12 +14,15 @@ namespace starling::sim {
 
 class Process {
  public:
-  // Aborts if the engine rejects `options`, which is a bug in the simulator.
-  Process(const EngineOptions& options, Instant start);
+  // Aborts if the engine rejects `options`, which is a bug in the simulator. For `workspace`, see
+  // Engine::create().
+  Process(const EngineOptions& options, Instant start, Workspace* workspace = nullptr);
 
   Engine& engine() { return *engine_; }
   // Returns the size of the pages of the engine's block that have been read or written.
   std::size_t resident_bytes() const;
+  // Releases the pages of Shard::take_idle_memory(), as the production loop does.
+  static void release_idle_memory(Shard& shard);
 
  private:
   struct Unmap {

@@ -80,7 +80,7 @@ EngineOptions World::engine_options(NodeId node) const {
   if (!is_serf_peer(options_, node)) options.environment.wall_us = simulated_wall_us;
   options.swim.streams = !is_streamless(options_, node);
   options.capacity = small_capacity(options_);
-  options.envelope_limits = {.inflated_bytes_max = 1u << 18, .nesting_max = 8, .parts_max = 1024};
+  options.envelope_limits = PollBuffers::envelope_limits;
   if (options_.adjust_engine) options_.adjust_engine(node, options);
   return options;
 }

@@ -207,6 +207,9 @@ class FleetRun {
       report_.goal("so do the subscribers in all zones after",
                    time_until(start, [&] { return all_know(subscribers, {victim}); }), "ms", 1'100);
     }
+    // Observers cannot tell an outage below 8 s from a pause, and would lengthen the detection time
+    // of this machine, which may be in the rack that fails next.
+    if (options_.scenarios.contains("rack")) run_for(8s);
     restart({victim});
   }
 

@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "sim/fleet/host.h"
 #include "sim/member_host.h"
@@ -19,6 +20,8 @@ constexpr std::string_view fleet_event_name = "deploy";
 // table. Both are therefore sized to the cluster.
 void fit_capacity(std::size_t members, CapacityOptions& capacity) {
   capacity.members_max = static_cast<std::uint32_t>(members);
+  capacity.heartbeat_targets_max = 64;
+  capacity.coordinates_max = 8;
   capacity.logs_max = 64;
   capacity.log_store_bytes = 256u << 10;
   capacity.log_ring_bytes = 16u << 10;
@@ -135,9 +138,9 @@ std::string FleetCluster::backbone_progress() {
       agents_.front()->view().members().living());
 }
 
-bool FleetCluster::form(const TraceSink& progress) {
+void FleetCluster::launch_cells(std::size_t begin, std::size_t end, const TraceSink& progress) {
   for (std::size_t position = 0; position < layout_.cell_size; ++position) {
-    for (std::size_t cell = 0; cell < layout_.cells && position < layout_.size_of(cell); ++cell) {
+    for (std::size_t cell = begin; cell < end && position < layout_.size_of(cell); ++cell) {
       const std::size_t first = layout_.first_of(cell);
       launch(first + position);
       if (position > 0) join(first + position, first);
@@ -145,6 +148,21 @@ bool FleetCluster::form(const TraceSink& progress) {
     world_.run_until(world_.now() + 1ms);
     if (position % 200 == 199) progress(member::format_text("  {} agents run", running_agents()));
   }
+}
+
+bool FleetCluster::form(const TraceSink& progress) {
+  // Until its joins have been broadcast, an agent needs about a fifth more memory. A large
+  // fleet therefore starts in shrinking batches.
+  constexpr std::size_t last_batch_agents = 8'000;
+  std::size_t cell = 0;
+  while (layout_.agents() - layout_.first_of(cell) > last_batch_agents &&
+         layout_.cells - cell > 1) {
+    const std::size_t end = cell + (layout_.cells - cell) * 2 / 3;
+    launch_cells(std::exchange(cell, end), end, progress);
+    world_.run_until(world_.now() + 5s);
+    progress(member::format_text("  {} agents run", running_agents()));
+  }
+  launch_cells(cell, layout_.cells, progress);
   if (!await(60s, 100ms, [this] { return cells_converged(); })) return false;
   if (layout_.flat()) return true;
   for (std::size_t agent = 0; agent < agents_.size(); ++agent) {

@@ -71,6 +71,7 @@ class FleetCluster {
     return layout_.zone_of(index_of(node) % agents_.size());
   }
   void launch(std::size_t agent);
+  void launch_cells(std::size_t begin, std::size_t end, const TraceSink& progress);
   void join(std::size_t agent, std::size_t contact);
   std::string backbone_progress();
   bool cells_converged();

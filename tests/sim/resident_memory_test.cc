@@ -48,7 +48,7 @@ TEST(ResidentMemory, EncryptedMemberOfSmallClusterStaysWithinBudget) {
   std::deque<MemberHost> hosts;
   for (std::uint16_t i = 0; i < nodes; ++i)
     hosts.emplace_back(world, NodeId{i}, world.engine_options(NodeId{i}));
-  EXPECT_LE((anonymous_kib() - before) / nodes, 240) << "KiB after construction";
+  EXPECT_LE((anonymous_kib() - before) / nodes, 165) << "KiB after construction";
 
   for (std::uint16_t i = 0; i < nodes; ++i) {
     if (i % cluster_size == 0) continue;
@@ -57,7 +57,7 @@ TEST(ResidentMemory, EncryptedMemberOfSmallClusterStaysWithinBudget) {
   }
   world.run_until(world.now() + 40s);
   for (const MemberHost& host : hosts) ASSERT_EQ(host.mirror.living(), cluster_size);
-  EXPECT_LE((anonymous_kib() - before) / nodes, 500) << "KiB after joins and anti-entropy";
+  EXPECT_LE((anonymous_kib() - before) / nodes, 240) << "KiB after joins and anti-entropy";
 }
 
 }  // namespace
