@@ -40,7 +40,7 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
                                            .servers = cell.bridges,
                                            .request = std::move(request),
                                            .response_bytes_max = RequestServer::result_bytes_max,
-                                           .on_response = std::ref(fan_out.on_response),
+                                           .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
                                            .on_end = end});
 }
 
