@@ -71,6 +71,9 @@ if get_option('tests')
   subdir('tests')
 endif
 subdir('examples')
+if get_option('tests') or get_option('bench')
+  subdir('bench/directory')
+endif
 if get_option('bench')
   subdir('bench')
 endif
