@@ -4,9 +4,18 @@
 
 #include "agent/members/service_tag.h"
 #include "core/base/endpoint.h"
+#include "core/base/hash.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent {
+namespace {
+
+// With a million addresses, a lookup compares about a thousand.
+std::uint64_t address_bucket(const IpAddress& address) {
+  return hash_bytes(address.bytes(), 0) % 1024;
+}
+
+}  // namespace
 
 AddressIndex::AddressIndex(MembersMirror& members, ContactMonitor* contact)
     : members_(members), contact_(contact) {
@@ -17,26 +26,30 @@ AddressIndex::AddressIndex(MembersMirror& members, ContactMonitor* contact)
     retention_ = contact->changes().add([this](std::uint32_t row) { update(row); });
 }
 
-void AddressIndex::remove(std::uint32_t row) {
-  rows_.erase({member_addresses_[row], row});
-  const auto [first, last] = instance_addresses_.equal_range(row);
-  for (auto at = first; at != last; ++at) rows_.erase({at->second, row});
-  instance_addresses_.erase(first, last);
+void AddressIndex::set_member_address(std::uint32_t row, const IpAddress& address) {
+  if (row >= member_addresses_.size()) member_addresses_.resize(row + 1);
+  const IpAddress before = std::exchange(member_addresses_[row], address);
+  if (before == address) return;
+  if (!before.empty()) member_rows_[address_bucket(before)].erase(row);
+  if (!address.empty()) member_rows_[address_bucket(address)].insert(row);
 }
 
 void AddressIndex::update(std::uint32_t row) {
-  if (row >= member_addresses_.size()) member_addresses_.resize(row + 1);
-  remove(row);
+  const auto [first, last] = instance_addresses_.equal_range(row);
+  for (auto at = first; at != last; ++at) instance_rows_.erase({at->second, row});
+  instance_addresses_.erase(first, last);
+  IpAddress address;
   MembersMirror::Walk walk(row);
   members_.visit_more(walk, 1, [&](const MemberView& member) {
     if (!is_live_status(member.status) && !(contact_ != nullptr && contact_->retains(row))) return;
-    member_addresses_[row] = unmapped(member.endpoint.address);
-    rows_.emplace(member_addresses_[row], row);
+    address = unmapped(member.endpoint.address);
     for (const ServiceTag& tag : services_of(member.tags, {})) {
-      if (!tag.address.empty() && rows_.emplace(tag.address, row).second)
+      if (!tag.address.empty() && tag.address != address &&
+          instance_rows_.emplace(tag.address, row).second)
         instance_addresses_.emplace(row, tag.address);
     }
   });
+  set_member_address(row, address);
 }
 
 std::set<std::string> AddressIndex::names_at(const IpAddress& address) const {
@@ -50,9 +63,19 @@ std::set<std::string> AddressIndex::names_at(const IpAddress& address) const {
       if (tag.address == address) names.insert(tag.name + ".service");
     }
   };
-  auto at = rows_.lower_bound({address, 0U});
-  for (std::size_t i = 0; i < members_max && at != rows_.end() && at->first == address; ++i, ++at) {
-    MembersMirror::Walk walk(at->second);
+  std::vector<std::uint32_t> rows;
+  if (const auto bucket = member_rows_.find(address_bucket(address));
+      bucket != member_rows_.end()) {
+    for (auto row = bucket->second.next(0); row && rows.size() < members_max;
+         row = bucket->second.next(*row + 1)) {
+      if (member_addresses_[*row] == address) rows.push_back(*row);
+    }
+  }
+  for (auto at = instance_rows_.lower_bound({address, 0U});
+       rows.size() < members_max && at != instance_rows_.end() && at->first == address; ++at)
+    rows.push_back(at->second);
+  for (const std::uint32_t row : rows) {
+    MembersMirror::Walk walk(row);
     members_.visit_more(walk, 1, add_names);
   }
   return names;

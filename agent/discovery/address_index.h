@@ -5,16 +5,17 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "agent/base/member_names.h"
 #include "agent/discovery/contact_monitor.h"
+#include "agent/discovery/row_set.h"
 #include "member/mirror/mirror.h"
 
 namespace starling::agent {
@@ -35,13 +36,15 @@ class AddressIndex {
 
  private:
   void update(std::uint32_t row);
-  void remove(std::uint32_t row);
+  void set_member_address(std::uint32_t row, const IpAddress& address);
 
   const MembersMirror& members_;
   const ContactMonitor* const contact_;
-  std::set<std::pair<IpAddress, std::uint32_t>> rows_;
+  // By a short hash of the address. A tree node for each member would take 64 bytes.
+  std::map<std::uint64_t, RowSet> member_rows_;
+  std::set<std::pair<IpAddress, std::uint32_t>> instance_rows_;
   // The indexed addresses by row, because a change does not carry the previous ones.
-  std::vector<IpAddress> member_addresses_;
+  std::deque<IpAddress> member_addresses_;  // empty: not indexed
   std::multimap<std::uint32_t, IpAddress> instance_addresses_;
   CallbackHandle subscription_, retention_;
 };

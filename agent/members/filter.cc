@@ -2,6 +2,7 @@
 
 #include "agent/members/service_tag.h"
 #include "member/mirror/mirror.h"
+#include "wire/msgpack.h"
 
 namespace starling::agent {
 namespace {
@@ -9,12 +10,19 @@ namespace {
 // Budget for all expressions of one request; enough for an alternation of hundreds of names.
 constexpr std::size_t filter_instructions_max = 16'384;
 
-bool any_tag_matches(const Tags& tags, const std::string& prefix, const BoundedRegex& expression) {
-  for (auto tag = tags.lower_bound(prefix); tag != tags.end() && tag->first.starts_with(prefix);
-       ++tag) {
-    if (expression.partial_match(tag->second)) return true;
+// A missing tag has an empty value, but a prefix needs at least one tag.
+bool tag_filter_matches(std::string_view encoded, std::string_view key,
+                        const BoundedRegex& expression) {
+  const bool prefix = key.starts_with(service_tag_prefix) && key.ends_with('*');
+  if (prefix) key.remove_suffix(1);
+  Reader in(as_bytes(encoded), "tags");
+  for (std::uint64_t pairs = msgpack::read_map_header(in); pairs > 0 && in.ok(); --pairs) {
+    const std::string_view name = msgpack::read_text(in);
+    const std::string_view value = msgpack::read_text(in);
+    if (!prefix && name == key) return expression.partial_match(value);
+    if (prefix && name.starts_with(key) && expression.partial_match(value)) return true;
   }
-  return false;
+  return !prefix && expression.partial_match("");
 }
 
 }  // namespace
@@ -58,15 +66,8 @@ bool MemberFilter::matches(const MemberView& member) {
 }
 
 bool MemberFilter::match_tags(std::string_view encoded) const {
-  const Tags present = decode_tags(encoded);
   for (const auto& [key, expression] : tags_) {
-    if (key.starts_with(service_tag_prefix) && key.ends_with('*')) {
-      if (!any_tag_matches(present, key.substr(0, key.size() - 1), expression)) return false;
-      continue;
-    }
-    const auto tag = present.find(key);
-    const std::string& value = tag == present.end() ? std::string() : tag->second;
-    if (!expression.partial_match(value)) return false;
+    if (!tag_filter_matches(encoded, key, expression)) return false;
   }
   return true;
 }
