@@ -1,6 +1,7 @@
 #include "member/mirror/mirror.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 
 #include "wire/base/check.h"
@@ -18,6 +19,24 @@ Tags tags_of(const events::Member& event) {
   for_each_tag(event.meta,
                [&](const Tag& tag) { tags[std::string(tag.key)] = std::string(tag.value); });
   return tags;
+}
+
+// Returns the result of encode_tags(). Sorted tags, which starling members send, need no map.
+std::string encoded_tags_of(const events::Member& event) {
+  const Decoded<Meta> meta = decode_meta(event.meta);
+  if (!meta || meta->bare_role) return encode_tags(tags_of(event));
+  std::array<std::byte, meta_bytes_max> buffer;
+  Writer out(buffer);
+  msgpack::write_map_header(out, meta->tags.size());
+  std::string_view previous;
+  bool sorted = true;
+  const bool valid = meta->tags.for_each([&](const Tag& tag) {
+    sorted &= std::exchange(previous, tag.key) < tag.key;
+    msgpack::write_str(out, tag.key);
+    msgpack::write_str(out, tag.value);
+  });
+  if (valid && sorted && out.ok()) return std::string(as_text(out.written()));
+  return encode_tags(tags_of(event));
 }
 
 }  // namespace
@@ -113,7 +132,7 @@ std::uint32_t MembersMirror::put(const events::Member& event) {
   living_ -= is_live_status(row.status) ? 1 : 0;
   row.status = event.status;
   living_ += is_live_status(row.status) ? 1 : 0;
-  const std::string tag_map = encode_tags(tags_of(event));
+  const std::string tag_map = encoded_tags_of(event);
   if (row.tags != nullptr && TagSets::encoded(*row.tags) == tag_map) return number - 1;
   TagSets::Held& tags = tag_sets_.take(tag_map);
   if (row.tags != nullptr) tag_sets_.release(*row.tags);
