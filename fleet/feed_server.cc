@@ -7,6 +7,16 @@
 
 namespace starling::fleet {
 
+namespace {
+
+// Returns the key and the text of an entry in FeedServer::subscriptions_.
+std::pair<std::string, std::string> split_subscription(std::string_view subscription) {
+  const std::string_view key = subscription.substr(0, subscription.find('='));
+  return {std::string(key), member::to_lower(subscription.substr(key.size()))};
+}
+
+}  // namespace
+
 bool has_subscribed_tag(std::string_view tags, std::string_view subscription) {
   if (const std::size_t equals = subscription.find('='); equals != std::string_view::npos) {
     const auto value = find_tag(tags, subscription.substr(0, equals));
@@ -28,65 +38,134 @@ FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows)
       continue_(context, [this] { continue_snapshots(); }),
       changes_(rows.changes().add([this](const auto& change) { on_change(change); })) {}
 
-void FeedServer::accept(std::shared_ptr<Channel> channel) {
-  const auto client = clients_.insert(clients_.end(), Client{.channel = std::move(channel)});
-  client->channel->on_closed = [this, client] { clients_.erase(client); };
-  client->channel->on_message = [this, client](Bytes message) {
-    if (!read_request(*client, message)) clients_.erase(client);
-  };
-  client->channel->on_frame = [this, client] {
-    if (client->stage == Client::Stage::snapshot) continue_.after({});
-  };
+void FeedServer::Client::send(std::string message) {
+  backlog_bytes += message.size();
+  backlog.push_back(std::move(message));
+  flush();
 }
 
-bool FeedServer::read_request(Client& client, Bytes message) {
-  if (client.stage != Client::Stage::request) return false;
-  Reader in(message);
-  read_field(in, client.keys);
-  client.stage = Client::Stage::snapshot;
-  return in.ok() && client.keys.size() <= subscriptions_max;
-}
-
-void FeedServer::send_row(Client& client, std::uint32_t index, const member::MemberView& row) {
-  if (client.keys.empty()) return client.channel->send(encode_row(row));
-  if (std::ranges::any_of(
-          client.keys, [&](const std::string& key) { return has_subscribed_tag(row.tags, key); })) {
-    client.matched.insert(index);
-    client.channel->send(encode_row(row));
-  } else if (client.matched.erase(index) > 0) {
-    client.channel->send(encode_row({.name = row.name}));
+void FeedServer::Client::flush() {
+  for (; credit_bytes > 0 && !backlog.empty(); backlog.pop_front()) {
+    credit_bytes -= std::ssize(backlog.front());
+    backlog_bytes -= backlog.front().size();
+    channel->send(backlog.front());
   }
 }
 
+void FeedServer::accept(std::shared_ptr<Channel> channel) {
+  const ClientId id = ++last_id_;
+  channel->on_closed = [this, id] { remove(id); };
+  channel->on_message = [this, id](Bytes message) {
+    const bool first = !std::exchange(clients_.at(id).requested, true);
+    if (!(first ? read_request(id, message) : read_credit(id, message))) remove(id);
+  };
+  channel->on_frame = [this, id] {
+    if (loading_.contains(id)) continue_.after({});
+  };
+  clients_[id].channel = std::move(channel);
+}
+
+bool FeedServer::read_request(ClientId id, Bytes message) {
+  auto keys = decode_fields<std::vector<std::string>>(message);
+  if (!keys || keys->size() > subscriptions_max) return false;
+  for (const std::string& subscription : *keys) {
+    const auto [key, value] = split_subscription(subscription);
+    subscriptions_[key].emplace(value, id);
+  }
+  if (keys->empty()) unfiltered_.insert(id);
+  clients_.at(id).keys = std::move(*keys);
+  loading_.insert(id);
+  return true;
+}
+
+bool FeedServer::read_credit(ClientId id, Bytes message) {
+  Client& client = clients_.at(id);
+  const auto bytes = decode_fields<std::uint32_t>(message);
+  if (!bytes || client.credit_bytes > INT32_MAX) return false;
+  client.credit_bytes += *bytes;
+  client.flush();
+  return true;
+}
+
+void FeedServer::remove(ClientId id) {
+  for (const std::string& subscription : clients_.at(id).keys) {
+    const auto [key, value] = split_subscription(subscription);
+    subscriptions_[key].erase({value, id});
+    if (subscriptions_[key].empty()) subscriptions_.erase(key);
+  }
+  loading_.erase(id);
+  unfiltered_.erase(id);
+  clients_.erase(id);
+}
+
+// Agrees with has_subscribed_tag(), but does not examine the clients that do not match.
+std::vector<FeedServer::ClientId> FeedServer::subscribers_of(std::string_view tags) const {
+  std::vector<ClientId> ids;
+  if (subscriptions_.empty()) return ids;
+  const auto add = [&](const auto& entries, const std::string& value) {
+    for (auto at = entries.lower_bound({value, 0}); at != entries.end() && at->first == value; ++at)
+      ids.push_back(at->second);
+  };
+  Reader in(as_bytes(tags), "tags");
+  for (std::uint64_t pairs = msgpack::read_map_header(in); pairs > 0 && in.ok(); --pairs) {
+    const std::string_view key = msgpack::read_text(in);
+    const std::string_view value = msgpack::read_text(in);
+    for (std::size_t end = 0; end <= key.size(); ++end) {
+      end = std::min(key.find('.', end), key.size());
+      const auto found = subscriptions_.find(key.substr(0, end));
+      if (found == subscriptions_.end()) continue;
+      add(found->second, "");
+      if (end == key.size()) add(found->second, std::string("=").append(member::to_lower(value)));
+    }
+  }
+  std::ranges::sort(ids);
+  ids.erase(std::ranges::unique(ids).begin(), ids.end());
+  return ids;
+}
+
 void FeedServer::continue_snapshots() {
-  // Two windows of the connection, and a few milliseconds of the control thread.
+  // Two windows of the connection, and less than a millisecond of the control thread.
   constexpr std::size_t queued_bytes_max = 160u << 10;
-  std::size_t rows_left = 8192;
-  for (Client& client : clients_) {
-    while (client.stage == Client::Stage::snapshot &&
-           client.channel->unsent_bytes() < queued_bytes_max) {
+  std::size_t rows_left = 1024;
+  for (auto next = loading_.begin(); next != loading_.end();) {
+    const ClientId id = *next++;
+    Client& client = clients_.at(id);
+    const auto send = [&](const member::MemberView& row) {
+      const auto matches = std::bind_front(has_subscribed_tag, row.tags);
+      if (client.keys.empty() || std::ranges::any_of(client.keys, matches))
+        client.send(encode_row(row));
+    };
+    while (client.credit_bytes > 0 && client.channel->unsent_bytes() < queued_bytes_max) {
       if (rows_left-- == 0) return continue_.after({});
-      const std::uint32_t index = client.walk.row();
-      if (rows_.visit_more(client.walk, 1, [&](const auto& row) { send_row(client, index, row); }))
-        continue;
-      client.channel->send(std::string(1, static_cast<char>(RowKind::end_of_snapshot)));
-      client.stage = Client::Stage::changes;
+      if (rows_.visit_more(client.walk, 1, send)) continue;
+      client.send(std::string(1, static_cast<char>(RowKind::end_of_snapshot)));
+      loading_.erase(id);
+      break;
     }
   }
 }
 
 void FeedServer::on_change(const member::MembersMirror::Change& change) {
   if (clients_.empty()) return;
-  const auto row =
-      rows_.find(change.event.name).value_or(member::MemberView{.name = change.event.name});
-  for (Client& client : clients_) {
-    if (client.stage != Client::Stage::request) send_row(client, change.row, row);
+  const member::MemberView removal{.name = change.event.name};
+  const member::MemberView row = rows_.find(removal.name).value_or(removal);
+  std::vector<ClientId> ids = subscribers_of(row.tags);
+  for (const ClientId id : std::exchange(earlier_subscribers_, {})) {
+    if (!std::ranges::binary_search(ids, id)) send_change(id, encode_row(removal));
   }
-  const std::size_t slow = clients_.remove_if(
-      [](const Client& client) { return client.channel->unsent_bytes() > backlog_bytes_max; });
-  if (slow > 0)
-    context_.log.refused("limit:feed_backlog")
-        .warn("fleet: Disconnected slow feed clients, which will reload: count={}", slow);
+  ids.insert(ids.end(), unfiltered_.begin(), unfiltered_.end());
+  if (ids.empty()) return;
+  const std::string message = encode_row(row);
+  for (const ClientId id : ids) send_change(id, message);
+}
+
+void FeedServer::send_change(ClientId id, const std::string& message) {
+  Client& client = clients_.at(id);
+  client.send(message);
+  if (client.backlog_bytes + client.channel->unsent_bytes() <= backlog_bytes_max) return;
+  remove(id);
+  context_.log.refused("limit:feed_backlog")
+      .warn("fleet: Disconnected a slow feed client, which will reload");
 }
 
 }  // namespace starling::fleet

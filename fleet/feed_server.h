@@ -1,12 +1,14 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
-// A client's first message is the list of its subscriptions. With an empty
-// list it receives all rows. A client that falls backlog_bytes_max behind is disconnected, and
-// starts again with a snapshot. Control thread only.
+// A client's first message is the list of its subscriptions. With an empty list it receives all
+// rows. Each later message grants credit in bytes, and the server sends a message only while
+// credit remains. A client that falls backlog_bytes_max behind is disconnected, and starts again
+// with a snapshot. Control thread only.
 #pragma once
 
-#include <list>
-#include <unordered_set>
+#include <deque>
+#include <map>
+#include <set>
 
 #include "fleet/channels.h"
 #include "fleet/messages.h"
@@ -25,25 +27,40 @@ class FeedServer {
   // Both arguments must outlive the server.
   FeedServer(member::Context& context, member::MembersMirror& rows);
   void accept(std::shared_ptr<Channel> channel);
+  // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
+  void before_change(std::string_view tags) { earlier_subscribers_ = subscribers_of(tags); }
 
  private:
+  using ClientId = std::uint64_t;
   struct Client {
-    enum class Stage : std::uint8_t { request, snapshot, changes };
     std::shared_ptr<Channel> channel;
-    Stage stage = Stage::request;
+    bool requested = false;
     std::vector<std::string> keys;
     member::MembersMirror::Walk walk;
-    std::unordered_set<std::uint32_t> matched;  // with keys: the rows that the client has
+    std::int64_t credit_bytes = 0;    // the last message may exceed it
+    std::deque<std::string> backlog;  // messages that wait for credit
+    std::size_t backlog_bytes = 0;
+
+    void send(std::string message);
+    void flush();
   };
-  static bool read_request(Client& client, Bytes message);
-  static void send_row(Client& client, std::uint32_t index, const member::MemberView& row);
+  bool read_request(ClientId id, Bytes message);
+  bool read_credit(ClientId id, Bytes message);
+  void remove(ClientId id);
+  std::vector<ClientId> subscribers_of(std::string_view tags) const;  // sorted
   void continue_snapshots();
   void on_change(const member::MembersMirror::Change& change);
+  void send_change(ClientId id, const std::string& message);
 
   member::Context& context_;
   member::MembersMirror& rows_;
   Timer continue_;
-  std::list<Client> clients_;
+  ClientId last_id_ = 0;
+  std::map<ClientId, Client> clients_;
+  std::set<ClientId> loading_, unfiltered_;
+  // By tag key. The text is empty, or '=' and the value in lower case.
+  std::map<std::string, std::set<std::pair<std::string, ClientId>>, std::less<>> subscriptions_;
+  std::vector<ClientId> earlier_subscribers_;  // of the row that is changing
   member::CallbackHandle changes_;
 };
 

@@ -35,13 +35,14 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
     if (!error.empty()) fan_out.on_failure(name, error);
     finish_step(id);
   };
-  fan_out.calls.emplace_back(channels_,
-                             Call::Options{.kind = fan_out.kind,
-                                           .servers = cell.bridges,
-                                           .request = std::move(request),
-                                           .response_bytes_max = RequestServer::result_bytes_max,
-                                           .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
-                                           .on_end = end});
+  fan_out.calls.emplace_back(
+      channels_,
+      Call::Options{.kind = fan_out.kind,
+                    .servers = cell.bridges,
+                    .request = std::move(request),
+                    .response_bytes_max = RequestServer::result_bytes_max,
+                    .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
+                    .on_end = end});
 }
 
 void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,

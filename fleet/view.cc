@@ -8,7 +8,12 @@ namespace {
 
 constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
 // More concurrent snapshots would overflow the directory's socket buffer.
-constexpr std::ptrdiff_t loading_feeds_max = 32;
+constexpr std::ptrdiff_t loading_feeds_max = 256;
+// The feeds share this much credit, so that a change in all cells at once fits the event ring.
+constexpr std::int64_t feed_windows_bytes = 6 << 20;
+constexpr std::int64_t feed_window_bytes_min = 4 << 10, feed_window_bytes_max = 128 << 10;
+// About a quarter of a millisecond with a million rows.
+constexpr std::size_t applied_rows_max = 64;
 
 std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus after) {
   if (after == MemberStatus::none) return MemberEventKind::reap;
@@ -37,7 +42,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
       roster_(roster),
       context_(topology.cell().context()),
       cell_server_(context_, topology.cell().mirror()),
-      connect_(context_, [this] { connect_feeds(); }) {
+      connect_(context_, [this] { connect_feeds(); }),
+      apply_(context_, [this] { apply_received(); }) {
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
     // A restarted agent may not have its cell's table yet.
@@ -118,8 +124,9 @@ void View::connect_feeds() {
     if (directory && feed.bridges.empty()) {  // all bridges have left or were reaped
       ++feed.attempts;
       expire_rows(feed, MemberStatus::none);
-      entry = feeds_.erase(entry);
-      continue;
+      disconnect(feed, {});
+      feeds_.erase(entry);
+      return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
     ++entry;
     if (feed.refused && rows_->size() < topology_.options().rows_max) disconnect(feed, {});
@@ -132,7 +139,7 @@ void View::connect_feeds() {
       feed.unreachable_at = Instant::max();
       ++feed.attempts;
       expire_rows(feed, MemberStatus::unreachable);
-      return connect_.after({});  // one cell per poll, because a zone has hundreds
+      return connect_.after({});
     }
     if (feed.channel || servers.empty() || now < feed.retry_at) continue;
     if (loading++ < loading_feeds_max) connect(feed, servers[feed.failures % servers.size()]);
@@ -153,16 +160,57 @@ void View::connect(Feed& feed, const Endpoint& server) {
   };
   feed.channel->send(
       encode_fields(options.directory ? std::vector<std::string>() : options.subscriptions));
+  grant_credit(feed);
+}
+
+void View::grant_credit(Feed& feed) {
+  const std::int64_t window = std::clamp(feed_windows_bytes / std::ssize(feeds_),
+                                         feed_window_bytes_min, feed_window_bytes_max);
+  if (feed.credit_bytes > window / 2) return;
+  feed.channel->send(encode_fields(static_cast<std::uint32_t>(window - feed.credit_bytes)));
+  feed.credit_bytes = window;
 }
 
 void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
+  feed.received.clear();
+  feed.received_bytes = feed.credit_bytes = 0;
+  std::erase(waiting_, &feed);
   feed.current = false;
   stale_ = true;
   feed.retry_at = context_.host.now() + retry_delay;
 }
 
 void View::on_message(Feed& feed, Bytes message) {
+  if (feed.received_bytes >= feed.credit_bytes) {
+    context_.log.refused("feed row")
+        .warn("fleet: Received a row without credit, reloading the feed");
+    return disconnect(feed, feed_retry_delay);
+  }
+  if (feed.received.empty()) waiting_.push_back(&feed);
+  feed.received.emplace_back(as_text(message));
+  feed.received_bytes += std::ssize(message);
+  apply_.after({});
+}
+
+// A feed gets new credit only after all of its messages, so the feeds take turns.
+void View::apply_received() {
+  for (std::size_t applied = 0; !waiting_.empty(); ++applied) {
+    if (applied == applied_rows_max) return apply_.after({});
+    Feed& feed = *waiting_.front();
+    const std::string message = std::move(feed.received.front());
+    feed.received.pop_front();
+    feed.received_bytes -= std::ssize(message);
+    feed.credit_bytes -= std::ssize(message);
+    if (feed.received.empty()) {
+      waiting_.pop_front();
+      grant_credit(feed);
+    }
+    apply_message(feed, as_bytes(message));
+  }
+}
+
+void View::apply_message(Feed& feed, Bytes message) {
   if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
     if (feed.attempts > 1) expire_rows(feed, MemberStatus::none);
     feed.failures = 0;
@@ -200,7 +248,7 @@ void View::apply(Source source, member::MemberView row) {
   if (index) {
     // The former cell of a member that has moved still reports it as failed or left.
     if (sources_[*index].feed != source.feed && !member::is_live_status(row.status)) return;
-    sources_[*index] = source;
+    set_source(*index, source);
     if (old.status == row.status && old.endpoint == row.endpoint && old.versions == row.versions &&
         old.tags == row.tags)
       return;
@@ -208,23 +256,41 @@ void View::apply(Source source, member::MemberView row) {
   const auto change = change_between(old.status, row.status);
   if (change == MemberEventKind::reap) {
     row = old;
-    sources_[*index] = {};
+    set_source(*index, {});
   }
   const std::string name(row.name);
   row.name = name;
   std::string meta;
   const events::Member event = event_of(row, change, meta);
+  if (directory_server_) directory_server_->before_change(old.tags);
   rows_->apply(event);
   if (!index) {
     sources_.resize(rows_->rows());
-    sources_[*rows_->row_of(name)] = source;
+    set_source(*rows_->row_of(name), source);
   }
   if (source.feed != nullptr) remote_changes.notify(event, old.status);
 }
 
-void View::expire_rows(const Feed& feed, MemberStatus status) {
-  for (std::uint32_t index = 0; index < sources_.size(); ++index) {
-    if (sources_[index].feed != &feed || sources_[index].attempt == feed.attempts) continue;
+void View::set_source(std::uint32_t index, Source source) {
+  Source& current = sources_[index];
+  current.attempt = source.attempt;
+  if (current.feed == source.feed) return;
+  if (current.feed != nullptr) {
+    std::vector<std::uint32_t>& rows = current.feed->rows;
+    sources_[rows.back()].position = current.position;
+    rows[current.position] = rows.back();
+    rows.pop_back();
+  }
+  current.feed = source.feed;
+  if (source.feed == nullptr) return;
+  current.position = static_cast<std::uint32_t>(source.feed->rows.size());
+  source.feed->rows.push_back(index);
+}
+
+void View::expire_rows(Feed& feed, MemberStatus status) {
+  for (const std::uint32_t index :
+       std::vector(feed.rows)) {  // a copy, because apply() removes rows
+    if (sources_[index].attempt == feed.attempts) continue;
     member::MemberView row;
     member::MembersMirror::Walk walk(index);
     rows_->visit_more(walk, 1, [&](const member::MemberView& found) { row = found; });

@@ -4,7 +4,8 @@
 // A directory has one feed from a bridge of each other cell, and a subscriber has one from a
 // directory. Rows keep their last status while their feed is down, except that the live members
 // of a cell without bridges become `unreachable`. If two cells list one name, the
-// latest live row wins. Control thread only.
+// latest live row wins. Received rows are applied in short batches, so that lookups do not wait for
+// them. Control thread only.
 #pragma once
 
 #include "fleet/feed_server.h"
@@ -44,38 +45,48 @@ class View {
     bool loaded = false;                      // a snapshot has ended at some time
     bool current = false;                     // the snapshot of `channel` has ended
     bool refused = false;                     // a row of `channel` exceeded FleetOptions::rows_max
+    std::deque<std::string> received;         // messages that have not been applied yet
+    std::int64_t received_bytes = 0;
+    std::int64_t credit_bytes = 0;    // granted, minus the applied messages
+    std::vector<std::uint32_t> rows;  // those whose source it is
 
     std::vector<Endpoint> live_bridges() const;
   };
   // The feed that last supplied a row, and its attempt. A null feed is the agent's own cell.
   struct Source {
-    const Feed* feed = nullptr;
+    Feed* feed = nullptr;
     std::uint32_t attempt = 0;
+    std::uint32_t position = 0;  // in Feed::rows
   };
 
   void on_backbone_member(const events::Member& event);
   void connect_feeds();
   void connect(Feed& feed, const Endpoint& server);
   void disconnect(Feed& feed, Duration retry_delay);
+  void grant_credit(Feed& feed);
   void on_message(Feed& feed, Bytes message);
+  void apply_received();
+  void apply_message(Feed& feed, Bytes message);
+  void set_source(std::uint32_t index, Source source);
   void apply(Source source, member::MemberView row);
   void update_status();
   // Sets the status of the rows that `feed` supplied before its current attempt.
-  void expire_rows(const Feed& feed, MemberStatus status);
+  void expire_rows(Feed& feed, MemberStatus status);
 
   Topology& topology_;
   Channels& channels_;
   Roster& roster_;
   member::Context& context_;
   std::unique_ptr<member::MembersMirror> rows_;     // null on an ordinary agent
-  std::vector<Source> sources_;                     // by row
+  std::deque<Source> sources_;                      // by row
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   std::map<std::string, std::string, std::less<>> bridge_cells_;
+  std::deque<Feed*> waiting_;  // the feeds with received messages
   bool complete_ = true, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
-  Timer connect_;
+  Timer connect_, apply_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_;
 };
 
