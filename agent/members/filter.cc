@@ -54,9 +54,9 @@ std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& req
 bool MemberFilter::matches(const MemberView& member) {
   if (status_ && !status_->partial_match(to_text(member.status))) return false;
   if (!tags_.empty()) {
-    // Tag sets are stored at least 64 bytes apart.
+    // Tag sets are stored at least 32 bytes apart.
     const auto address = reinterpret_cast<std::uintptr_t>(member.tags.data());
-    CachedMatch& cached = cache_[(address >> 6) % cache_.size()];
+    CachedMatch& cached = cache_[(address >> 5) % cache_.size()];
     if (cached.tags != member.tags.data()) {
       cached = {.tags = member.tags.data(), .match = match_tags(member.tags)};
     }

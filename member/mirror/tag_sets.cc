@@ -1,5 +1,8 @@
 #include "member/mirror/tag_sets.h"
 
+#include <bit>
+#include <new>
+
 #include "wire/base/check.h"
 #include "wire/msgpack.h"
 
@@ -33,16 +36,50 @@ Tags decode_tags(std::string_view encoded) {
   return tags;
 }
 
-TagSets::Held& TagSets::take(std::string_view encoded) {
-  auto at = sets_.find(encoded);
-  if (at == sets_.end()) at = sets_.emplace(std::string(encoded), 0).first;
-  ++at->second;
-  return *at;
+TagSets::~TagSets() {
+  for (Held* set : buckets_) {
+    while (set != nullptr) ::operator delete(std::exchange(set, set->next));
+  }
+}
+
+TagSets::Held*& TagSets::bucket_of(std::string_view text) {
+  const std::size_t range = std::bit_ceil(buckets_.size());
+  const std::size_t index = static_cast<std::size_t>(key_.of(text)) & (range - 1);
+  return buckets_[index < buckets_.size() ? index : index - range / 2];
+}
+
+void TagSets::link(Held& set) {
+  set.next = std::exchange(bucket_of(encoded(set)), &set);
+}
+
+void TagSets::add_bucket() {
+  Held* set = std::exchange(buckets_[buckets_.size() - std::bit_floor(buckets_.size())], nullptr);
+  buckets_.push_back(nullptr);
+  while (set != nullptr) link(*std::exchange(set, set->next));
+}
+
+TagSets::Held& TagSets::take(std::string_view text) {
+  Held*& first = bucket_of(text);
+  Held* set = first;
+  while (set != nullptr && encoded(*set) != text) set = set->next;
+  if (set == nullptr) {
+    first = set = new (::operator new(sizeof(Held) + text.size()))
+        Held{first, 0, static_cast<std::uint32_t>(text.size())};
+    text.copy(reinterpret_cast<char*>(set + 1), text.size());
+    if (++size_ > buckets_.size()) add_bucket();
+  }
+  ++set->references;
+  return *set;
 }
 
 void TagSets::release(Held& set) {
-  CHECK(set.second > 0);
-  if (--set.second == 0) sets_.erase(sets_.find(set.first));
+  CHECK(set.references > 0);
+  if (--set.references > 0) return;
+  Held** at = &bucket_of(encoded(set));
+  while (*at != &set) at = &(*at)->next;
+  *at = set.next;
+  --size_;
+  ::operator delete(&set);
 }
 
 }  // namespace starling::member

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "core/base/hash.h"
 #include "member/mirror/info.h"
@@ -22,26 +22,35 @@ Tags decode_tags(std::string_view encoded);
 
 class TagSets {
  public:
-  explicit TagSets(HashKey key) : sets_(0, Hash{key}) {}
+  explicit TagSets(HashKey key) : key_(key) {}
+  ~TagSets();
+  TagSets(const TagSets&) = delete;
+  TagSets& operator=(const TagSets&) = delete;
 
   // An interned set. Its address and encoded() remain valid while it is held.
-  using Held = std::pair<const std::string, std::uint32_t>;
-  static std::string_view encoded(const Held& set) { return set.first; }
+  struct Held {
+    Held* next;  // in its bucket
+    std::uint32_t references;
+    std::uint32_t bytes;  // of the encoding, which follows in the same allocation
+  };
+  static std::string_view encoded(const Held& set) {
+    return {reinterpret_cast<const char*>(&set + 1), set.bytes};
+  }
 
   // Each take() must be paired with one release().
   Held& take(std::string_view encoded);
   void release(Held& set);
-  std::size_t size() const { return sets_.size(); }
+  std::size_t size() const { return size_; }
 
  private:
-  struct Hash {
-    using is_transparent = void;
-    std::size_t operator()(std::string_view text) const {
-      return static_cast<std::size_t>(key.of(text));
-    }
-    HashKey key;
-  };
-  std::unordered_map<std::string, std::uint32_t, Hash, std::equal_to<>> sets_;  // reference counts
+  Held*& bucket_of(std::string_view encoded);
+  void link(Held& set);
+  void add_bucket();
+
+  const HashKey key_;
+  // Linear hashing (Litwin, 1980). Rehashing a million sets at once blocks the thread for 100 ms.
+  std::vector<Held*> buckets_{nullptr};
+  std::size_t size_ = 0;
 };
 
 }  // namespace starling::member

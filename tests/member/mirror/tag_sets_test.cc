@@ -33,5 +33,14 @@ TEST(TagSets, EqualTagsAreStoredOnce) {
   EXPECT_EQ(sets.size(), 0U);
 }
 
+TEST(TagSets, SetsAreFoundAfterGrowthAndRemovals) {
+  TagSets sets(HashKey(1));
+  std::vector<TagSets::Held*> held;
+  for (std::size_t i = 0; i < 5000; ++i) held.push_back(&sets.take(std::to_string(i)));
+  for (std::size_t i = 0; i < 5000; i += 2) sets.release(*held[i]);
+  for (std::size_t i = 1; i < 5000; i += 2) ASSERT_EQ(&sets.take(std::to_string(i)), held[i]);
+  EXPECT_EQ(sets.size(), 2500U);
+}
+
 }  // namespace
 }  // namespace starling::member
