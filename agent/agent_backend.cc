@@ -230,8 +230,11 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
 }
 
 void AgentBackend::set_tags(Tags tags, Done done) {
-  if (parts_.cells != nullptr && tags[fleet::cell_tag] != parts_.config.cell)
-    return done("the tag 'cell' cannot change; restart the agent with another -cell");
+  for (const std::string key : {"cell", "zone"}) {
+    if (parts_.cells != nullptr && tags_.contains(key) && tags[key] != tags_[key])
+      return done(
+          fmt::format("the tag '{0}' cannot change; restart the agent with another -{0}", key));
+  }
   const auto fitted = fit_tags(tags, parts_.config);
   if (!fitted) return done(fitted.error());
   if (std::exchange(tags, fitted->tags) != fitted->tags) {

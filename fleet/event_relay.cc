@@ -111,6 +111,7 @@ EventRelay::EventRelay(Topology& topology, Channels& channels)
 
 bool EventRelay::submit(const commands::UserEvent& event,
                         const std::shared_ptr<member::EventSender>& sender) {
+  topology_.end_start_delay();
   if (!may_send(sender)) return false;
   OwnRun& run = own_runs_[event.auxiliary];
   const int flags = (event.auxiliary ? fleet_flag_auxiliary : 0) |

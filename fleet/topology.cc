@@ -41,9 +41,9 @@ bool lists_alive(member::Member& cluster, std::string_view name) {
 
 Labels labels_of(std::string_view cluster_label, const FleetOptions& options) {
   const std::string cluster(cluster_label);
-  return {.cell = options.serf ? cluster : hashed_label("cell " + options.cell + " " + cluster, 6),
+  return {.cell = options.serf ? cluster : hashed_label("cell " + options.cell + " " + cluster, 5),
           .backbone = hashed_label("backbone " + cluster, 4),
-          .fleet = hashed_label("fleet " + cluster, 5)};
+          .fleet = hashed_label("fleet " + cluster, 6)};
 }
 
 Topology::Topology(member::Member& cell, BackboneHost& host, FleetOptions options)
@@ -83,6 +83,10 @@ void Topology::add_seed(const Endpoint& seed) {
   seeds_.push_back(seed);
   next_request_ = now();
   if (options_.sequencer || options_.directory) request_contacts(seed);
+}
+
+void Topology::end_start_delay() {
+  if (std::exchange(delayed_until_, Instant{}) != Instant{}) update_role_.after({});
 }
 
 std::vector<Endpoint> Topology::bridges() {
@@ -128,9 +132,13 @@ void Topology::on_member(const events::Member& event) {
 
 void Topology::on_backbone_member(std::string_view name) {
   siblings_.erase(std::string(name));
+  lost_directories_.erase(std::string(name));
   for (member::Service* service : cell_.services()) service->on_remote_peers();
   const auto row = backbone_->mirror().find(name);
   if (!row) return;
+  if (!member::is_live_status(row->status) && find_tag(row->tags, directory_tag)) {
+    if (const auto contact = contact_of(*row)) lost_directories_[contact->name] = contact->gossip;
+  }
   if (find_tag(row->tags, cell_tag) != options_.cell) {
     sees_other_cells_ = true;
   } else if (const auto contact = contact_of(*row); contact && row->status == MemberStatus::alive) {
@@ -196,13 +204,16 @@ void Topology::request_from_seed() {
 
 void Topology::update_role() {
   const bool permanent = options_.directory || options_.sequencer;
-  if (!permanent && now() < started_ + start_delay) return update_role_.at(started_ + start_delay);
+  if (!permanent && now() < delayed_until_) return update_role_.at(delayed_until_);
   if (left_) stop_backbone();
   const bool alive = lists_alive(cell_, cell_.name());
   if (alive && (permanent || bridge_rank())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
   } else if (backbone_ != nullptr && !leaving_ && (!alive || now() >= needed_at_ + handover_time)) {
+    // A new bridge first hands its events to the backbone. The leave of the cell takes a second.
+    const Instant earliest = backbone_started_ + std::chrono::milliseconds(400);
+    if (now() < earliest) return update_role_.at(earliest);
     leaving_ = true;
     backbone_->leave([this](const events::Done&) { left_ = true; });
   }
@@ -288,6 +299,7 @@ void Topology::stop_backbone() {
   backbone_rows_ = {};
   backbone_ = nullptr;
   siblings_.clear();
+  lost_directories_.clear();
   connected_ = sees_other_cells_ = synchronized_ = joining_ = leaving_ = left_ = false;
   host_.stop_backbone();
 }
@@ -304,6 +316,11 @@ void Topology::repair_backbone() {
     for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
   }
   if (rng_.below(living + 1) > repairs_per_tick) return;
+  // A directory that restarts without seeds would soon take its own cell for the whole fleet.
+  if (!lost_directories_.empty()) {
+    const auto count = static_cast<std::uint32_t>(lost_directories_.size());
+    request_contacts(std::next(lost_directories_.begin(), rng_.below(count))->second);
+  }
   const auto row = random_backbone_row();
   if (!row || row->status != MemberStatus::failed) return;
   if (const auto contact = contact_of(*row)) request_contacts(contact->gossip);

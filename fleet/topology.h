@@ -58,6 +58,8 @@ class Topology final : member::Service {
 
   // Adds the gossip address of any agent of the fleet.
   void add_seed(const Endpoint& seed);
+  // Lets a bridge start at once, because it has events for other cells.
+  void end_start_delay();
   // Records that the fleet has another cell; see connected().
   void expect_other_cells() { expects_other_cells_ = true; }
 
@@ -112,6 +114,7 @@ class Topology final : member::Service {
   BackboneHost& host_;
   const FleetOptions options_;
   const Instant started_;
+  Instant delayed_until_ = started_ + start_delay;
   Rng rng_;
   Timer tick_, update_role_;
   member::CallbackHandle backbone_rows_;
@@ -126,6 +129,7 @@ class Topology final : member::Service {
   std::string summary_;  // the value of summary_tag
   Instant backbone_started_{}, next_summary_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
+  std::map<std::string, Endpoint> lost_directories_;  // failed or left
   bool sees_other_cells_ = false, expects_other_cells_ = false;
   bool connected_ = false, mixed_ = false, merging_ = false;
   Instant needed_at_{};        // when the agent last had a role on the backbone

@@ -223,7 +223,8 @@ void View::apply_message(Feed& feed, Bytes message) {
     return disconnect(feed, feed_retry_delay);
   }
   // A directory's copy of this agent's cell is never newer than the agent's own.
-  if (feed.cell.empty() && find_tag(row->tags, cell_tag) == topology_.options().cell) return;
+  if (feed.cell.empty() && find_tag(row->tags, cell_tag) == topology_.options().cell)
+    return apply({&feed, feed.attempts}, {.name = row->name});
   if (row->status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
       !rows_->row_of(row->name)) {
     if (std::exchange(feed.refused, true)) return;
@@ -243,11 +244,37 @@ void View::apply(Source source, member::MemberView row) {
     row.tags = tags = member::encode_tags(all);
   }
   const std::optional<std::uint32_t> index = rows_->row_of(row.name);
-  const member::MemberView old = rows_->find(row.name).value_or(member::MemberView{});
-  if (!index && row.status == MemberStatus::none) return;
+  if (!index) return row.status == MemberStatus::none ? void() : store(source, row, index);
+  if (sources_[*index].feed != source.feed) return apply_competing(source, row, *index);
+  const auto rival = member::is_live_status(row.status) ? hidden_.end() : hidden_.find(row.name);
+  if (rival == hidden_.end()) return store(source, row, index);
+  const HiddenRow hidden = hidden_.extract(rival).mapped();
+  if (const auto decoded = decode_row(as_bytes(hidden.row)))
+    return store(hidden.source, *decoded, index);
+  store(source, row, index);
+}
+
+// The former cell of a member that has moved lists it as alive for a while, and then as failed.
+void View::apply_competing(Source source, const member::MemberView& row, std::uint32_t index) {
+  const auto [first, last] = hidden_.equal_range(row.name);
+  const auto earlier = std::find_if(
+      first, last, [&](const auto& entry) { return entry.second.source.feed == source.feed; });
+  const bool was_hidden = earlier != last;
+  if (was_hidden) hidden_.erase(earlier);
+  if (!member::is_live_status(row.status)) return;
+  const member::MemberView listed = *rows_->find(row.name);
+  if (was_hidden) {
+    hidden_.emplace(row.name, HiddenRow{source, encode_row(row)});
+    return;
+  }
+  if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
+    hidden_.emplace(row.name, HiddenRow{sources_[index], encode_row(listed)});
+  store(source, row, index);
+}
+
+void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
+  const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
   if (index) {
-    // The former cell of a member that has moved still reports it as failed or left.
-    if (sources_[*index].feed != source.feed && !member::is_live_status(row.status)) return;
     set_source(*index, source);
     if (old.status == row.status && old.endpoint == row.endpoint && old.versions == row.versions &&
         old.tags == row.tags)
@@ -288,6 +315,9 @@ void View::set_source(std::uint32_t index, Source source) {
 }
 
 void View::expire_rows(Feed& feed, MemberStatus status) {
+  std::erase_if(hidden_, [&](const auto& entry) {
+    return entry.second.source.feed == &feed && entry.second.source.attempt != feed.attempts;
+  });
   for (const std::uint32_t index :
        std::vector(feed.rows)) {  // a copy, because apply() removes rows
     if (sources_[index].attempt == feed.attempts) continue;

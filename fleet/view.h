@@ -59,6 +59,12 @@ class View {
     std::uint32_t position = 0;  // in Feed::rows
   };
 
+  // A live row whose name another cell has claimed since. It returns if that claim ends.
+  struct HiddenRow {
+    Source source;
+    std::string row;  // encode_row()
+  };
+
   void on_backbone_member(const events::Member& event);
   void connect_feeds();
   void connect(Feed& feed, const Endpoint& server);
@@ -69,6 +75,8 @@ class View {
   void apply_message(Feed& feed, Bytes message);
   void set_source(std::uint32_t index, Source source);
   void apply(Source source, member::MemberView row);
+  void apply_competing(Source source, const member::MemberView& row, std::uint32_t index);
+  void store(Source source, member::MemberView row, std::optional<std::uint32_t> index);
   void update_status();
   // Sets the status of the rows that `feed` supplied before its current attempt.
   void expire_rows(Feed& feed, MemberStatus status);
@@ -81,7 +89,8 @@ class View {
   std::deque<Source> sources_;                      // by row
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   std::map<std::string, std::string, std::less<>> bridge_cells_;
-  std::deque<Feed*> waiting_;  // the feeds with received messages
+  std::deque<Feed*> waiting_;                                  // the feeds with received messages
+  std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   bool complete_ = true, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   FeedServer cell_server_;

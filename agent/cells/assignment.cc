@@ -62,8 +62,9 @@ class Assignment {
     if (!result) return std::unexpected("interrupted while waiting for a cell");
     if (*result) return (*result)->cell;
     if (is_seed) return in_.config.zone + "-1";
-    return std::unexpected("no seed has assigned a cell: " +
-                           placement_error(*call, result->error()));
+    return std::unexpected(
+        "no seed has assigned a cell: " + placement_error(*call, result->error()) +
+        "; if this agent is a seed, also list its own address");
   }
 
   const AssignmentInputs& in_;

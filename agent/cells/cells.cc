@@ -62,18 +62,19 @@ void Cells::redirect(JoinTarget target, const Lookup& lookup) {
   std::vector<Endpoint> seeds = target.endpoints;
   const bool is_seed = remove_own_addresses(seeds, {parts_.bind, parts_.advertise});
   if (seeds.empty()) return lookup.done(target);
-  if (!options.serf) {
-    for (const Endpoint& seed : seeds) node_.topology.add_seed(seed);
-    // Bridges merge a split cell. Partition checks of all agents would overload the seeds.
-    if (lookup.background && parts_.engine.member().mirror().living() > 1)
-      return lookup.done(JoinTarget{});
-  }
+  // Bridges merge a split cell. Partition checks of all agents would overload the seeds.
+  if (!options.serf && lookup.background && parts_.engine.member().mirror().living() > 1)
+    return lookup.done(JoinTarget{});
   const auto call = placements_.emplace(placements_.end());
   *call = fleet::request_placement(
-      node_.channels, options, std::move(seeds),
-      [this, call, target, is_seed, done = lookup.done](const auto& placement) mutable {
+      node_.channels, options, seeds,
+      [this, call, seeds, target, is_seed, done = lookup.done](const auto& placement) mutable {
         const std::unique_ptr<fleet::Call> ended = std::move(*call);
         placements_.erase(call);
+        // A silent seed may start later. An agent that a seed has refused must stay out.
+        if (!parts_.config.cell_serf && (placement || !ended->server())) {
+          for (const Endpoint& seed : seeds) node_.topology.add_seed(seed);
+        }
         if (placement) {
           on_placement(*placement, *ended->server());
           target.endpoints = placement->members;

@@ -54,12 +54,13 @@ bool Directories::stores_service(std::string_view name) const {
 }
 
 std::unique_ptr<fleet::Call> Directories::call(fleet::Call::Options options) {
-  options.servers = node_.roster.directories();
+  if (options.servers.empty()) options.servers = node_.roster.directories();
   options.accept_timeout = accept_timeout;
   return std::make_unique<fleet::Call>(node_.channels, std::move(options));
 }
 
-RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request)
+RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
+                       std::vector<Endpoint> servers)
     : notify_(directories.channels().context(), [this] { std::function<void()>{wake_}(); }) {
   const auto add = [this](Bytes response) {
     (head_ ? received_ : head_.emplace()) += as_text(response);
@@ -69,8 +70,11 @@ RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::s
     outcome_ = error.empty() && !head_ ? "invalid response" : error;
     notify_.after({});
   };
-  call_ = directories.call(
-      {.kind = kind, .request = std::move(request), .on_response = add, .on_end = end});
+  call_ = directories.call({.kind = kind,
+                            .servers = std::move(servers),
+                            .request = std::move(request),
+                            .on_response = add,
+                            .on_end = end});
 }
 
 ChunkSource::Then RemoteBody::read(std::string& out) {

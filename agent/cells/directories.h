@@ -22,7 +22,7 @@ class Directories {
   // Returns whether the agent itself stores all members that match this subscription.
   bool stores(std::string_view subscription) const;
   bool stores_service(std::string_view name) const;
-  // Calls the nearest directory that is ready. Sets `servers` and `accept_timeout`.
+  // Calls the nearest directory that is ready. Sets `accept_timeout`, and `servers` unless given.
   std::unique_ptr<fleet::Call> call(fleet::Call::Options options);
 
  private:
@@ -32,10 +32,12 @@ class Directories {
 // The response of a directory that uses send_body(). It buffers about one window of the call.
 class RemoteBody final : public ChunkSource {
  public:
-  RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request);
+  RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
+             std::vector<Endpoint> servers = {});
 
   // The first response, which is not part of the body. `wake` reports its arrival.
   const std::optional<std::string>& head() const { return head_; }
+  const std::optional<Endpoint>& server() const { return call_->server(); }
   // An error begins with no_directory_error.
   Then read(std::string& out) override;
   void on_wake(std::function<void()> wake) override { wake_ = std::move(wake); }

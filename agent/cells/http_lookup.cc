@@ -122,13 +122,19 @@ bool HttpForwarder::is_local(std::string_view route, const HttpRequest& request)
 }
 
 void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
+  // A row number is valid only at the directory that returned it.
+  const bool continues = request.number("from", 0, UINT32_MAX) > 0;
+  std::vector<Endpoint> servers;
+  if (continues && last_directory_) servers.push_back(*last_directory_);
   const auto entry = pending_.insert(
-      pending_.end(), std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
-                                                   fleet::encode_fields(HttpLookup{request})));
+      pending_.end(),
+      std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
+                                   fleet::encode_fields(HttpLookup{request}), servers));
   (*entry)->on_wake([this, entry, done = std::move(done)] {
     std::unique_ptr<RemoteBody> body = std::move(*entry);
     pending_.erase(entry);
     body->on_wake([] {});
+    if (body->server()) last_directory_ = body->server();
     done(response_of(std::move(body)));
   });
 }

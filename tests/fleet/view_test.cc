@@ -15,6 +15,23 @@ TEST_F(FleetTest, SubscriberThatChangesDirectoriesReportsOnlyTheDifferences) {
   EXPECT_EQ(changed, std::vector{layout.name_of(33)});
 }
 
+TEST_F(FleetTest, NameInTwoCellsStaysAliveWhileEitherListsItAlive) {
+  const auto command = [&](std::size_t agent, const commands::Any& what) {
+    cluster.host(agent).member().commands().send(what, {});
+    run_for(2s);
+    return cluster.fleet_node(0).view.members().find("moved").value().status;
+  };
+  // The checker knows only the agents' names.
+  for (std::size_t agent = 0; agent < 40; ++agent) {
+    cluster.host(agent).event_hook = nullptr;
+    cluster.fleet_node(agent).view.remote_changes = {};
+  }
+  for (const std::size_t agent : {15u, 25u})
+    command(agent, commands::Host{address_of(agent), "moved", {}});
+  EXPECT_EQ(command(25, commands::Fail{"moved"}), MemberStatus::alive);
+  EXPECT_EQ(command(15, commands::Fail{"moved"}), MemberStatus::failed);
+}
+
 TEST_F(FleetTest, LostCellIsUnreachableAndKeepsItsRows) {
   power_off_last_cell();
   run_for(3s);
