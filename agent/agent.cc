@@ -220,6 +220,7 @@ void Agent::start_components(const EngineOptions& options) {
                      .log = log_,
                      .engine = *engine_,
                      .backbone = *backbone_,
+                     .snapshot = snapshot_.get(),
                      .bind = addresses_.bind,
                      .advertise = advertise_,
                      .on_subscribed = [this](const events::Member& row, MemberStatus before) {

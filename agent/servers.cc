@@ -135,8 +135,8 @@ void Servers::add_routes() {
 }
 
 void Servers::add_lookups(Directories& directories) {
+  http_forwarder_.emplace(directories, parts_.backend.cell_members(), routes_);
   if (parts_.config.view != "all") {
-    http_forwarder_.emplace(directories, parts_.backend.cell_members(), routes_);
     dns_forwarder_.emplace(directories, parts_.config);
     return discovery_->forward_dns(
         [this](Bytes question, const DnsAnswers::Requester& requester, DnsServer::Done done) {

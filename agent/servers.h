@@ -103,8 +103,7 @@ class Servers {
   Propagation propagation_;
   std::unique_ptr<Discovery> discovery_;  // set by open()
   HttpRoutes routes_;
-  // A directory has the first, and any other agent in a cell has the others.
-  std::list<fleet::CallServer> lookup_servers_;
+  std::list<fleet::CallServer> lookup_servers_;  // only on a directory
   std::optional<HttpForwarder> http_forwarder_;
   std::optional<DnsForwarder> dns_forwarder_;
   std::unique_ptr<HttpServer> http_;  // refers to routes_

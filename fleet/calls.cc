@@ -26,8 +26,10 @@ Call::Call(Channels& channels, Options options)
 }
 
 void Call::attempt() {
-  if (server_ || !options_.on_end) return;
-  if (options_.request.size() > message_bytes_max) return end("the request exceeds 64 KiB");
+  if (!options_.on_end) return;
+  if (server_)
+    return channels_.context().host.now() < deadline_ ? attempt_.at(deadline_) : end("timed out");
+  if (options_.request.size() > 64u << 10) return end("the request exceeds 64 KiB");
   if (options_.servers.empty()) return end("none is alive");
   if (channels_.context().host.now() >= deadline_)
     return end(refused_ ? "not ready, or busy" : "no response");
@@ -48,12 +50,15 @@ void Call::attempt() {
 void Call::on_message(std::size_t server, Bytes message) {
   const auto part = static_cast<CallPart>(message.front());
   const Bytes body = message.subspan(1);
+  deadline_ = channels_.context().host.now() + options_.response_timeout;
   if (!server_) {
+    if (part != CallPart::accepted) return end("invalid response");
     server_ = options_.servers[server];
     std::erase_if(open_, [&](const auto& entry) { return entry.first != server; });
-    return send_part(*open_[server], CallPart::request, options_.request);
+    return send_part(*open_[server], CallPart::request,
+                     std::string(as_text(body)) + options_.request);
   }
-  if (part == CallPart::end) return end(as_text(body));
+  if (part == CallPart::end) return end(as_text(body).substr(0, 1024));
   unconsumed_ += message.size();
   if (unconsumed_ > options_.response_bytes_max) return end("the response is too large");
   if (part == CallPart::response) options_.on_response(body);
@@ -86,23 +91,42 @@ CallServer::CallServer(Channels& channels, Options options)
 
 void CallServer::accept(const std::shared_ptr<Channel>& channel) {
   if (!options_.available()) return;
-  if (replies_.size() >= options_.calls_max)
-    return channels_.context().log.refused("limit:fleet_calls").warn("fleet: Refused a call");
-  const auto entry = replies_.insert(replies_.end(), std::make_shared<Reply>(channel));
+  const Instant now = channels_.context().host.now();
+  if (replies_.size() >= options_.calls_max) {
+    channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");
+    const auto idlest = std::ranges::min_element(replies_, {}, &Reply::active_at_);
+    if (now < (*idlest)->active_at_ + eviction_time) return;
+    replies_.erase(idlest);
+  }
+  const auto entry = replies_.insert(replies_.end(), std::make_shared<Reply>(channel, now));
+  const std::string nonce = encode_fields(channels_.nonce());
   channel->on_closed = [this, entry] { replies_.erase(entry); };
-  channel->on_message = [this, entry](Bytes message) {
-    Reply& reply = **entry;
-    if (!std::exchange(reply.requested_, true)) {
-      if (!options_.available()) return reply.finish("not ready");
-      return options_.handler(message.subspan(1), *entry);
-    }
-    const std::uint64_t consumed = decode_fields<std::uint64_t>(message.subspan(1)).value_or(0);
-    // An honest client cannot consume unsent bytes, so its backlog stays near the window.
-    if (reply.channel_->unsent_bytes() > 8 * Reply::window_bytes) return;
-    reply.unconsumed_ -= std::min(reply.unconsumed_, consumed);
-    reply.on_space();
+  channel->on_message = [this, entry, nonce](Bytes message) {
+    if (!on_message(*entry, nonce, message)) replies_.erase(entry);
   };
-  send_part(*channel, CallPart::accepted);
+  send_part(*channel, CallPart::accepted, nonce);
+}
+
+bool CallServer::on_message(const std::shared_ptr<Reply>& reply, std::string_view nonce,
+                            Bytes message) {
+  const auto part = static_cast<CallPart>(message.front());
+  const Bytes body = message.subspan(1);
+  if (!std::exchange(reply->requested_, true)) {
+    if (part != CallPart::request || !as_text(body).starts_with(nonce) || !options_.available())
+      return false;
+    options_.handler(body.subspan(nonce.size()), reply);
+    return true;
+  }
+  if (part != CallPart::consumed) return true;
+  const std::uint64_t consumed = decode_fields<std::uint64_t>(body).value_or(0);
+  // An honest client cannot consume unsent bytes, so its backlog stays near the window.
+  if (consumed < Reply::window_bytes / 4 || consumed > reply->unconsumed_ ||
+      reply->channel_->unsent_bytes() > 8 * Reply::window_bytes)
+    return false;
+  reply->unconsumed_ -= consumed;
+  reply->active_at_ = channels_.context().host.now();
+  reply->on_space();
+  return true;
 }
 
 }  // namespace starling::fleet

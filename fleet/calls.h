@@ -1,7 +1,8 @@
 // Calls: one request and a stream of responses over a channel.
 //
 // A client opens channels to its servers in turn, and sends the request only to the first that
-// accepts. A request is therefore executed at most once. Control thread only.
+// accepts. The request echoes that server's nonce, so even a replay cannot execute it twice.
+// Control thread only.
 #pragma once
 
 #include <list>
@@ -21,6 +22,7 @@ class Call {
     std::vector<Endpoint> servers;  // gossip addresses, in order of preference
     std::string request = {};
     Duration accept_timeout = std::chrono::seconds(6);
+    Duration response_timeout = std::chrono::minutes(1);  // between two responses
     // Bounds the responses, or with resume() those that the client has not consumed.
     std::size_t response_bytes_max = 1u << 20;
     std::function<void(Bytes)> on_response = [](Bytes) {};
@@ -42,7 +44,7 @@ class Call {
 
   Channels& channels_;
   Options options_;
-  const Instant deadline_;
+  Instant deadline_;
   std::map<std::size_t, std::shared_ptr<Channel>> open_;  // by server
   std::optional<Endpoint> server_;
   std::size_t attempts_ = 0;
@@ -55,7 +57,8 @@ class Call {
 class Reply {
  public:
   static constexpr std::size_t window_bytes = 256u << 10;
-  explicit Reply(std::shared_ptr<Channel> channel) : channel_(std::move(channel)) {}
+  Reply(std::shared_ptr<Channel> channel, Instant now)
+      : channel_(std::move(channel)), active_at_(now) {}
 
   // Queues a response of at most Call::message_bytes_max bytes.
   void send(std::string_view response);
@@ -71,11 +74,15 @@ class Reply {
   friend class CallServer;
   const std::shared_ptr<Channel> channel_;
   std::uint64_t unconsumed_ = 0;
+  Instant active_at_;  // when the client last made progress
   bool requested_ = false;
 };
 
 class CallServer {
  public:
+  // At its limit, the server closes a call whose client has been idle for this long.
+  static constexpr Duration eviction_time = std::chrono::seconds(10);
+
   struct Options {
     ChannelKind kind{};
     std::size_t calls_max = 1024;  // further clients retry, or use another server
@@ -93,6 +100,8 @@ class CallServer {
 
  private:
   void accept(const std::shared_ptr<Channel>& channel);
+  // Returns false if the client has violated the protocol.
+  bool on_message(const std::shared_ptr<Reply>& reply, std::string_view nonce, Bytes message);
 
   Channels& channels_;
   const Options options_;

@@ -22,6 +22,7 @@ class CellList {
   // Calls `done` once, never during this call. Concurrent requests share one result. Fails if no
   // bridge of the cell is connected to the backbone within a few seconds.
   void fetch(Done done);
+  std::size_t waiting() const { return waiting_.size(); }
 
  private:
   void start();

@@ -78,6 +78,8 @@ class Channels {
   ~Channels();
 
   member::Context& context() { return cell_.context(); }
+  // Returns a number that no earlier channel has used.
+  std::uint64_t nonce() { return rng_.next(); }
   // Opens a channel to the agent with the gossip address `to`. A failure calls on_closed.
   std::shared_ptr<Channel> open(const Endpoint& to, ChannelKind kind);
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.

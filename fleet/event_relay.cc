@@ -300,7 +300,9 @@ void EventRelay::serve_missing(Channel& channel, Bytes request) {
 
 bool EventRelay::keep_open(const std::shared_ptr<Channel>& channel) {
   expire_retained();
-  if (exchanges_.size() * retained_bytes_ > 4 * queue_bytes_max) {
+  // Even a channel without events can buffer a window of input.
+  if (exchanges_.size() * std::max(retained_bytes_, retained_bytes_max / 4) >=
+      4 * queue_bytes_max) {
     context_.log.refused("limit:event_repairs")
         .warn("fleet: Refused a channel for event repair: open={}", exchanges_.size());
     return false;

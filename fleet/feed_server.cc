@@ -9,6 +9,8 @@ namespace starling::fleet {
 
 namespace {
 
+constexpr std::size_t all_backlogs_bytes_max = 1u << 30;
+
 // Returns the key and the text of an entry in FeedServer::subscriptions_.
 std::pair<std::string, std::string> split_subscription(std::string_view subscription) {
   const std::string_view key = subscription.substr(0, subscription.find('='));
@@ -52,7 +54,9 @@ void FeedServer::Client::flush() {
   }
 }
 
-void FeedServer::accept(std::shared_ptr<Channel> channel) {
+void FeedServer::accept(std::shared_ptr<Channel> channel, std::size_t clients_max) {
+  if (clients_.size() >= clients_max)
+    return context_.log.refused("limit:feed_clients").warn("fleet: Refused a feed client");
   const ClientId id = ++last_id_;
   channel->on_closed = [this, id] { remove(id); };
   channel->on_message = [this, id](Bytes message) {
@@ -126,7 +130,7 @@ std::vector<FeedServer::ClientId> FeedServer::subscribers_of(std::string_view ta
 void FeedServer::continue_snapshots() {
   // Two windows of the connection, and less than a millisecond of the control thread.
   constexpr std::size_t queued_bytes_max = 160u << 10;
-  std::size_t rows_left = 1024;
+  std::ptrdiff_t comparisons_left = 2048;
   for (auto next = loading_.begin(); next != loading_.end();) {
     const ClientId id = *next++;
     Client& client = clients_.at(id);
@@ -136,7 +140,8 @@ void FeedServer::continue_snapshots() {
         client.send(encode_row(row));
     };
     while (client.credit_bytes > 0 && client.channel->unsent_bytes() < queued_bytes_max) {
-      if (rows_left-- == 0) return continue_.after({});
+      comparisons_left -= 1 + std::ssize(client.keys);
+      if (comparisons_left < 0) return continue_.after({});
       if (rows_.visit_more(client.walk, 1, send)) continue;
       client.send(std::string(1, static_cast<char>(RowKind::end_of_snapshot)));
       loading_.erase(id);
@@ -162,7 +167,8 @@ void FeedServer::on_change(const member::MembersMirror::Change& change) {
 void FeedServer::send_change(ClientId id, const std::string& message) {
   Client& client = clients_.at(id);
   client.send(message);
-  if (client.backlog_bytes + client.channel->unsent_bytes() <= backlog_bytes_max) return;
+  const std::size_t share = std::min(backlog_bytes_max, all_backlogs_bytes_max / clients_.size());
+  if (client.backlog_bytes + client.channel->unsent_bytes() <= share) return;
   remove(id);
   context_.log.refused("limit:feed_backlog")
       .warn("fleet: Disconnected a slow feed client, which will reload");

@@ -26,7 +26,8 @@ class FeedServer {
 
   // Both arguments must outlive the server.
   FeedServer(member::Context& context, member::MembersMirror& rows);
-  void accept(std::shared_ptr<Channel> channel);
+  // Refuses the channel if the server already has `clients_max` clients.
+  void accept(std::shared_ptr<Channel> channel, std::size_t clients_max);
   // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
   void before_change(std::string_view tags) { earlier_subscribers_ = subscribers_of(tags); }
 

@@ -12,8 +12,6 @@ namespace starling::fleet {
 namespace {
 
 constexpr std::size_t row_name_bytes_max = 1024;
-// Re-encoding can lengthen the 512 bytes of a member's tags.
-constexpr std::size_t row_tags_bytes_max = 1024;
 constexpr std::array version_fields = {&Versions::protocol_min,     &Versions::protocol_max,
                                        &Versions::protocol_current, &Versions::delegate_min,
                                        &Versions::delegate_max,     &Versions::delegate_current,

@@ -64,6 +64,8 @@ Decoded<std::vector<Contact>> decode_contacts(Bytes message);
 
 // The first byte of a message on a feed.
 enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2 };
+// Re-encoding can lengthen the 512 bytes of a member's tags.
+inline constexpr std::size_t row_tags_bytes_max = 1024;
 // A row with the status `none` removes the member.
 std::string encode_row(const member::MemberView& row);
 Decoded<member::MemberView> decode_row(Bytes message);

@@ -70,13 +70,15 @@ PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellLis
       context_(channels.context()),
       server_(channels,
               {.kind = ChannelKind::placement,
-               .handler = [this](Bytes message, const std::shared_ptr<Reply>& reply) {
-                 const auto request = decode_fields<PlacementRequest>(message);
-                 if (!request || request->cell_size == 0 ||
-                     !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
-                   return reply->finish("invalid request");
-                 serve(*request, reply);
-               }}) {}
+               .available = [this] { return cells_.waiting() < recent_cells_max; },
+               .handler =
+                   [this](Bytes message, const std::shared_ptr<Reply>& reply) {
+                     const auto request = decode_fields<PlacementRequest>(message);
+                     if (!request || request->cell_size == 0 || request->zone.size() > 512 ||
+                         !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
+                       return reply->finish("invalid request");
+                     serve(*request, reply);
+                   }}) {}
 
 void PlacementServer::serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply) {
   // A join within the seed's own cell does not depend on the backbone.

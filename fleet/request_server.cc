@@ -10,9 +10,19 @@ namespace {
 
 constexpr std::size_t key_requests_max = 16, key_messages_max = 8, key_fingerprints_max = 64;
 
+std::string split_error(const Topology& topology) {
+  return topology.is_split() ? "the cell is split, and only one part has received the request" : "";
+}
+
 // Sends the results of one query to its caller. Destroying it cancels the query.
 struct QueryForwarder {
-  ~QueryForwarder() { queries.forget(ticket); }
+  ~QueryForwarder() {
+    member::Member& cell = topology.cell();
+    cell.queries().forget(ticket);
+    // Sent later, because the engine may be gone if the whole node is being destroyed.
+    cell.context().timers.after(
+        {}, [&cell, id = ticket] { cell.commands().send(commands::EndQuery{id}, {}); });
+  }
   void add(const CellQueryResult& result) {
     const std::string encoded = encode_fields(result);
     if (encoded.size() >= bytes_left) {
@@ -23,13 +33,13 @@ struct QueryForwarder {
     reply.send(encoded);
   }
   void finish() {
-    if (acks_omitted + responses_omitted == 0) return reply.finish();
+    if (acks_omitted + responses_omitted == 0) return reply.finish(split_error(topology));
     reply.finish(member::format_text(
         "{} further acks and {} further responses exceed the size limit; use a filter",
         acks_omitted, responses_omitted));
   }
 
-  member::QueryManager& queries;
+  Topology& topology;
   Reply& reply;
   std::size_t bytes_left;
   member::QueryTicket ticket = 0;
@@ -108,7 +118,7 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
   if (!params.nodes.empty() && std::ranges::none_of(params.nodes, is_here)) return reply->finish();
   params.timeout = Duration(query.timeout_ns);
   const auto state = std::make_shared<QueryForwarder>(
-      cell.queries(), *reply, std::min(query.result_bytes_max, result_bytes_max));
+      topology_, *reply, std::min(query.result_bytes_max, result_bytes_max));
   reply->state = state;
   QueryForwarder& results = *state;
   results.ticket = cell.queries().send_query(
@@ -137,7 +147,7 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
                  const auto open = weak.lock();
                  if (!open) return;
                  open->send(encode_fields(result_of(outcome)));
-                 open->finish(error);
+                 open->finish(error.empty() ? split_error(topology_) : error);
                });
 }
 

@@ -40,6 +40,7 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
       Call::Options{.kind = fan_out.kind,
                     .servers = cell.bridges,
                     .request = std::move(request),
+                    .response_timeout = fan_out.timeout,
                     .response_bytes_max = RequestServer::result_bytes_max,
                     .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
                     .on_end = end});
@@ -88,6 +89,9 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params) {
   };
   if (!params.nodes.empty() && std::ranges::all_of(params.nodes, is_local)) return;
   ++open_.at(id).pending;
+  if (params.timeout > Duration::zero())
+    open_.at(id).timeout =
+        std::min<Duration>(params.timeout, std::chrono::years(1)) + Channels::timeout;
   cells_.fetch([this, id, params](const CellList::Result& cells) {
     if (!open_.contains(id)) return;
     if (cells) {

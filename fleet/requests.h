@@ -39,6 +39,7 @@ class Requests {
     std::list<Call> calls = {};
     std::size_t pending = 1;  // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
+    Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
   };
   using Id = std::uint64_t;
 

@@ -48,6 +48,7 @@ void Roster::on_backbone_member(const events::Member& event) {
     for (member::Service* service : topology_.cell().services()) service->on_remote_member(event);
   }
   const std::string name(event.name);
+  if (event.change == MemberEventKind::failed) publish_.after({});  // it may be the first bridge
   if (on_backbone_.erase(name) > 0) publish_.after({});
   auto row = topology_.backbone()->mirror().find(name);
   if (!row || row->status == MemberStatus::left) return;
@@ -64,10 +65,11 @@ void Roster::on_backbone_member(const events::Member& event) {
 }
 
 void Roster::publish() {
+  announced_ &= topology_.connected();
   if (!topology_.connected()) return;
   const bool changed = rows_ != on_backbone_;
   if (changed) apply(on_backbone_);
-  const bool was_announced = std::exchange(announced_, topology_.bridge_rank() == 0u);
+  const bool was_announced = std::exchange(announced_, topology_.is_first_bridge());
   if (!announced_ || (was_announced && !changed)) return;
   const std::array stamp{static_cast<std::byte>(StampKind::roster)};
   const std::string payload = encode_fields(rows_);

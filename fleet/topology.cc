@@ -113,6 +113,14 @@ std::optional<unsigned> Topology::bridge_rank() const {
   return static_cast<unsigned>(std::distance(bridges_.begin(), own));
 }
 
+bool Topology::is_first_bridge() const {
+  const NameHash own = hash_name(cell_.name());
+  return bridges_.contains(own) && std::ranges::none_of(siblings_, [&](const auto& sibling) {
+           const NameHash hash = hash_name(sibling.first);
+           return hash < own && bridges_.contains(hash);
+         });
+}
+
 void Topology::on_member(const events::Member& event) {
   if (event.name == cell_.name()) update_role_.after({});
   const auto outranked = [this](NameHash hash) {
@@ -191,6 +199,7 @@ void Topology::tick() {
   update_role();
   if (backbone_ != nullptr) {
     repair_backbone();
+    ping_backbone();
     merge_cell();
   }
   if (now() < next_request_) return;
@@ -198,7 +207,33 @@ void Topology::tick() {
   if (!bridges_.empty()) request_contacts(bridges().front());
 }
 
+// An isolated engine needs a minute to declare its peers failed, and then blames them.
+void Topology::ping_backbone() {
+  if (bridges_.size() <= 1 && backbone_->mirror().living() <= 1) acked_at_ = now();
+  const Duration silence = now() - acked_at_;
+  const bool was_isolated = std::exchange(isolated_, silence > isolation_time && !leaving_);
+  if (isolated_ && !was_isolated) {
+    cell_.context()
+        .log.refused("backbone")
+        .warn("fleet: No member of the backbone responds; allow UDP and TCP on the backbone port");
+  }
+  // The members of the own cell suffice, and their traffic stays in the zone.
+  const std::array ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)};
+  const bool overdue = silence > topology_tick * 3 / 2;
+  for (const auto& [name, gossip] : siblings_) {
+    if (name == cell_.name()) continue;
+    backbone_->direct().send(name, ping);
+    if (!overdue) return;
+  }
+  for (int i = 0; i < (overdue ? 8 : 1); ++i) backbone_->direct().send_to_random_peer(ping);
+}
+
 void Topology::request_from_seed() {
+  // After a restart of the fleet, most seeds may still be down.
+  if (!sees_other_cells_) {
+    for (const Endpoint& seed : seeds_) request_contacts(seed);
+    return;
+  }
   if (!seeds_.empty()) request_contacts(seeds_[rng_.next() % seeds_.size()]);
 }
 
@@ -219,15 +254,15 @@ void Topology::update_role() {
   }
   if (backbone_ == nullptr || leaving_) return;
   publish_tags();
-  update_connected();
+  update_loaded();
   role_changes.notify();
 }
 
-void Topology::update_connected() {
-  if (connected_ || joining_) return;
+void Topology::update_loaded() {
+  if (loaded_ || joining_) return;
   const bool settled = now() >= backbone_started_ + start_delay;
-  connected_ = backbone_->join_monitor().state() != member::JoinState::loading &&
-               (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
+  loaded_ = backbone_->join_monitor().state() != member::JoinState::loading &&
+            (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
 }
 
 member::Tags Topology::backbone_tags() {
@@ -245,7 +280,7 @@ member::Tags Topology::backbone_tags() {
 
 void Topology::publish_tags() {
   const CellSummary summary = summarize();
-  if (bridge_rank() == 0u && now() >= next_summary_ &&
+  if (is_first_bridge() && now() >= next_summary_ &&
       std::exchange(summary_, encode_fields(summary)) != encode_fields(summary)) {
     next_summary_ = now() + std::ssize(backbone_->mirror()) * summary_interval_per_member;
   }
@@ -259,6 +294,9 @@ void Topology::publish_tags() {
 
 // Parts of one cell that have formed separately meet on the backbone.
 void Topology::merge_cell() {
+  if (std::ranges::all_of(siblings_,
+                          [this](const auto& each) { return lists_alive(cell_, each.first); }))
+    whole_at_ = now();
   const auto sibling =
       std::next(siblings_.begin(), rng_.below(static_cast<std::uint32_t>(siblings_.size()) + 1));
   if (merging_ || leaving_ || sibling == siblings_.end()) return;
@@ -287,8 +325,15 @@ void Topology::start_backbone() {
   if (backbone_ == nullptr) return;
   backbone_rows_ = backbone_->mirror().changes().add(
       [this](const auto& change) { on_backbone_member(change.event.name); });
+  backbone_->direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
+    backbone_->direct().reply(from,
+                              std::array{static_cast<std::byte>(DirectMessageKind::backbone_ack)});
+  });
+  backbone_->direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes) {
+    if (from.proven) acked_at_ = now();
+  });
   backbone_changes.notify(backbone_);
-  next_request_ = backbone_started_ = now();
+  acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
   request_from_seed();
   repair_backbone();
 }
@@ -297,10 +342,11 @@ void Topology::stop_backbone() {
   contacts_ = current_contacts();
   backbone_changes.notify(nullptr);
   backbone_rows_ = {};
+  backbone_->direct().read({DirectMessageKind::backbone_ping, DirectMessageKind::backbone_ack}, {});
   backbone_ = nullptr;
   siblings_.clear();
   lost_directories_.clear();
-  connected_ = sees_other_cells_ = synchronized_ = joining_ = leaving_ = left_ = false;
+  isolated_ = loaded_ = sees_other_cells_ = synchronized_ = joining_ = leaving_ = left_ = false;
   host_.stop_backbone();
 }
 

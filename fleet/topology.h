@@ -52,6 +52,9 @@ class Topology final : member::Service {
   // A former bridge stays on the backbone for this long, while its successor joins.
   static constexpr Duration handover_time = std::chrono::seconds(10);
 
+  // A member of the backbone that gets no ack for this long leaves its duties to the others.
+  static constexpr Duration isolation_time = std::chrono::seconds(4);
+
   // `cell` and `host` must outlive the topology. The cell's member must carry cell_tag.
   Topology(member::Member& cell, BackboneHost& host, FleetOptions options);
   ~Topology() override;
@@ -72,8 +75,12 @@ class Topology final : member::Service {
   std::vector<Endpoint> bridges();
   // On the backbone, returns true if the cell has live members without a fleet::Node.
   bool is_mixed() const { return mixed_; }
-  // Returns true if the agent is on the backbone and has its table.
-  bool connected() const { return connected_; }
+  // Returns true if the agent is on the backbone, has its table and reaches its members.
+  bool connected() const { return loaded_ && !isolated_; }
+  // Returns true if no bridge of a lower rank is on the backbone.
+  bool is_first_bridge() const;
+  // Returns true if the backbone has members of this cell that the cell itself does not reach.
+  bool is_split() const { return now() > whole_at_ + isolation_time; }
   // Returns all cells, sorted by name. Requires connected(), and scans the backbone.
   std::vector<CellInfo> cells();
   // Returns a random live member of the backbone, unless the sample was a departed one.
@@ -98,7 +105,8 @@ class Topology final : member::Service {
   CellSummary summarize();
   member::Tags backbone_tags();
   void publish_tags();
-  void update_connected();
+  void update_loaded();
+  void ping_backbone();
   void merge_cell();
   void request_from_seed();
   void tick();
@@ -127,11 +135,11 @@ class Topology final : member::Service {
   member::Member* backbone_ = nullptr;
   member::Tags published_;
   std::string summary_;  // the value of summary_tag
-  Instant backbone_started_{}, next_summary_{};
+  Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
   bool sees_other_cells_ = false, expects_other_cells_ = false;
-  bool connected_ = false, mixed_ = false, merging_ = false;
+  bool loaded_ = false, isolated_ = false, mixed_ = false, merging_ = false;
   Instant needed_at_{};        // when the agent last had a role on the backbone
   bool synchronized_ = false;  // it has joined a peer in another cell
   bool joining_ = false, leaving_ = false, left_ = false;

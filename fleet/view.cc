@@ -12,6 +12,9 @@ constexpr std::ptrdiff_t loading_feeds_max = 256;
 // The feeds share this much credit, so that a change in all cells at once fits the event ring.
 constexpr std::int64_t feed_windows_bytes = 6 << 20;
 constexpr std::int64_t feed_window_bytes_min = 4 << 10, feed_window_bytes_max = 128 << 10;
+constexpr std::size_t directories_max = 256, subscribers_max = 4096;
+// The members of a cell that has left stay listed for this long.
+constexpr Duration left_cell_time = std::chrono::minutes(1);
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
 
@@ -47,11 +50,12 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
     // A restarted agent may not have its cell's table yet.
-    if (topology_.backbone() != nullptr) cell_server_.accept(std::move(channel));
+    if (topology_.backbone() != nullptr) cell_server_.accept(std::move(channel), directories_max);
   });
   if (!options.directory && options.subscriptions.empty()) return;
 
   complete_ = false;
+  loading_ = true;
   rows_ = std::make_unique<member::MembersMirror>(options.directory ? options.rows_max : 0,
                                                   options.seed);
   cell_rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
@@ -65,7 +69,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
   }
   directory_server_ = std::make_unique<FeedServer>(context_, *rows_);
   channels.listen(ChannelKind::subscription, [this](std::shared_ptr<Channel> channel) {
-    if (complete()) directory_server_->accept(std::move(channel));
+    if (complete()) directory_server_->accept(std::move(channel), subscribers_max);
   });
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
@@ -76,16 +80,17 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
 
 void View::update_status() {
   const bool directory = topology_.options().directory;
-  bool loaded = !directory || topology_.connected(), refused = false;
+  bool loaded = !directory || topology_.connected(), usable = loaded;
   stale_ = false;
   for (const auto& [cell, feed] : feeds_) {
     loaded &= feed.loaded || (directory && feed.live_bridges().empty());
-    refused |= feed.refused;
-    stale_ |= !feed.current;
+    usable &= !feed.refused;
+    stale_ |= !feed.current && feed.status != MemberStatus::left;
   }
   if (loaded) feeds_loaded_ = feeds_.size();
   // A new cell does not interrupt lookups, but a merge with a larger fleet does.
-  complete_ = !refused && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
+  complete_ = usable && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
+  loading_ = !complete_ && (loading_ || usable);
 }
 
 std::vector<std::string> View::unreachable_cells() const {
@@ -121,29 +126,40 @@ void View::connect_feeds() {
   for (auto entry = feeds_.begin(); entry != feeds_.end();) {
     Feed& feed = entry->second;
     feed.cell = entry->first;
-    if (directory && feed.bridges.empty()) {  // all bridges have left or were reaped
-      ++feed.attempts;
-      expire_rows(feed, MemberStatus::none);
+    const std::vector<Endpoint> servers = directory ? feed.live_bridges() : roster_.directories();
+    const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
+    if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       disconnect(feed, {});
-      feeds_.erase(entry);
+      feed.retry_at = now;
+    }
+    if (!directory || !servers.empty()) {
+      feed.status = MemberStatus::alive;
+      feed.status_at = now;
+    } else if (expire_cell(feed)) {
+      if (feed.status == MemberStatus::none) feeds_.erase(entry);
       return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
     ++entry;
-    if (feed.refused && rows_->size() < topology_.options().rows_max) disconnect(feed, {});
-    std::vector<Endpoint> servers = feed.live_bridges();
-    if (!servers.empty()) feed.unreachable_at = now + unreachable_after;
-    if (!directory) servers = roster_.directories();
-    if (feed.channel && std::ranges::count(servers, feed.server) == 0) disconnect(feed, {});
-    if (now >= feed.unreachable_at) {
-      context_.log.routine("cell").warn("fleet: Cell is unreachable: cell={}", feed.cell);
-      feed.unreachable_at = Instant::max();
-      ++feed.attempts;
-      expire_rows(feed, MemberStatus::unreachable);
-      return connect_.after({});
-    }
     if (feed.channel || servers.empty() || now < feed.retry_at) continue;
     if (loading++ < loading_feeds_max) connect(feed, servers[feed.failures % servers.size()]);
   }
+}
+
+bool View::expire_cell(Feed& feed) {
+  const Duration elapsed = context_.host.now() - feed.status_at;
+  // An isolated directory would mistake its own fault for the loss of the cell.
+  if (!topology_.connected() || (feed.status == MemberStatus::alive && elapsed < unreachable_after))
+    return false;
+  MemberStatus status = feed.bridges.empty() ? MemberStatus::left : MemberStatus::unreachable;
+  if (feed.status == MemberStatus::left && elapsed >= left_cell_time) status = MemberStatus::none;
+  if (std::exchange(feed.status, status) == status) return false;
+  if (status == MemberStatus::unreachable)
+    context_.log.routine("cell").warn("fleet: Cell is unreachable: cell={}", feed.cell);
+  feed.status_at = context_.host.now();
+  feed.refused = false;
+  ++feed.attempts;
+  expire_rows(feed, status);
+  return true;
 }
 
 void View::connect(Feed& feed, const Endpoint& server) {
@@ -241,7 +257,8 @@ void View::apply(Source source, member::MemberView row) {
   if (row.status != MemberStatus::none && !cell.empty() && !find_tag(row.tags, cell_tag)) {
     member::Tags all = member::decode_tags(row.tags);
     all[cell_tag] = cell;
-    row.tags = tags = member::encode_tags(all);
+    tags = member::encode_tags(all);
+    if (tags.size() <= row_tags_bytes_max) row.tags = tags;
   }
   const std::optional<std::uint32_t> index = rows_->row_of(row.name);
   if (!index) return row.status == MemberStatus::none ? void() : store(source, row, index);

@@ -22,8 +22,11 @@ class View {
   View(Topology& topology, Channels& channels, Roster& roster);
 
   member::MembersMirror& members() { return rows_ ? *rows_ : topology_.cell().mirror(); }
-  // Returns true once every reachable feed has supplied a snapshot, unless a row was refused.
+  // Returns true once every reachable feed has supplied a snapshot, unless a row was refused or
+  // the directory has lost the backbone.
   bool complete() const { return complete_; }
+  // Returns true while most members may be missing.
+  bool loading() const { return loading_; }
   // Returns true while a feed is down or reloading.
   bool stale() const { return stale_; }
   // On a directory, returns the cells that have no live bridge.
@@ -41,11 +44,12 @@ class View {
     std::uint32_t failures = 0;  // attempts since the last snapshot
     std::string_view cell;       // its key in feeds_
     Instant retry_at{};
-    Instant unreachable_at = Instant::max();  // postponed while the cell has a live bridge
-    bool loaded = false;                      // a snapshot has ended at some time
-    bool current = false;                     // the snapshot of `channel` has ended
-    bool refused = false;                     // a row of `channel` exceeded FleetOptions::rows_max
-    std::deque<std::string> received;         // messages that have not been applied yet
+    MemberStatus status = MemberStatus::alive;  // of the cell
+    Instant status_at{};               // its last change, or the last time with a live bridge
+    bool loaded = false;               // a snapshot has ended at some time
+    bool current = false;              // the snapshot of `channel` has ended
+    bool refused = false;              // a row of `channel` exceeded FleetOptions::rows_max
+    std::deque<std::string> received;  // messages that have not been applied yet
     std::int64_t received_bytes = 0;
     std::int64_t credit_bytes = 0;    // granted, minus the applied messages
     std::vector<std::uint32_t> rows;  // those whose source it is
@@ -78,6 +82,8 @@ class View {
   void apply_competing(Source source, const member::MemberView& row, std::uint32_t index);
   void store(Source source, member::MemberView row, std::optional<std::uint32_t> index);
   void update_status();
+  // Advances the status of a cell without live bridges. Returns true if it has changed.
+  bool expire_cell(Feed& feed);
   // Sets the status of the rows that `feed` supplied before its current attempt.
   void expire_rows(Feed& feed, MemberStatus status);
 
@@ -91,7 +97,7 @@ class View {
   std::map<std::string, std::string, std::less<>> bridge_cells_;
   std::deque<Feed*> waiting_;                                  // the feeds with received messages
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
-  bool complete_ = true, stale_ = false;
+  bool complete_ = true, loading_ = false, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;

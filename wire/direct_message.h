@@ -36,6 +36,8 @@ enum class DirectMessageKind : std::uint8_t {
   contacts_request = 64,
   contacts = 65,
   channel_frame = 66,
+  backbone_ping = 67,
+  backbone_ack = 68,
 };
 
 // Maximum size of a direct message. Leaves space in a packet for a label and encryption.

@@ -64,7 +64,8 @@ class Assignment {
     if (is_seed) return in_.config.zone + "-1";
     return std::unexpected(
         "no seed has assigned a cell: " + placement_error(*call, result->error()) +
-        "; if this agent is a seed, also list its own address");
+        "; its response goes to the backbone port; if this agent is a seed, also list its own "
+        "address");
   }
 
   const AssignmentInputs& in_;

@@ -3,7 +3,10 @@
 #include "agent/base/random_seed.h"
 #include "agent/cells/member_lookup.h"
 #include "agent/members/service_tag.h"
+#include "agent/snapshot/rejoin.h"
 #include "io/advertise.h"
+#include "member/base/address_text.h"
+#include "member/base/go_text.h"
 #include "order/host.h"
 
 namespace starling::agent {
@@ -54,6 +57,28 @@ Cells::Cells(Parts parts)
       answer ? redirect(*answer, original) : original.done(answer);
     };
   };
+  if (parts_.snapshot == nullptr) return;
+  for (const std::string& address : split(parts_.snapshot->recovered().contacts, ' ')) {
+    if (const auto contact = snapshot_endpoint(address)) node_.topology.add_seed(*contact);
+  }
+  save_contacts_.after({});
+}
+
+// The contacts are a random sample, so only a wider sample is saved before the interval ends.
+void Cells::save_contacts() {
+  save_contacts_.after(std::chrono::seconds(2));
+  std::set<std::string> cells;
+  std::string addresses;
+  for (const fleet::Contact& contact : node_.topology.current_contacts()) {
+    if (contact.cell == parts_.config.cell || addresses.size() > 512) continue;
+    cells.insert(contact.cell);
+    addresses += format_endpoint(contact.gossip) + " ";
+  }
+  if (EventLoop::now() >= contacts_saved_at_ + std::chrono::minutes(5)) cells_saved_ = 0;
+  if (cells.size() <= cells_saved_) return;
+  cells_saved_ = cells.size();
+  contacts_saved_at_ = EventLoop::now();
+  parts_.snapshot->set_contacts(addresses);
 }
 
 // Replaces the addresses of seeds with those of members of this cell.
@@ -93,7 +118,7 @@ void Cells::on_placement(const fleet::Placement& placement, const Endpoint& seed
   if (placement.alive == 0) {
     parts_.log.routine("cell").info("fleet: Starting a new cell: cell={} zone={}", config.cell,
                                     config.zone);
-  } else if (std::cmp_greater(placement.alive, config.cell_size) && !config.cell_serf) {
+  } else if (std::cmp_greater_equal(placement.alive, config.cell_size) && !config.cell_serf) {
     parts_.log.refused("cell").warn(
         "fleet: Joining a full cell: cell={} members={} cell_size={}; use another cell or -cell "
         "auto",
@@ -110,7 +135,7 @@ void Cells::on_remote_change(const events::Member& event, MemberStatus before) {
 }
 
 std::unique_ptr<ChunkSource> Cells::remote_members(const MembersFilteredRequest& request) {
-  if (request.cell_only || node_.topology.options().directory) return nullptr;
+  if (request.cell_only || directories_.stores_all()) return nullptr;
   return look_up_members(directories_, request);
 }
 
@@ -134,7 +159,9 @@ bool Cells::removes_locally(std::string_view name) {
 
 ViewStatus Cells::view() {
   if (node_.topology.options().directory && !node_.view.complete())
-    return {.incomplete = "the directory lacks members of other cells", .loading = true};
+    return {.incomplete = "the directory lacks members of other cells",
+            .loading = node_.view.loading(),
+            .stale = true};
   return {.stale = node_.view.stale()};
 }
 

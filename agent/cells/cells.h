@@ -8,6 +8,7 @@
 #include "agent/cluster/engine_runner.h"
 #include "agent/config/config.h"
 #include "agent/discovery/view_status.h"
+#include "agent/snapshot/snapshot.h"
 
 namespace starling::agent {
 
@@ -30,6 +31,7 @@ class Cells {
     Log& log;
     EngineRunner& engine;
     fleet::BackboneHost& backbone;
+    Snapshot* snapshot;  // nullptr if not configured
     Endpoint bind, advertise;
     // Receives the changes of the remote members that match a subscription.
     std::function<void(const events::Member&, MemberStatus before)> on_subscribed;
@@ -51,6 +53,7 @@ class Cells {
   void add_stats(Tags& numbers);
 
  private:
+  void save_contacts();
   void redirect(JoinTarget target, const Lookup& lookup);
   void on_placement(const fleet::Placement& placement, const Endpoint& seed);
   void on_remote_change(const events::Member& event, MemberStatus before);
@@ -60,6 +63,9 @@ class Cells {
   Directories directories_{node_};
   std::list<std::unique_ptr<fleet::Call>> placements_;
   CallbackHandle remote_changes_;
+  fleet::Timer save_contacts_{node_.channels.context(), [this] { save_contacts(); }};
+  std::size_t cells_saved_ = 0;
+  Instant contacts_saved_at_{};
 };
 
 }  // namespace starling::agent

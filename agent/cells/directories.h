@@ -21,6 +21,7 @@ class Directories {
   fleet::Channels& channels() { return node_.channels; }
   // Returns whether the agent itself stores all members that match this subscription.
   bool stores(std::string_view subscription) const;
+  bool stores_all() const { return node_.topology.options().directory && node_.view.complete(); }
   bool stores_service(std::string_view name) const;
   // Calls the nearest directory that is ready. Sets `accept_timeout`, and `servers` unless given.
   std::unique_ptr<fleet::Call> call(fleet::Call::Options options);

@@ -83,9 +83,9 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
     return done(std::move(fallback));
   }
   const auto result = std::make_shared<Message>(std::move(fallback));
-  const auto add = [this, key, result](Bytes response) {
+  const auto add = [this, key, result, bytes_max = requester.bytes_max](Bytes response) {
     // A directory with another dns_domain refuses the question.
-    if (response.size() < answer_header_bytes || response.size() > UINT16_MAX ||
+    if (response.size() < answer_header_bytes || response.size() > bytes_max ||
         outcome_of(response) == DnsOutcome::refused)
       return;
     result->assign(response.begin(), response.end());
@@ -98,6 +98,7 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
   };
   *entry = directories_.call({.kind = fleet::ChannelKind::dns_lookup,
                               .request = fleet::encode_fields(lookup),
+                              .response_timeout = Directories::accept_timeout,
                               .on_response = add,
                               .on_end = end});
 }

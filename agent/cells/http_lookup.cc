@@ -110,7 +110,7 @@ HttpForwarder::HttpForwarder(Directories& directories, const MembersMirror& cell
 }
 
 bool HttpForwarder::is_local(std::string_view route, const HttpRequest& request) const {
-  if (request.argument("scope") == "cell") return true;
+  if (directories_.stores_all() || request.argument("scope") == "cell") return true;
   if (route == "/v1/members/NAME") {
     // A member that has left may have moved to another cell.
     const auto member = cell_.find(request.name);

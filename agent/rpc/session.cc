@@ -425,7 +425,14 @@ void RpcSession::query(const QueryRequest& request) {
 }
 
 void RpcSession::add_query_record(std::uint64_t sequence, const QueryRecord& record) {
-  add_record(sequence, [&](std::string& out) { append(out, record); });
+  if (closing_ || record.type == "ack" || record.type == "response") {
+    add_record(sequence, [&](std::string& out) { append(out, record); });
+    return;
+  }
+  // Even a slow client must learn how its query has ended.
+  append(record_output(), ResponseHeader{.error = "", .sequence = sequence});
+  append(record_output(), record);
+  on_output_();
 }
 
 void RpcSession::forget_queries() {

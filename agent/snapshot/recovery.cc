@@ -127,6 +127,10 @@ void Recovery::on_line(std::string_view line, std::uint64_t offset) {
     result_.cell = *text;
     return;
   }
+  if (const auto text = after(contacts_prefix)) {
+    result_.contacts = *text;
+    return;
+  }
   if (const auto text = after(incarnation_prefix)) {
     const auto incarnation = number_from<std::uint32_t>(*text);
     if (incarnation && *incarnation <= earlier_incarnation_max) {
@@ -177,6 +181,7 @@ void Recovery::on_cursor(std::string_view text) {
 }
 
 void Recovery::on_leave() {
+  if (!options_.rejoin_after_leave) result_.contacts.clear();
   if (options_.rejoin_after_leave) {
     result_.leave_ignored = true;
     return;

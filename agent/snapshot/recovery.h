@@ -26,6 +26,7 @@ inline constexpr std::string_view incarnation_prefix = "# starling incarnation: 
 inline constexpr std::string_view cursor_prefix = "# starling cursor: ";
 // Records the cell of the listed members; see Snapshot::set_cell().
 inline constexpr std::string_view cell_prefix = "# starling cell: ";
+inline constexpr std::string_view contacts_prefix = "# starling contacts: ";
 // Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
 inline constexpr std::size_t snapshot_cursors_max = 4'096;
 
@@ -44,6 +45,7 @@ struct Recovered {
   std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
   HandlerCursors cursors;         // kept across a leave
   std::string cell;               // kept across a leave
+  std::string contacts;           // see Snapshot::set_contacts()
   bool leave_ignored = false;     // the file records a leave, but rejoin_after_leave is set
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;

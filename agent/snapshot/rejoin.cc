@@ -7,10 +7,8 @@
 #include "agent/dns/addresses.h"
 
 namespace starling::agent {
-namespace {
 
-// Parses "ip:port". Snapshots never contain host names, and resolving one could block.
-std::optional<Endpoint> endpoint_from(std::string_view text) {
+std::optional<Endpoint> snapshot_endpoint(std::string_view text) {
   const auto parts = io::split_host_port(text);
   if (!parts) return std::nullopt;
   const auto address = io::parse_address(parts->host);
@@ -18,8 +16,6 @@ std::optional<Endpoint> endpoint_from(std::string_view text) {
   if (!address || !port || *port == 0) return std::nullopt;
   return Endpoint{*address, *port};
 }
-
-}  // namespace
 
 bool SnapshotRejoin::start(std::vector<SnapshotNode> nodes, const SnapshotNode& own, Done done) {
   std::erase_if(nodes, [&](const SnapshotNode& node) {
@@ -43,7 +39,7 @@ void SnapshotRejoin::advance() {
     }
     node = std::move(nodes_.back());
     nodes_.pop_back();
-    endpoint = endpoint_from(node.address);
+    endpoint = snapshot_endpoint(node.address);
     if (!endpoint) {
       log_.routine("rejoin-address")
           .warn("serf: Cannot re-join {}: invalid address: {}", node.name, node.address);

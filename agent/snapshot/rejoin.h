@@ -15,6 +15,9 @@
 
 namespace starling::agent {
 
+// Parses "ip:port". Snapshots never contain host names, and resolving one could block.
+std::optional<Endpoint> snapshot_endpoint(std::string_view text);
+
 class SnapshotRejoin {
  public:
   // Reports whether a member was reached. Not called if there is no member to try.

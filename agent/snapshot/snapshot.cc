@@ -98,8 +98,15 @@ Snapshot::~Snapshot() {
 void Snapshot::set_cell(const std::string& cell) {
   if (std::exchange(recovered_.cell, cell) == cell) return;
   recovered_.nodes.clear();
+  recovered_.contacts.clear();
   previous_.clear();
   incomplete_ = true;  // the compaction replaces the cell and its members in one step
+}
+
+void Snapshot::set_contacts(const std::string& addresses) {
+  if (left_) return;
+  recovered_.contacts = addresses;
+  pending_.append(contacts_prefix).append(addresses) += '\n';
 }
 
 void Snapshot::start(Ask ask) {
@@ -254,6 +261,8 @@ void Snapshot::send_part() {
                  clock_, event_clock_, query_clock_, incarnation_prefix, incarnation_bound_);
   for (const auto& [key, cursor] : cursors_) add_cursor(part, key, cursor);
   if (!recovered_.cell.empty()) part.append(cell_prefix).append(recovered_.cell) += '\n';
+  if (!recovered_.contacts.empty())
+    part.append(contacts_prefix).append(recovered_.contacts) += '\n';
   last_part_sent_ = true;
   writer_->compact_part(std::move(part));
   writer_->finish_compaction();

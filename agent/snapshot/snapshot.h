@@ -59,6 +59,8 @@ class Snapshot {
   // Records the agent's cell, and forgets the recovered members if it has changed. `cell` is empty
   // for a flat cluster and a Serf cell, whose members can join each other. Call it before start().
   void set_cell(const std::string& cell);
+  // Records the addresses of a few agents in other cells, separated by spaces.
+  void set_contacts(const std::string& addresses);
 
   // Starts requesting the engine's numbers and writing, twice per second.
   void start(Ask ask);

@@ -59,7 +59,7 @@ class Zone {
     channels_.listen(fleet::ChannelKind::cell_feed, [this](auto channel) {
       if (servers_.size() == cells_.size()) fail("the directory has reopened a feed");
       MembersMirror& cell = cells_[servers_.size()];
-      servers_.emplace_back(channels_.context(), cell).accept(std::move(channel));
+      servers_.emplace_back(channels_.context(), cell).accept(std::move(channel), 1);
     });
     const auto backbone = start(backbone_members_, std::bind_front(&Zone::host_bridges, this));
     for (const std::uint16_t port : options_.backbone_ports) {

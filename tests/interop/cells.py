@@ -5,9 +5,10 @@ import signal
 import member_kinds
 from answers import expect_responses
 from etcd import Etcd
-from fleet import Client, Fleet, bridges, cells_of, info, keys_of, ordinary, payloads, record, statuses
+from fleet import Client, Fleet, bridges, cells_of, info, inside, keys_of, ordinary, payloads, record, statuses
 from harness import check, expect, expect_equal, new_key
 from ordered_events import total_order
+from routed_network import Router
 from signed_commands import key_pair
 
 
@@ -127,7 +128,50 @@ def cells_report_a_lost_cell_until_it_is_removed(stage):
     expect_error(east[0].cli("keys", f"-use={fleet.key}"), "no key was changed")
     expect_error(east[0].cli("force-leave", "cell:south"), "unknown cell")
     east[0].do("force-leave", "cell:west")
-    fleet.expect("the cell is gone", lambda: (len(statuses(east[0])), sorted(cells_of(east[0]))), (6, ["east", "hub"]))
+    fleet.expect("the cell is gone", lambda: (statuses(east[0]).get("west-0"), sorted(cells_of(east[0]))), ("left", ["east", "hub"]))
+
+
+@check(60)
+def cells_reconnect_from_their_snapshots(stage):
+    fleet = Fleet(stage)
+    for cell in ("east", "west"):
+        fleet.add(cell, cell, "-view=all", f"-snapshot={stage.directory}/{cell}.snapshot")
+    fleet.expect("a contact is saved", lambda: "contacts" in (stage.directory / "west.snapshot").read_text(), True)
+    for agent in fleet.agents:
+        agent.kill()
+    for agent in fleet.agents:
+        fleet.start(agent, join=[])
+    fleet.expect_formed()
+
+
+@check(60)
+def cells_directory_refuses_lists_only_while_it_is_full(stage):
+    fleet = Fleet(stage)
+    directory = fleet.add("directory", "hub", "-view=all", config={"directory_rows_max": 3})
+    west = fleet.add_cell("west", 3)
+    fleet.expect("the limit is reported", lambda: "directory_rows" in directory.log(), True)
+    fleet.expect("no partial list", lambda: statuses(directory), {})
+    for agent in west[1:]:
+        agent.do("leave")
+        agent.expect_exit(0, 10)
+        west[0].do("force-leave", "-prune", agent.name)
+    fleet.expect_formed()
+
+
+@check(60)
+def cells_bypass_a_bridge_whose_backbone_port_is_blocked(stage):
+    space = Router(stage).space
+    with inside(space):
+        fleet = Fleet(stage)
+        fleet.add("directory", "hub", "-view=all")
+        blocked, _ = fleet.add("blocked", "east", "-view=all"), fleet.add("healthy", "east")
+        fleet.expect_formed()
+        space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
+                  f"add rule ip t c ip daddr {blocked.address} th dport 8946 drop; add rule ip t c ip saddr {blocked.address} th sport 8946 drop")
+        fleet.expect("the agent notices", lambda: "No member of the backbone responds" in blocked.log(), True)
+        fleet.add("late", "north")
+        fleet.expect_formed()
+        expect_equal(keys_of(blocked), {fleet.key: 4}, "the members that a key request reaches")
 
 
 @check(60)

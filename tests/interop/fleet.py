@@ -1,14 +1,27 @@
 """Helpers that start and inspect a fleet of real agents in cells."""
 import contextlib
+import ctypes
 import json
 import socket
 import threading
 import time
 
 import consumers
-from harness import Failure, new_key
+from harness import Failure, needs, new_key
 from rpc import Unpacker, packed
 from web import HttpClient
+
+
+@contextlib.contextmanager
+def inside(space):
+    """Moves this thread into a network namespace, so that its sockets and processes are there."""
+    setns = ctypes.CDLL(None).setns
+    with open("/proc/thread-self/ns/net") as own, open(f"/run/netns/{space.name}") as other:
+        needs(setns(other.fileno(), 0) == 0, "setns is not permitted")
+        try:
+            yield
+        finally:
+            setns(own.fileno(), 0)
 
 
 class Client:

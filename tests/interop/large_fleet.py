@@ -3,8 +3,6 @@
 The check asserts what was delivered and reported. It prints the times and costs, which depend on the machine.
 """
 import collections
-import contextlib
-import ctypes
 import pathlib
 import re
 import secrets
@@ -12,24 +10,12 @@ import statistics
 import time
 
 from answers import expect_responses
-from fleet import Client, Fleet, bridges, info, keys_of, ordinary, payloads, record, statuses
-from harness import Space, check, expect_equal, needs, new_key
+from fleet import Client, Fleet, bridges, info, inside, keys_of, ordinary, payloads, record, statuses
+from harness import Space, check, expect_equal, new_key
 from routed_network import Router
 
 CELLS, CELL_SIZE, SERF_MEMBERS, ZONES = 5, 50, 10, 3
 PARTITION_SECONDS = 120
-
-
-@contextlib.contextmanager
-def inside(space):
-    """Moves this thread into a network namespace, so that its sockets reach all zones."""
-    setns = ctypes.CDLL(None).setns
-    with open("/proc/thread-self/ns/net") as own, open(f"/run/netns/{space.name}") as other:
-        needs(setns(other.fileno(), 0) == 0, "setns is not permitted")
-        try:
-            yield
-        finally:
-            setns(own.fileno(), 0)
 
 
 def cpu_seconds(agent):
