@@ -62,6 +62,10 @@ class Zone {
       servers_.emplace_back(channels_.context(), cell).accept(std::move(channel), 1);
     });
     const auto backbone = start(backbone_members_, std::bind_front(&Zone::host_bridges, this));
+    DirectDispatcher& direct = backbone->member().direct();
+    direct.read({DirectMessageKind::backbone_ping}, [&direct](const ReplyTo& from, Bytes) {
+      direct.reply(from, std::array{static_cast<std::byte>(DirectMessageKind::backbone_ack)});
+    });
     for (const std::uint16_t port : options_.backbone_ports) {
       backbone->commands().send(commands::Join{.at = loopback(port)}, [](const events::Done& done) {
         if (done.result != CommandResult::ok) fail("failed to join the backbone");
