@@ -278,14 +278,16 @@ std::string cell_metrics(Tags stats) {
          "The cell of this agent, as a label. The value is always 1. Only with -cell.")
       .with(label_value(stats["cell"]), 1);
   stats["cell_bridge"] = std::to_string(stats["cell_bridge"] == "true" ? 1 : 0);
-  const auto add = [&](const std::string& key, const std::string& help) {
-    append_series(page, "starling_" + key, "gauge", help + " Only with -cell.");
-    fmt::format_to(std::back_inserter(page), "starling_{} {}\n", key, stats[key]);
+  const auto add = [&](const std::string& name, const std::string& help) {
+    append_series(page, name, "gauge", help + " Only with -cell.");
+    fmt::format_to(std::back_inserter(page), "{} {}\n", name,
+                   stats[name.substr(name.find('_') + 1)]);
   };
-  add("cell_bridge", "1 if this agent is a bridge of its cell, otherwise 0.");
-  add("backbone_members", "Number of live backbone members, or 0 if this agent is not one.");
-  add("directories", "Number of directories to which this agent can send lookups.");
-  add("members_stored", "Number of members that this agent stores, from all cells.");
+  add("starling_cell_bridge", "1 if this agent is a bridge of its cell, otherwise 0.");
+  add("starling_backbone_members",
+      "Number of live backbone members, or 0 if this agent is not one.");
+  add("starling_directories", "Number of directories to which this agent can send lookups.");
+  add("starling_members_stored", "Number of members that this agent stores, from all cells.");
   return page;
 }
 
