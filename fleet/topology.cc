@@ -390,7 +390,8 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
       (lists_alive(*backbone_, first.name) && (synchronized_ || !outside))) {
     // A new agent refreshes its contacts more often, because the fleet may still be forming.
     const Duration interval = std::min((now() - started_) / 2, contacts_refresh_interval);
-    next_request_ = now() + interval;
+    const bool sufficient = backbone_ == nullptr && has_other_cells;
+    next_request_ = now() + (sufficient ? contacts_refresh_interval : interval);
     return;
   }
   if (joining_ || leaving_ || first.name == cell_.name()) return;

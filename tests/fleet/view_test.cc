@@ -16,20 +16,19 @@ TEST_F(FleetTest, SubscriberThatChangesDirectoriesReportsOnlyTheDifferences) {
 }
 
 TEST_F(FleetTest, NameInTwoCellsStaysAliveWhileEitherListsItAlive) {
-  const auto command = [&](std::size_t agent, const commands::Any& what) {
-    cluster.host(agent).member().commands().send(what, {});
-    run_for(2s);
+  const auto report = [&](std::size_t cell, MemberStatus status) {
+    for (std::size_t agent = 10 * cell; agent < 10 * cell + 10; ++agent)
+      cluster.host(agent).mirror.apply({.status = status, .name = "moved"});
+    run_for(100ms);
     return cluster.fleet_node(0).view.members().find("moved").value().status;
   };
   // The checker knows only the agents' names.
-  for (std::size_t agent = 0; agent < 40; ++agent) {
-    cluster.host(agent).event_hook = nullptr;
+  for (std::size_t agent = 0; agent < 40; ++agent)
     cluster.fleet_node(agent).view.remote_changes = {};
-  }
-  for (const std::size_t agent : {15u, 25u})
-    command(agent, commands::Host{address_of(agent), "moved", {}});
-  EXPECT_EQ(command(25, commands::Fail{"moved"}), MemberStatus::alive);
-  EXPECT_EQ(command(15, commands::Fail{"moved"}), MemberStatus::failed);
+  report(1, MemberStatus::alive);
+  report(2, MemberStatus::alive);
+  EXPECT_EQ(report(2, MemberStatus::failed), MemberStatus::alive);
+  EXPECT_EQ(report(1, MemberStatus::failed), MemberStatus::failed);
 }
 
 TEST_F(FleetTest, LostCellIsUnreachableAndKeepsItsRows) {
