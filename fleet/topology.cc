@@ -259,7 +259,7 @@ void Topology::update_role() {
 }
 
 void Topology::update_loaded() {
-  if (loaded_ || joining_) return;
+  if (loaded_ || (sees_other_cells_ && !synchronized_ && !joining_.empty())) return;
   const bool settled = now() >= backbone_started_ + start_delay;
   loaded_ = backbone_->join_monitor().state() != member::JoinState::loading &&
             (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
@@ -346,7 +346,8 @@ void Topology::stop_backbone() {
   backbone_ = nullptr;
   siblings_.clear();
   lost_directories_.clear();
-  isolated_ = loaded_ = sees_other_cells_ = synchronized_ = joining_ = leaving_ = left_ = false;
+  joining_.clear();
+  isolated_ = loaded_ = sees_other_cells_ = synchronized_ = leaving_ = left_ = false;
   host_.stop_backbone();
 }
 
@@ -394,12 +395,14 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
     next_request_ = now() + (sufficient ? contacts_refresh_interval : interval);
     return;
   }
-  if (joining_ || leaving_ || first.name == cell_.name()) return;
-  joining_ = true;
+  // A join of an unreachable peer lasts until its timeout, and must not delay other joins.
+  const bool busy = !joining_.empty() && now() < join_started_ + topology_tick;
+  if (busy || leaving_ || first.name == cell_.name() || !joining_.insert(first.name).second) return;
+  join_started_ = now();
   backbone_->commands().send(
       commands::Join{.at = first.backbone, .announce = true, .ignore_old = true},
       [this, first, outside](const events::Done& done) {
-        joining_ = false;
+        joining_.erase(first.name);
         synchronized_ |= outside && done.result == CommandResult::ok;
         update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
         if (done.result == CommandResult::ok) return backbone_joins.notify(first);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "core/base/rng.h"
 #include "fleet/messages.h"
@@ -140,9 +141,11 @@ class Topology final : member::Service {
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
   bool sees_other_cells_ = false, expects_other_cells_ = false;
   bool loaded_ = false, isolated_ = false, mixed_ = false, merging_ = false;
-  Instant needed_at_{};        // when the agent last had a role on the backbone
-  bool synchronized_ = false;  // it has joined a peer in another cell
-  bool joining_ = false, leaving_ = false, left_ = false;
+  Instant needed_at_{};            // when the agent last had a role on the backbone
+  bool synchronized_ = false;      // it has joined a peer in another cell
+  std::set<std::string> joining_;  // the peers of the joins in progress
+  Instant join_started_{};         // of the latest join
+  bool leaving_ = false, left_ = false;
 };
 
 }  // namespace starling::fleet

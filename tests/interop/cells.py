@@ -158,16 +158,20 @@ def cells_directory_refuses_lists_only_while_it_is_full(stage):
     fleet.expect_formed()
 
 
-@check(60)
-def cells_bypass_a_bridge_whose_backbone_port_is_blocked(stage):
+@check(60, {"formed": (False,), "forming": (True,)})
+def cells_bypass_a_bridge_whose_backbone_port_is_blocked(stage, joins_later):
     space = Router(stage).space
     with inside(space):
         fleet = Fleet(stage)
         fleet.add("directory", "hub", "-view=all")
-        blocked, _ = fleet.add("blocked", "east", "-view=all"), fleet.add("healthy", "east")
+        blocked = fleet.add("blocked", "east", "-view=all")
+        if not joins_later:
+            fleet.add("healthy", "east")
         fleet.expect_formed()
         space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
                   f"add rule ip t c ip daddr {blocked.address} th dport 8946 drop; add rule ip t c ip saddr {blocked.address} th sport 8946 drop")
+        if joins_later:
+            fleet.start(fleet.agent("healthy", "east"), [blocked])
         fleet.expect("the agent notices", lambda: "No member of the backbone responds" in blocked.log(), True)
         fleet.add("late", "north")
         fleet.expect_formed()
