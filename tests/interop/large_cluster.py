@@ -69,4 +69,7 @@ def large_table_loads_over_tcp_alone(stage):
         expect_equal(stage.run(["nft", rule]).returncode, 0, "the exit status of nft")
         agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="local")
         expect_readyz(stage, agent, "ready", 60)
-        expect_equal(member_total(agent), 2_002, "the members of the ready agent")
+        listed, known = ({member["name"] for member in json.loads(each.do("members", "-format=json"))["members"]} for each in (agent, seed))
+        expect_equal(len(known), 2_002, "the members of the seed")
+        # No process runs the announced members, so the seed suspects one per probe. As in Serf, a push/pull adds no suspect member.
+        expect_equal([name for name in known - listed if "suspect for" not in seed.do("explain", name)], [], "the members that the ready agent lacks")
