@@ -111,8 +111,7 @@ def expect_balancer_tracks_members(stage, ports, start_balancer):
     time.sleep(LAST_REQUEST_SECONDS + 3)
     load.end()
     late = servers["web-3"].times[-1] - detected_at
-    with stage.timing_sensitive():
-        expect(late <= LAST_REQUEST_SECONDS, f"the failed server received a request {late:.1f} s after it was marked failed")
+    expect(late <= LAST_REQUEST_SECONDS, f"the failed server received a request {late:.1f} s after it was marked failed")
     expect_equal(load.since(detected_at + LAST_REQUEST_SECONDS), {"web-1", "web-2"}, "servers that respond after the failure")
     expect_equal(load.failures[before:], [], "requests that failed after the balancer was up")
     return f"last request {late:+.2f} s after detection, {len(load.responses)} responses"

@@ -53,7 +53,7 @@ def expect_events_once(stage, agents, expected, seconds=35):
             raise Failure(f"{agent.name}: expected each event once, got {len(seen)} of {len(expected)}, with wrong counts: {extra[:4]}")
 
 
-@check(40, EACH_KIND, timing_sensitive=True)
+@check(40, EACH_KIND)
 def join_event_has_tags_set_right_after_join(stage, kind):
     """A member that changes a tag right after joining produces a member-join event with the new tag."""
     viewer = stage.started("starling", "viewer")
@@ -90,7 +90,7 @@ def join_command_forms_cluster(stage, joiner, target):
             expect_equal(record["protocol"], {"max": 5, "min": 2, "version": 5}, f"protocol of {agent.name} at {viewer.name}")
 
 
-@check(40, BOTH_WAYS, timing_sensitive=True)
+@check(40, BOTH_WAYS)
 def join_at_startup_is_reported_once(stage, joiner, target):
     """-join and -retry-join connect at startup, and each agent reports every member-join once."""
     one = stage.started(target, "target")
@@ -173,7 +173,7 @@ def events_are_delivered_once(stage, sender, receiver):
     expect_events_once(stage, [one, two, three], expected)
 
 
-@check(90, BOTH_WAYS, timing_sensitive=True)
+@check(90, BOTH_WAYS)
 def coalesced_events_deliver_only_the_last(stage, sender, receiver):
     """Of several coalescable events with the same name, only the last is delivered."""
     one, two = stage.pair(sender, receiver)
@@ -189,7 +189,7 @@ def coalesced_events_deliver_only_the_last(stage, sender, receiver):
     expect_equal(user_events(two), [("restart", "5;")], "events at the receiver")
 
 
-@check(90, BOTH_WAYS, timing_sensitive=True)
+@check(90, BOTH_WAYS)
 def past_events_are_delivered_only_with_replay(stage, joiner, target):
     """A join with -replay delivers each past event once. A join without -replay delivers none."""
     one = stage.started(target, "target")

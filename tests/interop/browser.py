@@ -103,7 +103,7 @@ def page_paints_a_million_members_quickly(stage):
     """With a million simulated members and a thousand changes per second, the page paints quickly and stays responsive."""
     address = start_fake_agent(stage, 1_000_000, "trouble", changes=1000)
     page = browser_for(stage).page()
-    with stage.timing_sensitive(extra_timeout=0):
+    with stage.exact_timeouts():
         page.open(address)
         painted = page.wait("typeof ready !== 'undefined' && ready && bands.length && performance.now()", 60) / 1000
         busy = max(1, os.getloadavg()[0] / len(os.sched_getaffinity(0)))

@@ -58,7 +58,7 @@ def expect_owner_wins(stage, owner, voters, claimant_kind):
     stage.expect_all_alive([owner, *voters])
 
 
-@check(40, KINDS, timing_sensitive=True)
+@check(40, KINDS)
 def conformance_name_conflict_as_voter(stage, kind):
     """Serf exits unless it receives a majority, so the owner stays only if the members under test vote."""
     owner = start(stage, "serf", "owner")
@@ -66,13 +66,13 @@ def conformance_name_conflict_as_voter(stage, kind):
     owner.expect_logged("majority in name conflict resolution [2 / 2]")
 
 
-@check(40, KINDS, timing_sensitive=True)
+@check(40, KINDS)
 def conformance_name_conflict_as_owner(stage, kind):
     serf, member, agent = mixed_cluster(stage, kind)
     expect_owner_wins(stage, member, [serf, agent], "serf")
 
 
-@check(40, KINDS, timing_sensitive=True)
+@check(40, KINDS)
 def conformance_name_conflict_as_loser(stage, kind):
     """The owner is an agent whose only peers are library members."""
     owner = start(stage, "agent", "owner")
@@ -101,7 +101,7 @@ def conformance_kv_among_members_without_replica(stage, kind):
     member = start(stage, kind, "member", agent, ["kv"])
     stage.expect_all_alive([agent, member], names=[each.name for each in (agent, member, *others)])
     entries = {"early": "1"}
-    with stage.timing_sensitive(extra_timeout=0):
+    with stage.exact_timeouts():
         eventually(stage, "the member has the earlier entry", member.entries, entries, SLACK_SECONDS)
         for number, (writer, reader) in enumerate([(agent, member), (member, agent)] * 4):
             writer.kv("set", f"key-{number}", writer.name)

@@ -269,7 +269,7 @@ def rpc_auth_requires_the_token(stage, kind):
     expect_same(both(agent, "event", "x"), "event without a token", without_product_name)
 
 
-@check(45, timing_sensitive=True)
+@check(45)
 def harness_fails_on_wrong_expectations(stage):
     """Tests the harness: deliberately wrong expectations about a running pair must raise Failure."""
     one, two = stage.pair()

@@ -137,7 +137,7 @@ def expect_pause_detected(agents, victim):
     return f"then {victim.name} was paused and detected after {time_to_fail(agents, [victim], victim.pause):.1f} s"
 
 
-@check(60, EACH_KIND, timing_sensitive=True)
+@check(60, EACH_KIND)
 def detect_paused_process_and_its_recovery(stage, kind):
     """All members mark a paused process as failed within its detection time, and as alive soon after it resumes."""
     agents = cluster(stage, ["starling", "serf"] * 4)
@@ -151,7 +151,7 @@ def detect_paused_process_and_its_recovery(stage, kind):
     return f"detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
-@check(60, {profile: (profile,) for profile in PROFILES}, timing_sensitive=True)
+@check(60, {profile: (profile,) for profile in PROFILES})
 def detect_sends_urgent_updates(stage, profile):
     """Each starling agent forwards a failure to its ring successors as an urgent update, regardless of what gossip has sent."""
     agents = cluster(stage, ["starling"] * 3 + ["serf"] * 5, profile=profile)
@@ -163,7 +163,7 @@ def detect_sends_urgent_updates(stage, profile):
     return f"detected after {took:.1f} s, urgent packets sent: {sent}"
 
 
-@check(70, timing_sensitive=True)
+@check(70)
 def detect_tolerates_short_pauses(stage):
     """Twenty pauses, each shorter than half the detection time, cause no failure."""
     agents = cluster(stage, ["starling", "serf"] * 3)
@@ -185,7 +185,7 @@ def detect_tolerates_short_pauses(stage):
     return f"the longest pause was {longest:.2f} s; " + expect_pause_detected(agents, agents[0])
 
 
-@check(70, EACH_KIND, timing_sensitive=True)
+@check(70, EACH_KIND)
 def detect_killed_process_and_its_restart(stage, kind):
     """All members detect a crash within the detection time, and see the restart soon afterward."""
     agents = cluster(stage, ["starling", "serf"] * 4)
@@ -195,7 +195,7 @@ def detect_killed_process_and_its_restart(stage, kind):
     return f"detected after {failed:.1f} s, recovered {back:.1f} s after the restart"
 
 
-@check(60, {"tag": (True,), "detect-others": (False,)}, timing_sensitive=True)
+@check(60, {"tag": (True,), "detect-others": (False,)})
 def detect_serf_failures_with_three_observers(stage, tagged):
     """Three starling agents can monitor twelve Serf agents, through either the `detect` tag or -detect-others."""
     def make(kind, name, **options):
@@ -210,7 +210,7 @@ def detect_serf_failures_with_three_observers(stage, tagged):
     return f"detected after {', '.join(times)} s"
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def detect_exit_by_liveness_connection(stage):
     """A closed liveness connection reveals the exit of a starling process long before its heartbeats time out."""
     agents = cluster(stage, ["starling", "serf"] * 3, within="12s")
@@ -221,7 +221,7 @@ def detect_exit_by_liveness_connection(stage):
     return f"detected after {took:.2f} s"
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def detect_hosted_process_crashes(stage):
     """Two hosted processes crash and one restarts. An immediate handler reports both; a delayed handler reports only the
     other.
@@ -253,7 +253,7 @@ def detect_hosted_process_crashes(stage):
     return f"detected after {took:.2f} s"
 
 
-@check(60, EACH_KIND, timing_sensitive=True)
+@check(60, EACH_KIND)
 def detect_false_dead_message_is_refuted(stage, kind):
     """A dead message without a quorum probe, as Serf or any key holder can send, is accepted and then quickly refuted."""
     agents = cluster(stage, ["starling", "serf"] * 3)
@@ -281,7 +281,7 @@ def detect_time_is_raised_to_the_minimum(stage):
     expect(rate <= 16 / 0.02, f"{rate:.0f} heartbeats per second")  # the rate while acks are missing
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def detect_crash_despite_address_reuse(stage):
     """A new process at the address of a crashed member does not keep that member alive."""
     agents = cluster(stage, ["starling", "serf"] * 3)
@@ -293,7 +293,7 @@ def detect_crash_despite_address_reuse(stage):
     return f"detected after {time_to_fail(agents, [victim], replace):.1f} s"
 
 
-@check(60, {"crash": (signal.SIGKILL,), "power-loss": (signal.SIGSTOP,)}, timing_sensitive=True)
+@check(60, {"crash": (signal.SIGKILL,), "power-loss": (signal.SIGSTOP,)})
 def detect_rack_failure(stage, how):
     """A third of the members fail at once. SIGSTOP simulates a power loss, in which no kernel closes the liveness connections."""
     agents = cluster(stage, ["starling", "serf"] * 6)
@@ -342,7 +342,7 @@ class CpuLimit:
             (self.directory / "cpu.max").write_text("max")
 
 
-@check(80, timing_sensitive=True)
+@check(80)
 def detect_starved_observer_fails_no_peer(stage):
     """A starling agent that is starved of CPU marks no peer as failed. Its peers may mark it as failed."""
     group = CpuLimit(stage)
@@ -361,7 +361,7 @@ def detect_starved_observer_fails_no_peer(stage):
     return f"the starved agent was{'' if accused else ' not'} marked failed; " + expect_pause_detected(others(agents, starved), victim)
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def detect_dry_run_only_logs(stage):
     """In a dry run, missed heartbeats are logged but no member is marked failed."""
     agents = cluster(stage, ["starling", "serf"] * 3, within=f"{WITHIN:g}s,dry-run")
@@ -380,7 +380,7 @@ def detect_dry_run_only_logs(stage):
     return re.search(rf"{re.escape(line)} \S+", "".join(all_logs.of(agent.name) for agent in agents))[0]
 
 
-@check(60, EACH_KIND, timing_sensitive=True)
+@check(60, EACH_KIND)
 def detect_tag_takes_effect_at_run_time(stage, kind):
     """The `detect` tag takes effect when it is set, and only for the member that has it."""
     agents = cluster(stage, ["starling", "serf"] * 3, within=None)

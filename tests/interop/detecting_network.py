@@ -19,7 +19,7 @@ def expect_late_detection(agents, victim):
     return f"then {victim.name} was paused and detected after {time_to_fail(agents, [victim], victim.pause, RAISED_SECONDS):.1f} s"
 
 
-@check(60, EACH_KIND, timing_sensitive=True)
+@check(60, EACH_KIND)
 def detect_unplugged_host(stage, kind):
     """An unplugged host is marked failed within the detection time, and alive soon after it is plugged in again."""
     switch = Switch(stage)
@@ -44,7 +44,7 @@ def two_sided_cluster(stage, on_b, on_a):
     return network, cluster(stage, ["starling", "serf"] * ((on_a + on_b) // 2), make), sides
 
 
-@check(90, timing_sensitive=True)
+@check(90)
 def detect_uneven_split_fails_only_the_minority(stage):
     """In a partition, the majority marks the minority as failed but not vice versa."""
     network, agents, sides = two_sided_cluster(stage, 8, 4)
@@ -61,7 +61,7 @@ def detect_uneven_split_fails_only_the_minority(stage):
     return f"the minority was detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def detect_tolerates_brief_uneven_split(stage):
     """A partition that is shorter than half the detection time causes no failure, although one side has a majority."""
     network, agents, _ = two_sided_cluster(stage, 8, 4)
@@ -76,7 +76,7 @@ def detect_tolerates_brief_uneven_split(stage):
     return expect_late_detection(agents, agents[-1])
 
 
-@check(90, timing_sensitive=True)
+@check(90)
 def detect_tolerates_short_even_split(stage):
     """Neither half of an even partition reaches a quorum, so a short partition causes no failures."""
     network, agents, _ = two_sided_cluster(stage, 10, 10)
@@ -91,7 +91,7 @@ def detect_tolerates_short_even_split(stage):
     return f"{quorum_probes} quorum probes were inconclusive; " + expect_late_detection(agents, agents[-1])
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def detect_broken_link_in_a_pair(stage):
     """In a cluster of two there are no voters, so each member marks the other as failed when the link breaks."""
     switch = Switch(stage)
@@ -110,7 +110,7 @@ def detect_broken_link_in_a_pair(stage):
     return f"detected after {failed:.1f} s, recovered after {time.monotonic() - start:.1f} s"
 
 
-@check(70, {"one-way": (False,), "both-ways": (True,)}, timing_sensitive=True)
+@check(70, {"one-way": (False,), "both-ways": (True,)})
 def detect_tolerates_one_broken_link(stage, both):
     """An observer that cannot reach one member learns from a quorum probe that the member is alive."""
     switch = Switch(stage)
@@ -136,7 +136,7 @@ def lose_packets(switch, agent, percent, direction="input"):
                f"add rule inet loss {direction}s {cable} numgen random mod 100 offset 1 <= {percent} drop" if percent else "delete table inet loss")
 
 
-@check(90, {f"{word}-{kind}": (kind, direction) for kind in KINDS for word, direction in (("inbound", "input"), ("outbound", "output"))}, timing_sensitive=True)
+@check(90, {f"{word}-{kind}": (kind, direction) for kind in KINDS for word, direction in (("inbound", "input"), ("outbound", "output"))})
 def detect_one_way_outage_once(stage, kind, direction):
     """An outage in one direction of a member's link causes exactly one failure and recovery, and only of that member."""
     switch = Switch(stage)
@@ -152,7 +152,7 @@ def detect_one_way_outage_once(stage, kind, direction):
     return f"detected after {failed:.1f} s, recovered after {back:.1f} s"
 
 
-@check(80, timing_sensitive=True)
+@check(80)
 def detect_tolerates_uniform_packet_loss(stage):
     """With 20% packet loss everywhere, no member is marked failed and a real failure is still detected before SWIM's timeout."""
     switch = Switch(stage)
@@ -165,7 +165,7 @@ def detect_tolerates_uniform_packet_loss(stage):
     return expect_late_detection(agents, agents[-1])
 
 
-@check(80, timing_sensitive=True)
+@check(80)
 def detect_lossy_member_stays_alive(stage):
     """A member with 80% inbound packet loss stays alive, and marks no other member as failed."""
     switch = Switch(stage)

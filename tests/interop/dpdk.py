@@ -227,11 +227,10 @@ def af_packet_leave_is_not_a_failure(stage, leaver):
     gone.do("leave")
     gone.expect_exit(0, 12)
     stage.expect_status([viewer], gone.name, "left", 10)
-    with stage.timing_sensitive():  # a member that stalls for long is correctly declared dead
-        expect(("member-failed", gone.name) not in viewer.member_events(), "the leaving member was marked failed")
+    expect(("member-failed", gone.name) not in viewer.member_events(), "the leaving member was marked failed")
 
 
-@check(90, timing_sensitive=True)
+@check(90)
 def af_packet_heartbeats_detect_a_pause(stage):
     """Heartbeat detection works on a DPDK device. bench/detection measures the shortest usable detection time."""
     agents = _, serf = pair(stage, AF_PACKET, "star", profile="wan", tags={"detect": f"{WITHIN:g}s"})

@@ -130,7 +130,7 @@ class Routed:
         self.stage.wait("DPDK carries a ping and its ack", probe, seconds)
 
 
-@check(120, DRIVERS, timing_sensitive=True)
+@check(120, DRIVERS)
 def router_failover_fails_no_member(stage, dpdk):
     """The gateway announces a new MAC address. Members with a detection time of 2 s stay alive."""
     net = Routed(stage, dpdk, "-detect=2s")

@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 
-from harness import (BINARIES, BOTH_WAYS, EACH_KIND, OTHER, EXTRA_TIMEOUT_SECONDS, Failure, Space, check, detection_bound, expect, expect_equal,
+from harness import (BINARIES, BOTH_WAYS, EACH_KIND, OTHER, Failure, Space, check, detection_bound, expect, expect_equal,
                      new_key)
 
 
@@ -24,17 +24,16 @@ def cluster(stage, kinds, **options):
 
 
 def never_failed(stage, viewers, name):
-    with stage.timing_sensitive():  # a member that stalls for long is correctly declared dead
-        for viewer in viewers:
-            kinds = [kind for kind, member in viewer.member_events() if member == name]
-            expect("member-failed" not in kinds, f"{viewer.name} reported {name} as failed: {kinds}")
+    for viewer in viewers:
+        kinds = [kind for kind, member in viewer.member_events() if member == name]
+        expect("member-failed" not in kinds, f"{viewer.name} reported {name} as failed: {kinds}")
 
 
 def expect_killed(stage, viewers, victim, bound, after=0.0):
     """Kills `victim`. Expects all viewers to mark it failed within `bound` seconds, but not before `after` seconds."""
     start = time.monotonic()
     victim.kill()
-    with stage.timing_sensitive(extra_timeout=0):
+    with stage.exact_timeouts():
         stage.expect_status(viewers, victim.name, "failed", bound)
         took = time.monotonic() - start
         expect(took > after, f"marked failed after only {took:.1f} s, before the suspicion timeout")
@@ -68,8 +67,7 @@ def killed_member_fails_and_recovers(stage, victim_kind, setting):
     # The new process has no state and must refute its own death. Push/pull repairs lost gossip every 15 s.
     victim.start(join=[viewers[0]])
     stage.expect_all_alive(agents, 35)
-    with stage.timing_sensitive():
-        stage.hold("the restarted member stays alive", lambda: (viewers[0].members()[victim.name]["status"] == "alive", None), 3)
+    stage.hold("the restarted member stays alive", lambda: (viewers[0].members()[victim.name]["status"] == "alive", None), 3)
 
 
 @check(60, EACH_KIND)
@@ -103,7 +101,7 @@ def graceful_leave_is_not_a_failure(stage, kind, how):
     stage.expect_all_alive(agents, 15)
 
 
-@check(45, EACH_KIND, timing_sensitive=True)
+@check(45, EACH_KIND)
 def signal_during_leave_exits_with_1(stage, kind):
     """A signal during a leave that a client started cannot start another leave, so the agent exits with status 1."""
     leaver, viewer = cluster(stage, [kind, OTHER[kind]])
@@ -143,7 +141,7 @@ def force_leave_marks_left_and_prunes(stage, requester_kind, victim_kind):
         for attempts_left in (2, 1, 0):
             expect_equal(by.do("force-leave", *arguments, dead.name), "", "output of force-leave")
             try:
-                with stage.timing_sensitive(extra_timeout=0 if attempts_left else EXTRA_TIMEOUT_SECONDS):
+                with stage.exact_timeouts() if attempts_left else contextlib.nullcontext():
                     stage.expect_status(viewers, dead.name, status, 5)
                 break
             except Failure:
@@ -152,7 +150,7 @@ def force_leave_marks_left_and_prunes(stage, requester_kind, victim_kind):
     stage.hold("pruned members stay removed", lambda: (len(requester.members()) == 2, sorted(requester.members())), 3)
 
 
-@check(110, EACH_KIND, timing_sensitive=True)
+@check(110, EACH_KIND)
 def long_pause_fails_and_recovers(stage, kind):
     """A paused process is marked failed, and alive again once it resumes and refutes."""
     agents = cluster(stage, [kind, OTHER[kind], OTHER[kind]], profile="local")
@@ -167,7 +165,7 @@ def long_pause_fails_and_recovers(stage, kind):
                lambda: (viewers[0].member_events().count(("member-join", sleeper.name)) == 2, viewers[0].member_events()), 8)
 
 
-@check(60, EACH_KIND, timing_sensitive=True)
+@check(60, EACH_KIND)
 def short_pause_is_refuted(stage, kind):
     """A pause shorter than the probe plus the suspicion timeout is refuted, so the member is never marked failed."""
     agents = cluster(stage, [kind, OTHER[kind], OTHER[kind]], profile="local")
@@ -227,8 +225,7 @@ def snapshot_survives_switching_kinds(stage, first_kind, second_kind):
         member.kill()
         member = stage.started(kind, "member", address=member.address, **options)
         stage.expect_all_alive([peer, member], 25)
-        with stage.timing_sensitive():
-            stage.hold("the replaced member stays alive", lambda: (peer.members()["member"]["status"] == "alive", None), 3)
+        stage.hold("the replaced member stays alive", lambda: (peer.members()["member"]["status"] == "alive", None), 3)
     expect_equal(len([event for event in member.events("user") if event[1] == "once"]), 1, "handler runs for the event from before the restart")
 
 
@@ -270,8 +267,7 @@ def rtt_works_with_both_clients(stage, kind):
             own = agent.do("rtt", agents[0].name, by=by) if agent is not agents[0] else agent.do("rtt", agents[1].name, by=by)
             expect(f"<-> {agent.name} rtt: " in own, own)
             milliseconds = float(text.split()[-2])
-            with stage.timing_sensitive():
-                expect(0 <= milliseconds < 1000, f"implausible loopback RTT: {text}")
+            expect(0 <= milliseconds < 1000, f"implausible loopback RTT: {text}")
             expect_equal(agent.cli("rtt", "missing", by=by).stdout, "Could not find a coordinate for node \"missing\"\n",
                          "rtt of an unknown member")
 

@@ -149,8 +149,7 @@ def sole_public_address_is_used_with_warning(stage):
     space.ip("addr add 198.41.1.4/24 dev wire")
     agent.start(wait=False)
     agent.expect_exit(1, 10)
-    with stage.timing_sensitive():  # an exiting agent waits only one second for its log to be written
-        stage.wait("the error message suggests -advertise", lambda: ("-advertise" in agent.log_tail(), agent.log_tail()), 5)
+    stage.wait("the error message suggests -advertise", lambda: ("-advertise" in agent.log_tail(), agent.log_tail()), 5)
 
 
 @check(30)

@@ -5,7 +5,6 @@ prints its bounds and the measured peaks.
 """
 import base64
 import collections
-import contextlib
 import os
 import random
 import socket
@@ -170,8 +169,7 @@ class Target:
                 answered = peer.recv(1)
             except OSError:
                 answered = b""
-        with self.stage.timing_sensitive():  # if this process stalls, the agent treats the stream as idle
-            expect(answered, "no response to a legitimate push/pull")
+        expect(answered, "no response to a legitimate push/pull")
         return time.monotonic() - start
 
     def end(self, what, held, memory_bound, accepted_kinds=1):
@@ -196,12 +194,9 @@ class Target:
                        "s for the slowest RPC": (round(self.slowest_rpc, 3), RESPONSE_SECONDS_MAX)}
         print(f"     flood of {what}: " + ", ".join(f"{seen} {name} (at most {bound})" for name, (seen, bound) in held.items()) +
               f"; pings answered {self.pings[1]} of {self.pings[0]}, CPU {self.cpu() - self.cpu_before:.1f} s in {seconds:.1f} s", flush=True)
-        # Check durations last: only they can be retried, and a retry must not hide another violation.
         for name, (seen, bound) in sorted(held.items(), key=lambda item: item[0].startswith("s ")):
-            with self.stage.timing_sensitive() if name.startswith("s ") else contextlib.nullcontext():
-                expect(seen <= bound, f"{seen} {name}, expected at most {bound}")
-        with self.stage.timing_sensitive():
-            expect(self.pings[1] * 4 >= self.pings[0], f"pings answered: {self.pings[1]} of {self.pings[0]}")
+            expect(seen <= bound, f"{seen} {name}, expected at most {bound}")
+        expect(self.pings[1] * 4 >= self.pings[0], f"pings answered: {self.pings[1]} of {self.pings[0]}")
 
     def increase(self, counter):
         return self.counters()[counter] - self.counters_before[counter]

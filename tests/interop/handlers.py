@@ -1,5 +1,4 @@
 """Event handlers: delivery order, process lifetime and signals. Also configuration reloads and container environments."""
-import contextlib
 import json
 import os
 import signal
@@ -28,7 +27,7 @@ def event_names(agent, kind):
     return [name for _, name, _, _ in agent.events(kind)]
 
 
-@check(60, BOTH_WAYS, timing_sensitive=True)
+@check(60, BOTH_WAYS)
 def delivery_preserves_send_order(stage, first, last):
     """Events and queries sent in quick succession reach the handlers and RPC streams of starling agents in send order."""
     one = stage.started(first, "one")
@@ -103,8 +102,7 @@ def handler_outlives_agent(stage, kind, signals, status, handler, event):
         one.expect_logged("Gracefully shutting down")  # the kernel merges two pending signals into one
         one.signal(number)
     # If the second signal is delayed, the agent has already left gracefully.
-    with stage.timing_sensitive() if signals[1:] else contextlib.nullcontext():
-        one.expect_exit(status, 10)  # the agent does not wait for the handler
+    one.expect_exit(status, 10)  # the agent does not wait for the handler
     expect_text(stage, marker, "begun\n")
     end.touch()
     expect_text(stage, marker, "begun\ndone\n")
@@ -117,7 +115,7 @@ STOPS = {f"{kind}-{name}": (kind, *stop) for kind in EACH_KIND for name, stop in
 check(60, STOPS | {"starling-own-leave": ("starling", [signal.SIGINT], 0, "member-leave", False)})(handler_outlives_agent)
 
 
-@check(60, timing_sensitive=True)
+@check(60)
 def query_ends_when_all_have_responded(stage):
     """A query ends as soon as all expected responses have arrived. If a member does not respond, it runs until its timeout."""
     one = stage.started("starling", "one")

@@ -34,16 +34,10 @@ POLL_SECONDS = 0.2
 EXTRA_TIMEOUT_SECONDS = 40.0
 # Added to a bound that the protocol guarantees, to allow for a stalled machine. More slack would hide a violation.
 SLACK_SECONDS = 10.0
-# The maximum number of attempts for a check that fails because of timing.
-TRIES_MAX = 3
 
 
 class Failure(Exception):
     """The product did not do what the check expects."""
-
-
-class TimingFailure(Failure):
-    """A failure that a stalled machine may have caused. The check is retried with new agents."""
 
 
 class Skip(Exception):
@@ -112,35 +106,20 @@ class Stage:
     def __init__(self, addresses, directory, seconds):
         self.addresses = addresses
         self.closed = False
-        self._seconds = seconds
-        self._begin(pathlib.Path(directory))
-
-    def _begin(self, directory):
-        self.directory = directory
+        self.directory = pathlib.Path(directory)
         self.directory.mkdir(parents=True, exist_ok=True)
         self.extra_timeout = EXTRA_TIMEOUT_SECONDS
-        self.deadline = time.monotonic() + 4 * self._seconds + 60  # a hard limit, so that every check terminates
+        self.deadline = time.monotonic() + 4 * seconds + 60  # a hard limit, so that every check terminates
         self._processes = []
         self._undo = []
         self._names = 0
 
-    def begin_again(self):
-        """Stops all processes, runs the cleanup actions, and switches to a new directory for a retry."""
-        self._end()
-        self._begin(self.directory.with_name(f"{self.directory.name}-again"))
-
     @contextlib.contextmanager
-    def timing_sensitive(self, extra_timeout=EXTRA_TIMEOUT_SECONDS):
-        """Turns each Failure in the block into TimingFailure, which retries the check.
-
-        `extra_timeout` is the number of seconds added to each timeout in the block. Use 0 for bounds that the product
-        guarantees.
-        """
-        before, self.extra_timeout = self.extra_timeout, extra_timeout
+    def exact_timeouts(self):
+        """Adds nothing to the timeouts in the block. Use it for bounds that the product guarantees."""
+        before, self.extra_timeout = self.extra_timeout, 0
         try:
             yield
-        except Failure as failure:
-            raise TimingFailure(str(failure)) from None
         finally:
             self.extra_timeout = before
 
@@ -235,9 +214,6 @@ class Stage:
 
     def close(self):
         self.closed = True
-        self._end()
-
-    def _end(self):
         self.deadline = time.monotonic() + 60  # time for cleanup actions that run commands
         for process in self._processes:
             with contextlib.suppress(ProcessLookupError):
@@ -384,8 +360,7 @@ class Agent:
 
     def expect_logged(self, text, seconds=10):
         """Waits until the log contains `text`. Logging is asynchronous, and an exiting agent waits only one second for it."""
-        with self.stage.timing_sensitive():
-            self.stage.wait(f"{self.name} logs {text!r}", lambda: (text in self.log(), self.log_tail()), seconds)
+        self.stage.wait(f"{self.name} logs {text!r}", lambda: (text in self.log(), self.log_tail()), seconds)
 
     def log_tail(self):
         return " / ".join(line.strip() for line in self.log().splitlines()[-4:])
@@ -454,29 +429,12 @@ class Check:
 CHECKS = []
 
 
-def check(seconds, cases=None, timing_sensitive=False):
-    """Registers a function as a check with a time limit. `cases`, as {label: arguments}, registers one check per entry.
-
-    A check that raises TimingFailure is retried. With `timing_sensitive`, every failure is retried, because a member on a stalled
-    machine is correctly declared dead.
-    """
-    retryable = (Failure, OSError) if timing_sensitive else TimingFailure
-
-    def run(function, stage, arguments):
-        before = ""
-        for tries_left in reversed(range(TRIES_MAX)):
-            try:
-                return "; ".join(filter(None, [function(stage, *arguments), before]))
-            except retryable as failure:
-                if tries_left == 0 or stage.closed:
-                    raise
-                before = f"retried after: {failure}"
-                stage.begin_again()
-
+def check(seconds, cases=None):
+    """Registers a function as a check with a time limit. `cases`, as {label: arguments}, registers one check per entry."""
     def register(function):
         for label, arguments in (cases or {"": ()}).items():
             CHECKS.append(Check(function.__name__ + (f"[{label}]" if label else ""),
-                                lambda stage, arguments=arguments: run(function, stage, arguments), seconds))
+                                lambda stage, arguments=arguments: function(stage, *arguments), seconds))
         return function
     return register
 

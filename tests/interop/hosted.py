@@ -30,10 +30,9 @@ def hosting_cluster(stage, join_from):
 
 
 def expect_no_failure(stage, agents, when):
-    with stage.timing_sensitive():  # a member that stalls for long is correctly declared dead
-        for agent in agents:
-            bad = [line for line in agent.log().splitlines() if re.search(r"EventMemberFailed|\bhas failed\b|conflict", line)]
-            expect(not bad, f"{when}: {agent.name} logged {bad[:2]}")
+    for agent in agents:
+        bad = [line for line in agent.log().splitlines() if re.search(r"EventMemberFailed|\bhas failed\b|conflict", line)]
+        expect(not bad, f"{when}: {agent.name} logged {bad[:2]}")
 
 
 def hosted_names(host):
@@ -53,12 +52,11 @@ def hosted_members_look_like_ordinary_members(stage, join_from):
     def all_alive():
         seen = {name: member["status"] for name, member in one.members().items()}
         return set(seen.values()) == {"alive"} and len(seen) == 11, seen
-    with stage.timing_sensitive():
-        stage.hold("all members stay alive", all_alive, TWO_ROUNDS_SECONDS)
-        expect_no_failure(stage, [one, two], "two rounds of probes")
-        expect_equal(json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], "0", "failed probes of the host")
-        probed = one.log().count("Failed ping") + one.log().count("Was able to connect to")
-        expect_equal(probed, 0, "pings from serf-1 that were not acked")
+    stage.hold("all members stay alive", all_alive, TWO_ROUNDS_SECONDS)
+    expect_no_failure(stage, [one, two], "two rounds of probes")
+    expect_equal(json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], "0", "failed probes of the host")
+    probed = one.log().count("Failed ping") + one.log().count("Was able to connect to")
+    expect_equal(probed, 0, "pings from serf-1 that were not acked")
 
     host.do("leave", seconds=30)
     host.expect_exit(0, 15)

@@ -44,8 +44,7 @@ def http_client_flood_stays_within_bounds(stage):
             peer.close()
     for_seconds(4, flood_step)
     expect(served > 100, f"only {served} requests were served")
-    with stage.timing_sensitive():
-        stage.wait("a legitimate client is served", lambda: (time_request(target, "/healthz") < RESPONSE_SECONDS_MAX, None), 20)
+    stage.wait("a legitimate client is served", lambda: (time_request(target, "/healthz") < RESPONSE_SECONDS_MAX, None), 20)
     target.end("HTTP clients", {"clients": (target.peaks["http_clients"], 64)}, 24 * MEBIBYTE)
 
 
@@ -79,8 +78,7 @@ def slow_http_request_flood_times_out(stage):
     took = time.monotonic() - start
     for peer in peers:
         peer.close()
-    with stage.timing_sensitive():
-        expect(took < 15, f"the last slow request was disconnected after {took:.0f} s")
+    expect(took < 15, f"the last slow request was disconnected after {took:.0f} s")
     time_request(target, "/healthz")
     target.end("slow requests", {"clients": (target.peaks["http_clients"], 128)}, 24 * MEBIBYTE)
 

@@ -101,7 +101,7 @@ def failed_names(agents):
     return {name for agent in agents for kind, name in agent.member_events() if kind == "member-failed"}
 
 
-@check(90, timing_sensitive=True)
+@check(90)
 def runbook_removes_a_key_holder(stage):
     """The compromised member keeps listing keys, installing its own and joining. It fails, and never sees the new key."""
     old, new, planted = new_key(), new_key(), new_key()
@@ -164,7 +164,7 @@ def keyring_reload_is_atomic_and_private(stage):
     stage.wait("the connection ends", lambda: (not (seen := before & inbound_connections(agent)), seen), 10)
 
 
-@check(120, timing_sensitive=True)
+@check(120)
 def runbook_enables_encryption(stage):
     """Three rolling restarts enable encryption. No member fails, and each delivers all events sent while it is a member."""
     key, agents = new_key(), []

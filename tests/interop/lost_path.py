@@ -55,8 +55,7 @@ def query_relayed_around_a_broken_path(stage, originator, responder, relay):
     expect_responses(one, ["-node=two", "-relay-factor=3", "whoami"], ["two"], {"two": "i am two\n"}, "with relays", seconds=3)
     expect_responses(one, ["-node=two", "whoami"], [], {}, "without relays", seconds=3)
     # Indirect probes also bypass the broken path, so no member fails.
-    with stage.timing_sensitive():
-        for viewer in (one, two):
-            states = {name: member["status"] for name, member in viewer.members().items()}
-            expect_equal(set(states.values()), {"alive"}, f"member states at {viewer.name}")
+    for viewer in (one, two):
+        states = {name: member["status"] for name, member in viewer.members().items()}
+        expect_equal(set(states.values()), {"alive"}, f"member states at {viewer.name}")
     stage.wait("a relay logs the relayed response", lambda: (any("Relaying response to addr" in agent.log() for agent in others), None), 5)

@@ -314,8 +314,7 @@ def order_survives_sequencer_and_etcd_failures(stage):
         etcd.signal(paused, signal.SIGCONT)
         record.expect_progress("ordering continues after the paused etcd server resumes")
     record.verify()
-    with stage.timing_sensitive():
-        expect(pause < PAUSE_SECONDS + SLACK_SECONDS, f"no event was ordered for {pause:.1f} s")
+    expect(pause < PAUSE_SECONDS + SLACK_SECONDS, f"no event was ordered for {pause:.1f} s")
     return f"{len(record.published)} events, longest pause {pause:.1f} s"
 
 

@@ -21,7 +21,7 @@ def without_ids(text):
     return re.sub(r"\b(\d+)(-\d+)\b", lambda match: f"epoch{epochs.index(int(match[1]))}{match[2]}", text)
 
 
-@check(180, timing_sensitive=True)  # a stalled etcd may cause an extra failover
+@check(180)
 def ordering_guide_prints_documented_output(stage):
     """The guide's commands print the output that the guide shows, including across a sequencer failover."""
     needs(shutil.which("etcd"), "etcd is not installed")

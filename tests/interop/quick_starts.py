@@ -201,7 +201,7 @@ def autoscaling_example_replaces_failed_instance(stage):
     return f"a killed instance was removed from the load balancer's file after {gone:.1f} s"
 
 
-@check(90, timing_sensitive=True)
+@check(90)
 def demo_serves_page_until_stopped(stage):
     """scripts/demo --keep serves the web page at the printed address, and stops all agents when it is terminated."""
     demo = stage.spawn([ROOT / "scripts/demo", "--keep"], "demo", env=os.environ | {"STARLING": BINARIES["starling"]})

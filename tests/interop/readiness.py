@@ -214,7 +214,7 @@ def balancers_keep_serving_while_their_agent_is_cut_off(stage):
         return f"HAProxy {len(loads[0].responses)} and nginx {len(loads[1].responses)} responses"
 
 
-@check(40, timing_sensitive=True)
+@check(40)
 def process_exits_do_not_make_discovery_stale(stage):
     """Killed agents disappear from DNS, down to the last peer."""
     agent = serving(stage, "balancer", "-detect=1s")

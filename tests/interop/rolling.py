@@ -270,14 +270,13 @@ class Rolling:
         for name, result in stats.items():
             wrong = [number for number in result["doubled"] if not self.replayed(name, number)]
             expect(not wrong, f"{name} received the events {wrong[:10]} more than once")
-        with self.stage.timing_sensitive():  # a member that stalled before it stopped had less time than assumed
-            for name, result in stats.items():
-                unrepaired = [number for number in result["missed"] if self.repairable(name, number)]
-                expect(not unrepaired, f"{name} never received the events {unrepaired[:10]}, although it was up long enough for a repair")
-                expect(len(result["missed"]) <= MISSED_MAX_PER_MEMBER * result["expected"],
-                       f"{name} missed {len(result['missed'])} events: {result['missed'][:10]}")
-                expect(not result["unhandled"], f"{name} has not run its handler for the events {result['unhandled'][:10]}")
-            expect(missed <= MISSED_MAX * expected, f"{missed} of {expected} events were missed")
+        for name, result in stats.items():
+            unrepaired = [number for number in result["missed"] if self.repairable(name, number)]
+            expect(not unrepaired, f"{name} never received the events {unrepaired[:10]}, although it was up long enough for a repair")
+            expect(len(result["missed"]) <= MISSED_MAX_PER_MEMBER * result["expected"],
+                   f"{name} missed {len(result['missed'])} events: {result['missed'][:10]}")
+            expect(not result["unhandled"], f"{name} has not run its handler for the events {result['unhandled'][:10]}")
+        expect(missed <= MISSED_MAX * expected, f"{missed} of {expected} events were missed")
 
     def verify_queries(self):
         expected = not_received = 0
@@ -304,10 +303,9 @@ class Rolling:
         expect(not twice, f"acked or answered twice: {twice[:10]}")
         wrong = [(name, number) for name, number in doubled if not self.replayed(name, number)]
         expect(not wrong, f"queries handled twice: {wrong[:10]}")
-        with self.stage.timing_sensitive():  # a query lasts three seconds
-            expect(not unanswered, f"queries received but not answered: {unanswered[:10]}")
-            expect(not unacked, f"queries received but not acked: {unacked[:10]}")
-            expect(not_received <= MISSED_MAX_PER_MEMBER * expected, f"{not_received} of {expected} query deliveries were missed")
+        expect(not unanswered, f"queries received but not answered: {unanswered[:10]}")
+        expect(not unacked, f"queries received but not acked: {unacked[:10]}")
+        expect(not_received <= MISSED_MAX_PER_MEMBER * expected, f"{not_received} of {expected} query deliveries were missed")
 
     def verify_failures(self):
         """A member may be reported failed once per downtime longer than the detection time, and once per missed Serf leave."""
@@ -319,9 +317,8 @@ class Rolling:
             for name, count in failed.items():
                 long_enough = sum(seconds > DETECTION_SECONDS for seconds in self.downtimes[name])
                 long_enough += self.leaves_missed[viewer, name]
-                with self.stage.timing_sensitive():  # a member that stalls for long is correctly marked failed
-                    expect(count <= long_enough, f"{viewer} reported {name} as failed {count} times, limit {long_enough}; "
-                           f"downtimes: {self.downtimes[name]}")
+                expect(count <= long_enough, f"{viewer} reported {name} as failed {count} times, limit {long_enough}; "
+                       f"downtimes: {self.downtimes[name]}")
 
     def save_stats(self, what, stats):
         path = self.stage.directory / "stats.json"
@@ -360,7 +357,7 @@ def roll(stage, kinds):
     expect(not traffic.errors, f"traffic: {traffic.errors[:3]}")
     rolling.save_stats("traffic", {"events": len(traffic.sent), "queries": len(traffic.queries), "tags": traffic.tag_changes})
     try:
-        with stage.timing_sensitive(extra_timeout=0):  # Serf always misses some events, and waiting longer does not help
+        with stage.exact_timeouts():  # Serf always misses some events, and waiting longer does not help
             stage.wait("every event arrives", rolling.everything_arrived, PUSH_PULL_SECONDS)
     except Failure:
         pass  # verify_events decides whether the losses are acceptable
@@ -380,8 +377,7 @@ def roll(stage, kinds):
         expect_equal(keyring, [rolling.key], f"keyring file of {name}")
     # The run must have carried enough traffic to be meaningful, even on a slow machine.
     span = traffic.sent[-1] - traffic.sent[0]
-    with stage.timing_sensitive():
-        expect(len(traffic.sent) > 0.5 * span / EVENT_SECONDS, f"only {len(traffic.sent)} events in {span:.0f} s")
+    expect(len(traffic.sent) > 0.5 * span / EVENT_SECONDS, f"only {len(traffic.sent)} events in {span:.0f} s")
     expect(traffic.tag_changes >= 10, f"only {traffic.tag_changes} tag changes")
 
 

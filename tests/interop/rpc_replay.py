@@ -388,7 +388,7 @@ MEMBERS = ["raw:header_fields_persist", "raw:leave", "raw:stream_member_events"]
 DONE_ELSEWHERE = {*KEYS, *AUTH, *MEMBERS}
 
 
-@check(150, timing_sensitive=True)
+@check(150)
 def rpc_replay(stage):
     """Replays all recorded exchanges in five clusters configured like the recorded ones. Depends on the recorded timing."""
     done = []

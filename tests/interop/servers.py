@@ -166,7 +166,7 @@ def hostile_names_are_escaped(stage):
     expect("evil" in shown["members"], f"the member is not shown: {shown['members']}")
 
 
-@check(120, timing_sensitive=True)
+@check(120)
 def slow_regex_does_not_block_rpc(stage):
     """An agent with many hosted members serves other clients while it evaluates query filters that would take a minute."""
     agent = stage.started("starling", args=["-host-members=device:500"], handle="")

@@ -168,7 +168,7 @@ def run_scenario(stage, subjects):
     stage.expect_status(subjects, "two", "left", 30)
 
 
-@check(240, timing_sensitive=True)  # a stalled member causes an extra failure
+@check(240)
 def metrics_match_serf(stage):
     """In one cluster, both kinds send the same metric names, types and counts, except for the listed differences."""
     collectors, subjects = {}, []

@@ -107,7 +107,7 @@ def together_order_survives_split_and_flood(stage):
     return f"{len(record.acknowledged())} events, {behind} recovered after the partition"
 
 
-@check(90, timing_sensitive=True)
+@check(90)
 def together_haproxy_drops_failed_zone(stage):
     """Twelve web servers in three zones, half of them with Serf agents. One zone's agents are paused and later restarted.
 
@@ -184,8 +184,7 @@ def together_new_gateway_restores_devices(stage, same_address):
     await_heartbeats(stage, viewers)
     logs = Logs(viewers)
     first.pause()
-    with stage.timing_sensitive():
-        failed = logs.wait("EventMemberFailed", [first.name, *ports], 2 * WITHIN + SLOW_SECONDS)
+    failed = logs.wait("EventMemberFailed", [first.name, *ports], 2 * WITHIN + SLOW_SECONDS)
     expect_in_dns([])
     first.kill()
     start = time.monotonic()
@@ -193,8 +192,7 @@ def together_new_gateway_restores_devices(stage, same_address):
     expect_behind(second)
     back = time.monotonic() - start
     stage.expect_status(viewers, first.name, "failed", 5)
-    with stage.timing_sensitive():
-        logs.expect_failed_only([first.name, *ports])
+    logs.expect_failed_only([first.name, *ports])
     return f"failed everywhere after {failed:.1f} s, back after {back:.1f} s"
 
 
