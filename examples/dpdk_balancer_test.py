@@ -27,7 +27,6 @@ DETECT_SECONDS = 1.0
 SLOW_SECONDS = 3.0
 # Observers start one second after startup, and only fail members that have acked at least once.
 ACQUAINTED_SECONDS = 3.0
-TRIES_MAX = 3
 
 
 class Skip(Exception):
@@ -246,13 +245,10 @@ def main():
     if os.geteuid() != 0:
         raise Skip("network namespaces need root")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # runs the cleanup callbacks
-    for left in reversed(range(TRIES_MAX)):
-        try:
-            return attempt()
-        except Wrong as wrong:
-            # On a busy machine, a starved member is correctly marked failed.
-            print(f"{wrong}; {left} more tries", flush=True)
-    sys.exit(1)
+    try:
+        attempt()
+    except Wrong as wrong:
+        sys.exit(str(wrong))
 
 
 try:

@@ -6,7 +6,7 @@ import time
 
 import rpc
 from basics import expect_events_once, user_events
-from harness import TRIES_MAX, Failure, check, expect, expect_equal
+from harness import Failure, check, expect, expect_equal
 from telemetry import Collector
 
 RULES = ["auto", "count", "saturate", "hops", "decay:0.8", "compare", "digest"]
@@ -63,12 +63,8 @@ def events_are_delivered_once_with_every_rule(stage):
     expect_events_once(stage, agents, expected)
 
     for rule, payload_bytes in (("auto", 200), ("count", 300)):
-        for _ in range(TRIES_MAX):  # the sender may have stalled while gossiping
-            copies = copies_received(stage, starlings[0], serfs[0], collector, rule, payload_bytes)
-            if COPIES * 0.7 < copies < COPIES * 1.3:
-                break
-        else:
-            raise Failure(f"{copies} copies per event with rule {rule}, expected {COPIES}")
+        copies = copies_received(stage, starlings[0], serfs[0], collector, rule, payload_bytes)
+        expect(COPIES * 0.7 < copies < COPIES * 1.3, f"{copies} copies per event with rule {rule}, expected {COPIES}")
 
     for serf in serfs:
         expect(UNKNOWN_TYPE not in serf.log(), f"{serf.name} received an extension message")
