@@ -5,10 +5,9 @@
 // Owned by a stream transport and used only by its shard's thread.
 #pragma once
 
-#include <algorithm>
 #include <cerrno>
 
-#include "core/base/time.h"
+#include "core/base/backoff.h"
 
 namespace starling::io {
 
@@ -20,7 +19,7 @@ class AcceptPause {
     const bool exhausted = error_number == EMFILE || error_number == ENFILE ||
                            error_number == ENOBUFS || error_number == ENOMEM;
     if (!exhausted || active()) return false;
-    delay_ = std::clamp(delay_ * 2, delay_min, delay_max);
+    delay_ = backoff.after(delay_);
     until_ = now + delay_;
     return true;
   }
@@ -37,8 +36,8 @@ class AcceptPause {
   }
 
  private:
-  static constexpr Duration delay_min = std::chrono::milliseconds(5);
-  static constexpr Duration delay_max = std::chrono::seconds(1);
+  static constexpr Backoff backoff{.first = std::chrono::milliseconds(5),
+                                   .max = std::chrono::seconds(1)};
 
   Instant until_ = Instant::max();
   Duration delay_{};

@@ -1,5 +1,7 @@
 #include "order/client.h"
 
+#include "core/base/backoff.h"
+
 namespace starling::order {
 
 namespace {
@@ -8,8 +10,7 @@ using std::chrono::milliseconds;
 
 // Half of the time after which the sequencer forgets a connection.
 constexpr Duration client_silence_max = milliseconds(5'000);
-constexpr Duration attempt_interval_min = milliseconds(20),
-                   attempt_interval_max = milliseconds(320);
+constexpr Backoff attempt_backoff{.first = milliseconds(20), .max = milliseconds(320)};
 // Deadlines are checked at most this often, because a check visits every call.
 constexpr Duration deadline_resolution = milliseconds(5);
 
@@ -113,7 +114,7 @@ Instant Client::flush() {
     leader_ = group->leader;
     epoch_ = group->head.epoch;
     next_attempt_ = now;
-    attempt_interval_ = attempt_interval_min;
+    attempt_interval_ = attempt_backoff.first;
   }
   const Instant due = std::min(next_deadline_, connection_->heard_at() + client_silence_max);
   // No request is sent before the leader has responded. One that expires until then has certainly
@@ -125,7 +126,7 @@ Instant Client::flush() {
   if (now >= next_attempt_) {
     send_frame({});
     next_attempt_ = now + attempt_interval_;
-    attempt_interval_ = std::min(2 * attempt_interval_, attempt_interval_max);
+    attempt_interval_ = attempt_backoff.after(attempt_interval_);
   }
   return std::min(due, next_attempt_);
 }

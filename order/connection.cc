@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
+
 namespace starling::order {
 
 namespace {
@@ -91,7 +93,7 @@ void Connection::accept_data(Instant now, const Frame& frame) {
 
 Duration Connection::timeout() const {
   const Duration first = std::max(connection_timeout_min, 3 * round_trip_);
-  return std::min(first * (1 << std::min(timeouts_, 6u)), connection_timeout_max);
+  return Backoff{first, connection_timeout_max}.delay(timeouts_);
 }
 
 Instant Connection::flush(Instant now, const std::function<void(Frame)>& send) {

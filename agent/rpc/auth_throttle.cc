@@ -1,5 +1,6 @@
 #include "agent/rpc/auth_throttle.h"
 
+#include "core/base/backoff.h"
 #include "core/base/source.h"
 
 namespace starling::agent {
@@ -17,7 +18,7 @@ Duration AuthThrottle::record_attempt(const IpAddress& from, Instant now) {
   const unsigned before = source.wrong;
   source.wrong = std::min(before + 1, failures_max);
   if (before == 0) return Duration::zero();
-  return std::min(first_wait * (1 << (before - 1)), wait_max_);
+  return Backoff{first_wait, wait_max_}.delay(before - 1);
 }
 
 void AuthThrottle::right(const IpAddress& from) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/backoff.h"
 #include "core/detector/host_failure.h"
 #include "core/detector/path.h"
 #include "core/detector/quorum_probe.h"
@@ -233,7 +234,9 @@ void declare_target_dead(DetectorState& detector, Instant now, HeartbeatTarget& 
 // voters in the meantime.
 void retry_probe_later(HeartbeatTarget& row, Instant now) {
   if (row.failed_attempts < failed_attempts_max) ++row.failed_attempts;
-  const Duration backoff = requested_time(row) * ((1 << row.failed_attempts) / 4);
+  const Duration backoff = row.failed_attempts < 2
+                               ? Duration::zero()
+                               : Backoff{requested_time(row)}.delay(row.failed_attempts - 2u);
   const bool gives_up = !has_acked(row) && row.failed_attempts == failed_attempts_max;
   row.next_probe = now + (gives_up ? unverified_probe_interval : backoff);
 }

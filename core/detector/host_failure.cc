@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/backoff.h"
 #include "core/detector/heartbeat.h"
 #include "core/detector/quorum_probe.h"
 #include "core/membership/membership.h"
@@ -196,7 +197,7 @@ void apply_host_outcome(DetectorState& detector, Instant now,
     const bool undecided =
         outcome.result == QuorumResult::inconclusive || outcome.result == QuorumResult::deferred;
     const bool again = undecided && ++failure.inconclusive < host_quorum_probes_max;
-    if (again) failure.step *= 2;
+    if (again) failure.step = Backoff{}.after(failure.step);
     failure.timeout = now - failure.since;  // the proven duration of the outage
     failure.phase = outcome.result == QuorumResult::gone ? Phase::gone
                     : again                              ? Phase::scanning

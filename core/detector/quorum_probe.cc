@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
 #include "core/base/endpoint.h"
 #include "core/detector/quorum_round.h"
 #include "core/detector/voters.h"
@@ -34,7 +35,7 @@ std::uint32_t rounds_min(const QuorumProbe& probe) {
 }
 
 Duration round_length(Duration step, Duration step_max, std::uint32_t round) {
-  return std::max(step, std::min(step * (1 << round), step_max));
+  return std::max(step, Backoff{step, step_max}.delay(round));
 }
 
 // Whether voters that are known to be reachable have left requests unanswered.

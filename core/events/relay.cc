@@ -1,5 +1,7 @@
 #include "core/events/relay.h"
 
+#include "core/base/backoff.h"
+
 namespace starling {
 
 namespace {
@@ -40,8 +42,8 @@ Duration ack_timeout(const LogState& state, const TreeLink& link) {
   // A child that has acked is probably behind a queue, which quick retries would lengthen.
   const std::uint32_t quick = link.responded ? 1 : tree_attempts_without_backoff;
   const std::uint32_t doublings = std::max<std::uint32_t>(link.attempts + 1u, quick) - quick;
-  return std::min(std::max(tree_ack_timeout_min, 4 * round_trip) * (1 << doublings),
-                  link_ack_timeout_max);
+  const Duration first = std::max(tree_ack_timeout_min, 4 * round_trip);
+  return Backoff{first, link_ack_timeout_max}.delay(doublings);
 }
 
 // Rendezvous hashing (Thaler, Ravishankar 1998) among the candidates that have not missed an ack

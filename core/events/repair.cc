@@ -1,5 +1,6 @@
 #include "core/events/repair.h"
 
+#include "core/base/backoff.h"
 #include "core/node/cookie.h"
 #include "core/node/send.h"
 
@@ -30,8 +31,8 @@ Duration repair_timeout(const LogState& state, const LogRepair& repair) {
   const Duration round_trip =
       measured ? peer->round_trips.smoothed : state.typical_round_trip[other_zones];
   const Duration first = std::max(repair_timeout_min, 3 * round_trip);
-  return std::max(first, std::min(first * (1 << std::min(std::max(repair.attempts, 2u) - 2, 10u)),
-                                  repair_timeout_max));
+  const std::uint32_t doublings = std::max(repair.attempts, 2u) - 2;
+  return std::max(first, Backoff{first, repair_timeout_max}.delay(doublings));
 }
 
 void reset_attempts(LogRepair& repair) {

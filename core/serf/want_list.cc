@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
+
 namespace starling {
 
 // Returns the entry's index, or `size_` if absent. A short id matches its full id, so that
@@ -83,8 +85,8 @@ std::size_t WantList::take_due(Instant now, Instant again, Announcer& announcer,
     announcer = entry.announcer;
     ids[count++] = ids_[at];
     ++entry.requests;
-    entry.due = now + (again - now) * (1 << (std::max(entry.requests, requests_before_backoff) -
-                                             requests_before_backoff));
+    const std::uint32_t requests = std::max(entry.requests, requests_before_backoff);
+    entry.due = now + Backoff{again - now}.delay(requests - requests_before_backoff);
     ++at;
   }
   return count;

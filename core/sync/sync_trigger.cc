@@ -4,6 +4,8 @@
 #include <bit>
 #include <utility>
 
+#include "core/base/backoff.h"
+
 namespace starling {
 
 namespace {
@@ -29,7 +31,7 @@ bool SyncTrigger::on_ack(Instant now, const Roots& roots) {
   if (paid_until_ > now + cost * (share - 1)) return false;
   paid_until_ = std::max(paid_until_, now) + cost;
   since_ = now;
-  backoff_ = std::min(std::max(2 * backoff_, options_.probe_interval / 2), sync_backoff_max);
+  backoff_ = Backoff{options_.probe_interval / 2, sync_backoff_max}.after(backoff_);
   return true;
 }
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
 #include "io/clock.h"
 
 namespace starling::io {
@@ -86,7 +87,7 @@ void DpdkTransport::wait(Duration at_most) {
       kernel_->wait(nap);
       const Instant woke = MonotonicClock::now();
       disturbed = woke - now < nap || kernel_->datagrams().may_receive();
-      nap_ = std::min(nap_ * 2, nap_max);
+      nap_ = Backoff{nap_min, nap_max}.after(nap_);
       now = woke;
     }
     if (datagrams_->gather()) {

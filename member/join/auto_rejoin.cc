@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "core/base/backoff.h"
 #include "core/base/endpoint.h"
 #include "member/base/address_text.h"
 
@@ -67,7 +68,7 @@ void AutoRejoin::tick(Instant now, std::size_t others) {
   if (now < next_ || dials_ > 0) return;
   forget_found(now);
   begin(others);
-  set_pause(now, std::min(2 * pause_, pause_max(others, remembered_.size())));
+  set_pause(now, Backoff{.max = pause_max(others, remembered_.size())}.after(pause_));
 }
 
 void AutoRejoin::load_snapshot_members(Instant now) {
