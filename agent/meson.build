@@ -1,5 +1,6 @@
 fmt = dependency('fmt')
 libcurl = dependency('libcurl')
+ldns = dependency('ldns')
 re2 = dependency('re2')
 nlohmann_json = dependency('nlohmann_json')
 resolv = meson.get_compiler('cpp').find_library('resolv')  # part of the C library
@@ -106,7 +107,7 @@ agent_sources = files(
   'members/cell_report.cc',
 )
 agent_lib = static_library('starling_agent', agent_sources, include_directories: root,
-  dependencies: [io, fleet, member_services, journals, fmt, re2, nlohmann_json, resolv], cpp_args: agent_arguments)
+  dependencies: [io, fleet, member_services, journals, fmt, re2, nlohmann_json, ldns, resolv], cpp_args: agent_arguments)
 
 # Separate libraries keep rebuilds small after a server change: unity builds compile 8 files as one.
 subdir('bench')
@@ -140,7 +141,7 @@ cells_lib = static_library('starling_cells',
   'cells/member_lookup.cc',
   include_directories: root, dependencies: [io, fleet, fmt, re2, nlohmann_json])
 agent = declare_dependency(link_with: [agent_lib, cells_lib, servers_lib, discovery_lib, load_lib], include_directories: root,
-  dependencies: [io, fleet, member_services, journals, libcurl, fmt, re2, nlohmann_json, resolv, microhttpd],
+  dependencies: [io, fleet, member_services, journals, libcurl, fmt, re2, nlohmann_json, ldns, resolv, microhttpd],
   compile_args: agent_arguments)
 
 subdir('decode')

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "wire/base/bytes.h"
+
 namespace starling::agent {
 namespace {
 
@@ -14,59 +16,44 @@ constexpr std::size_t records_max = 16;
 // The UDP payload size that this server advertises in EDNS.
 constexpr std::uint16_t own_bytes_max = 1232;
 constexpr std::size_t edns_bytes = 11;
-constexpr unsigned extended_error_option = 15, extended_error_bytes = 6;
+constexpr std::uint16_t extended_error_option = 15, extended_error_bytes = 6;
 // A pointer to a name has 14 bits.
 constexpr std::size_t pointer_bytes = 2, pointed_at_max = 0x3fff;
 constexpr std::size_t record_bytes = 10;  // type, class, time to live and length
 constexpr std::size_t srv_bytes = 6;
 constexpr std::uint16_t srv_priority = 1, srv_weight = 1;
 
-// Reads the records after the question; only EDNS is used.
-void read_records(DnsReader& in, std::size_t records, DnsQuestion& question) {
-  for (std::size_t i = 0; i < records && in.ok(); ++i) {
-    in.name_as_written();
-    const auto type = static_cast<DnsType>(in.u16());
-    const std::uint16_t of_class = in.u16();
-    in.skip(1);
-    const std::uint8_t version = in.u8();
-    in.skip(2);
-    in.skip(in.u16());
-    if (type != DnsType::opt || !in.ok()) continue;
-    question.answer_bytes_max = of_class;
-    if (version != 0) question.outcome = DnsOutcome::unknown_edns;
-  }
-}
-
 }  // namespace
 
 std::optional<DnsQuestion> read_dns_question(Bytes packet) {
-  DnsReader in(packet);
+  Reader in(packet);
   DnsQuestion question;
   question.id = in.u16();
   question.flags = in.u16();
-  const std::size_t questions = in.u16();
-  const std::size_t records = std::size_t{in.u16()} + in.u16() + in.u16();
-  if (!in.ok() || (question.flags & is_answer) != 0) return std::nullopt;
+  if (packet.size() < header_bytes || (question.flags & is_answer) != 0) return std::nullopt;
   if ((question.flags & operation_bits) != 0) {
     question.outcome = DnsOutcome::not_implemented;
     return question;
   }
   question.outcome = DnsOutcome::malformed;
-  if (questions != 1 || records > records_max) return question;
-  question.name = in.name_as_written();
-  // The answer refers to this name by compression pointers, so the name itself must contain no
-  // pointer and no dot within a label. Re-encoding it checks both.
-  DnsWriter plain;
-  plain.name(question.name);
-  const bool whole = equal(plain.bytes, packet.subspan(header_bytes, in.at() - header_bytes));
-  question.type = static_cast<DnsType>(in.u16());
-  question.of_class = in.u16();
-  if (!in.ok() || !whole) return question;
-  const std::size_t end = in.at();
+  const auto message = decode_dns(packet, 1 + records_max);
+  if (!message || message->questions.size() != 1) return question;
+  const DnsRecord& asked = message->questions.front();
+  // The answer must repeat the name exactly, so it may contain no pointer and no dot within a
+  // label. Re-encoding it checks both.
+  const std::string plain = dns_wire_name(asked.name);
+  if (plain.empty() || !as_text(packet.subspan(header_bytes)).starts_with(plain)) return question;
   question.outcome = DnsOutcome::fine;
-  read_records(in, records, question);
-  if (!in.ok()) question.outcome = DnsOutcome::malformed;
-  question.section = packet.subspan(header_bytes, end - header_bytes);
+  question.name = asked.name;
+  question.type = asked.type;
+  question.of_class = asked.of_class;
+  question.section = packet.subspan(header_bytes, plain.size() + 4);  // with type and class
+  for (const DnsRecord& record : message->records) {
+    if (record.type != DnsType::opt) continue;
+    question.answer_bytes_max = record.of_class;
+    const std::uint32_t version = record.ttl >> 16 & 0xff;
+    if (version != 0) question.outcome = DnsOutcome::unknown_edns;
+  }
   return question;
 }
 
@@ -75,8 +62,8 @@ DnsAnswer::DnsAnswer(const DnsQuestion& question, std::size_t bytes_max, std::ui
       bytes_max_(bytes_max),
       ttl_seconds_(ttl_seconds),
       outcome_(question.outcome) {
-  out_.header(question.id, 0, question.section.empty() ? 0 : 1, 0);
-  out_.raw(question.section);
+  if (!question.section.empty())
+    out_.add(DnsSection::question, {question.name, question.type, 0, question.of_class});
   if (question.answer_bytes_max) reserved_ = edns_bytes;
 }
 
@@ -95,43 +82,23 @@ std::size_t DnsAnswer::srv_record_bytes(bool v4, std::size_t host_bytes) const {
   return pointer_bytes + record_bytes + srv_bytes + host_bytes + 2 + host_again + address_bytes(v4);
 }
 
-void DnsAnswer::write_address(const IpAddress& address) {
-  out_.begin_data(address.bytes().size() == 4 ? DnsType::a : DnsType::aaaa, ttl_seconds_);
-  out_.raw(address.bytes());
-  out_.end_data();
-}
-
 void DnsAnswer::add_address(const IpAddress& address) {
-  out_.name({}, header_bytes);
-  write_address(address);
-  ++answers_;
+  out_.add_address(DnsSection::answer, question_.name, ttl_seconds_, address);
 }
 
 void DnsAnswer::add_srv(std::uint16_t port, const std::string& host, const IpAddress& address) {
-  const std::size_t before = out_.bytes.size();
-  out_.name({}, header_bytes);
-  out_.begin_data(DnsType::srv, ttl_seconds_);
-  out_.u16(srv_priority);
-  out_.u16(srv_weight);
-  out_.u16(port);
-  hosts_.push_back({.at = out_.bytes.size(), .name = host, .address = address});
-  out_.name(host);
-  out_.end_data();
-  ++answers_;
-  reserved_ +=
-      srv_record_bytes(address.bytes().size() == 4, host.size()) - (out_.bytes.size() - before);
+  const std::size_t before = out_.size();
+  out_.add(DnsSection::answer, {question_.name, DnsType::srv, ttl_seconds_},
+           {srv_priority, srv_weight, port, host});
+  hosts_.push_back({.name = host, .address = address});
+  reserved_ += srv_record_bytes(address.bytes().size() == 4, host.size()) - (out_.size() - before);
 }
 
 void DnsAnswer::add_pointer(const std::string& host) {
-  DnsWriter record;
-  record.name({}, header_bytes);
-  record.begin_data(DnsType::ptr, ttl_seconds_);
-  record.name(host);
-  record.end_data();
-  if (!record.ok) return;
-  if (record.bytes.size() > space()) return truncate();
-  out_.raw(record.bytes);
-  ++answers_;
+  const std::size_t host_bytes = dns_wire_name(host).size();
+  if (host_bytes == 0) return;
+  if (pointer_bytes + record_bytes + host_bytes > space()) return truncate();
+  out_.add(DnsSection::answer, {question_.name, DnsType::ptr, ttl_seconds_}, {host});
 }
 
 void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
@@ -139,46 +106,34 @@ void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
   constexpr std::size_t bytes =
       pointer_bytes + record_bytes + server.size() + owner.size() + 2 * (1 + pointer_bytes) + 20;
   if (space() < bytes || question_.name.size() < domain.size()) return;
-  const std::size_t at = header_bytes + question_.name.size() - domain.size();
-  out_.name({}, at);
-  out_.begin_data(DnsType::soa, ttl_seconds_);
-  out_.name(server, at);
-  out_.name(owner, at);
-  out_.u32(1);  // the serial; it and the next three timers are unused without zone transfers
-  for (const std::uint32_t seconds : {3600U, 600U, 86400U, ttl_seconds_}) out_.u32(seconds);
-  out_.end_data();
-  ++(as_answer ? answers_ : authorities_);
+  const std::string zone = question_.name.substr(question_.name.size() - domain.size());
+  // The serial and the next three timers are unused without zone transfers.
+  out_.add(as_answer ? DnsSection::answer : DnsSection::authority,
+           {zone, DnsType::soa, ttl_seconds_},
+           {std::string(server) + '.' + zone, std::string(owner) + '.' + zone, 1U, 3600U, 600U,
+            86400U, ttl_seconds_});
+}
+
+void DnsAnswer::add_edns() {
+  const DnsWriter::Head head{"", DnsType::opt, static_cast<unsigned>(outcome_) >> 4 << 24,
+                             own_bytes_max};
+  if (extended_error_) {
+    out_.add(DnsSection::additional, head,
+             {extended_error_option, std::uint16_t{sizeof(DnsExtendedError)},
+              std::to_underlying(*extended_error_)});
+  } else {
+    out_.add(DnsSection::additional, head);
+  }
 }
 
 std::vector<std::byte> DnsAnswer::finish() && {
-  for (const Host& host : hosts_) {
-    if (host.at <= pointed_at_max) {
-      out_.name({}, host.at);
-    } else {
-      out_.name(host.name);
-    }
-    write_address(host.address);
-  }
-  const auto outcome = static_cast<unsigned>(outcome_);
-  if (question_.answer_bytes_max) {
-    out_.name({});
-    out_.u16(static_cast<unsigned>(DnsType::opt));
-    out_.u16(own_bytes_max);
-    out_.u32(outcome >> 4 << 24);
-    out_.u16(extended_error_ ? extended_error_bytes : 0);
-    if (extended_error_) {
-      out_.u16(extended_error_option);
-      out_.u16(sizeof(DnsExtendedError));
-      out_.u16(static_cast<unsigned>(*extended_error_));
-    }
-  }
+  for (const Host& host : hosts_)
+    out_.add_address(DnsSection::additional, host.name, ttl_seconds_, host.address);
+  if (question_.answer_bytes_max) add_edns();
   const bool ours = outcome_ == DnsOutcome::fine || outcome_ == DnsOutcome::no_such_name;
-  out_.set_u16(2, is_answer | (question_.flags & (operation_bits | recursion_desired)) |
-                      (ours ? authoritative : 0U) | (truncated_ ? truncated : 0U) | (outcome & 15));
-  out_.set_u16(6, answers_);
-  out_.set_u16(8, authorities_);
-  out_.set_u16(10, static_cast<unsigned>(hosts_.size()) + (question_.answer_bytes_max ? 1U : 0U));
-  return std::move(out_.bytes);
+  const unsigned flags = is_answer | (question_.flags & (operation_bits | recursion_desired)) |
+                         (ours ? authoritative : 0U) | (truncated_ ? truncated : 0U);
+  return out_.finish(question_.id, flags | (static_cast<unsigned>(outcome_) & 15));
 }
 
 }  // namespace starling::agent

@@ -58,13 +58,11 @@ class DnsAnswer {
   // space() returns the bytes left in the answer. address_bytes() returns the size of an A (`v4`)
   // or AAAA record. srv_record_bytes() returns the size of an SRV record whose target name has
   // `host_bytes` bytes, including the target's address record.
-  std::size_t space() const {
-    return bytes_max_ - std::min(bytes_max_, out_.bytes.size() + reserved_);
-  }
+  std::size_t space() const { return bytes_max_ - std::min(bytes_max_, out_.size() + reserved_); }
   static std::size_t address_bytes(bool v4);
   std::size_t srv_record_bytes(bool v4, std::size_t host_bytes) const;
   DnsOutcome outcome() const { return outcome_; }
-  bool empty() const { return answers_ == 0; }
+  bool empty() const { return out_.count(DnsSection::answer) == 0; }
   // Adds an A or AAAA record for the question's name. For this and add_srv(), the caller must first
   // check space().
   void add_address(const IpAddress& address);
@@ -81,11 +79,10 @@ class DnsAnswer {
 
  private:
   struct Host {
-    std::size_t at = 0;  // offset of the name
     std::string name;
     IpAddress address;
   };
-  void write_address(const IpAddress& address);
+  void add_edns();
 
   const DnsQuestion& question_;
   const std::size_t bytes_max_;
@@ -94,7 +91,6 @@ class DnsAnswer {
   DnsOutcome outcome_;
   std::optional<DnsExtendedError> extended_error_;
   bool truncated_ = false;
-  unsigned answers_ = 0, authorities_ = 0;
   std::vector<Host> hosts_;
   std::size_t reserved_ = 0;  // bytes reserved for records that finish() writes
 };

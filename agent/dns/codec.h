@@ -1,13 +1,16 @@
-// Reads and writes the elements of DNS messages: integers, names and records. RFC 1035.
+// Decodes DNS messages with libresolv and encodes them with ldns. RFC 1035.
 //
 // Shared by mDNS (message.h) and service discovery (agent/discovery). Performs no I/O. Names are
-// limited to 255 bytes and labels to 63. Compression pointers must point backward.
+// dotted, with no trailing dot and no escapes. A name has at most 255 bytes, and a label 63.
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "wire/base/types.h"
@@ -24,54 +27,59 @@ enum class DnsType : std::uint16_t {
   opt = 41,  // the EDNS pseudo-record
   any = 255,
 };
+enum class DnsSection : std::uint8_t { question = 0, answer = 1, authority = 2, additional = 3 };
 inline constexpr std::uint16_t dns_class_in = 1;
-inline constexpr std::size_t dns_name_bytes_max = 255;
 
-// After the first error, ok() is false and all reads return empty values.
-class DnsReader {
- public:
-  explicit DnsReader(Bytes packet) : packet_(packet) {}
-
-  bool ok() const { return ok_; }
-  std::size_t at() const { return at_; }
-  std::uint8_t u8();
-  std::uint16_t u16();
-  void skip(std::size_t bytes);
-  Bytes bytes(std::size_t count);
-  // Reads a dotted name without a trailing dot, in its original case.
-  std::string name_as_written();
-  std::string name();  // in lower case
-
- private:
-  std::string fail();
-  Bytes packet_;
-  std::size_t at_ = 0;
-  bool ok_ = true;
+struct DnsRecord {
+  std::string name;
+  DnsType type{};
+  std::uint16_t of_class = 0;
+  std::uint32_t ttl = 0;
+  std::string target = {};  // PTR, SRV: a name
+  std::uint16_t port = 0;   // SRV
+  IpAddress address = {};   // A, AAAA
 };
+struct DnsMessage {
+  bool response = false;
+  std::vector<DnsRecord> questions;
+  std::vector<DnsRecord> records;  // the answer and additional sections
+};
+// Decodes an untrusted packet; names keep their case. Returns nullopt if the packet is malformed or
+// has more than `entries_max` questions and records, which bounds the expansion of compressed
+// names.
+std::optional<DnsMessage> decode_dns(Bytes packet, std::size_t entries_max);
 
-// Appends to a growing buffer. `ok` becomes false if a name exceeds the limits.
+// Returns the uncompressed wire form of `name`, or an empty string if `name` is invalid.
+std::string dns_wire_name(std::string_view name);
+
+// Builds one message with compressed names. The caller adds the sections in order and keeps the
+// message within 65,535 bytes.
 class DnsWriter {
  public:
-  std::vector<std::byte> bytes;
-  bool ok = true;
+  // A field of a record's data. A string is a name.
+  using Field = std::variant<std::uint16_t, std::uint32_t, Bytes, std::string_view>;
+  struct Head {
+    std::string_view name;
+    DnsType type{};
+    std::uint32_t ttl = 0;  // in seconds
+    std::uint16_t of_class = dns_class_in;
+  };
 
-  void u8(unsigned value) { bytes.push_back(static_cast<std::byte>(value)); }
-  void u16(unsigned value);
-  void u32(std::uint32_t value);
-  void text(std::string_view value);
-  void raw(Bytes value) { bytes.insert(bytes.end(), value.begin(), value.end()); }
-  // Writes the labels of `value`. Ends the name with a compression pointer to the offset `pointer`
-  // if given, and otherwise with a zero byte.
-  void name(std::string_view value, std::optional<std::size_t> pointer = std::nullopt);
-  void header(std::uint16_t id, unsigned flags, unsigned questions, unsigned answers);
-  // Writes the fields between a record's name and its data. After the data, call end_data() to fill
-  // in the data length.
-  void begin_data(DnsType type, std::uint32_t ttl_seconds);
-  void end_data() { set_u16(data_ - 2, static_cast<unsigned>(bytes.size() - data_)); }
-  void set_u16(std::size_t at, unsigned value);
+  DnsWriter();
+  ~DnsWriter();
+
+  // These append a question or record. They return false and append nothing if a name is invalid.
+  bool add(DnsSection section, const Head& head, std::initializer_list<Field> data = {});
+  bool add_address(DnsSection section, std::string_view name, std::uint32_t ttl,
+                   const IpAddress& address);
+
+  std::size_t size() const;  // in bytes
+  std::uint16_t count(DnsSection section) const;
+  std::vector<std::byte> finish(std::uint16_t id, unsigned flags);
 
  private:
-  std::size_t data_ = 0;
+  struct State;
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace starling::agent

@@ -154,14 +154,14 @@ void Mdns::on_packets(const io::File& socket, bool asked) {
         recvfrom(socket.descriptor(), buffer.data(), buffer.size(), 0, from.get(), &from.bytes);
     if (count < 0) return;
     const Bytes packet = Bytes(buffer).first(static_cast<std::size_t>(count));
-    const std::optional<MdnsMessage> message = decode_mdns(packet);
+    const std::optional<DnsMessage> message = decode_mdns(packet);
     if (!message) continue;
     if (message->response) {
       take(*message);
       continue;
     }
     if (asked) continue;
-    for (const MdnsQuestion& question : message->questions) {
+    for (const DnsRecord& question : message->questions) {
       const bool relevant = question.type == DnsType::ptr || question.type == DnsType::any;
       if (!relevant || question.name != to_lower(options_.instance.service)) continue;
       const std::vector<std::byte> answer = encode_mdns_answer(options_.instance);
@@ -194,19 +194,19 @@ void Mdns::ask() {
   if (!sent) log_.err("agent.mdns: Failed to poll for new hosts: {}", io::errno_text(errno));
 }
 
-void Mdns::take(const MdnsMessage& message) {
+void Mdns::take(const DnsMessage& message) {
   const std::string service = to_lower(options_.instance.service);
-  for (const MdnsRecord& record : message.records) {
+  for (const DnsRecord& record : message.records) {
     if (record.type == DnsType::ptr && record.name == service && entries_.size() < entries_max) {
       entries_.try_emplace(record.target);
     }
   }
-  for (const MdnsRecord& record : message.records) {
+  for (const DnsRecord& record : message.records) {
     const bool address = record.type == DnsType::a || record.type == DnsType::aaaa;
     if (address) {
       // Agents on one machine share a host name, so an address record applies only to the instances
       // whose SRV records are in the same message.
-      for (const MdnsRecord& other : message.records) {
+      for (const DnsRecord& other : message.records) {
         if (other.type != DnsType::srv || other.target != record.name) continue;
         const auto entry = entries_.find(other.name);
         if (entry != entries_.end()) entry->second.address = record.address;

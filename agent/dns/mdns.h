@@ -65,7 +65,7 @@ class Mdns {
   void watch(SocketPair& sockets);
   void on_packets(const io::File& socket, bool asked);
   void ask();
-  void take(const MdnsMessage& message);
+  void take(const DnsMessage& message);
   void quiet();
 
   EventLoop& loop_;

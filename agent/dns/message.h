@@ -1,8 +1,6 @@
 // The multicast DNS messages needed for member discovery. protocol/serf section 16.5.
 //
-// Output is byte-identical to hashicorp/mdns. Decoding keeps only the records that locate an
-// instance. Pure functions. Limits: 255 bytes per name and records_max records; compression
-// pointers must point backward.
+// Output is byte-identical to hashicorp/mdns. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -16,27 +14,9 @@
 
 namespace starling::agent {
 
-struct MdnsQuestion {
-  std::string name;  // dotted, lower case, without the trailing dot
-  DnsType type{};
-};
-struct MdnsRecord {
-  std::string name;
-  DnsType type{};
-  std::string target;      // PTR, SRV: a name
-  std::uint16_t port = 0;  // SRV
-  IpAddress address;       // A, AAAA
-  std::string text;        // TXT: the strings joined with |
-};
-struct MdnsMessage {
-  static constexpr std::size_t records_max = 256;  // applies separately to questions and to records
-  std::uint16_t id = 0;
-  bool response = false;
-  std::vector<MdnsQuestion> questions;
-  std::vector<MdnsRecord> records;  // A, AAAA, PTR, SRV and TXT answers and additional records
-};
-// Returns nullopt if the packet is malformed or exceeds the limits.
-std::optional<MdnsMessage> decode_mdns(Bytes packet);
+inline constexpr std::size_t mdns_entries_max = 512;  // questions and records in a packet
+// Returns the message with its names in lower case, or nullopt if it is malformed or too large.
+std::optional<DnsMessage> decode_mdns(Bytes packet);
 
 // "_serf_NAME._tcp.local".
 std::string mdns_service(std::string_view cluster);

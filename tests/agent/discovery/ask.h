@@ -8,6 +8,7 @@
 
 #include "agent/discovery/dns_message.h"
 #include "agent/dns/message.h"
+#include "wire/base/bytes.h"
 
 namespace starling::agent {
 
@@ -19,24 +20,15 @@ struct Asked {
 };
 inline std::vector<std::byte> question_of(const Asked& asked) {
   DnsWriter out;
-  out.header(0x1234, asked.flags, 1, 0);
-  out.name(asked.name);
-  out.u16(static_cast<unsigned>(asked.type));
-  out.u16(dns_class_in);
-  if (asked.edns_bytes != 0) {
-    out.set_u16(10, 1);
-    out.name({});
-    out.u16(static_cast<unsigned>(DnsType::opt));
-    out.u16(asked.edns_bytes);
-    out.u32(0);
-    out.u16(0);
-  }
-  return out.bytes;
+  out.add(DnsSection::question, {asked.name, asked.type});
+  if (asked.edns_bytes != 0)
+    out.add(DnsSection::additional, {"", DnsType::opt, 0, asked.edns_bytes});
+  return out.finish(0x1234, asked.flags);
 }
 
 struct Answered {
   explicit Answered(Bytes packet) : bytes(packet.size()) {
-    DnsReader in(packet);
+    Reader in(packet);
     id = in.u16();
     flags = in.u16();
     in.skip(4);
@@ -44,6 +36,7 @@ struct Answered {
     if (const auto read = decode_mdns(packet)) {
       readable = true;
       records = read->records;
+      std::erase_if(records, [](const DnsRecord& record) { return record.type == DnsType::opt; });
     }
   }
   DnsOutcome outcome() const { return static_cast<DnsOutcome>(flags & 15); }
@@ -51,7 +44,7 @@ struct Answered {
   // Returns the sorted addresses of all records of this type.
   std::vector<IpAddress> addresses(DnsType type = DnsType::a) const {
     std::vector<IpAddress> found;
-    for (const MdnsRecord& record : records) {
+    for (const DnsRecord& record : records) {
       if (record.type == type) found.push_back(record.address);
     }
     std::ranges::sort(found);
@@ -61,7 +54,7 @@ struct Answered {
   std::size_t bytes;
   std::uint16_t id = 0, flags = 0, authorities = 0;
   bool readable = false;
-  std::vector<MdnsRecord> records;
+  std::vector<DnsRecord> records;
 };
 
 }  // namespace starling::agent

@@ -118,7 +118,7 @@ TEST_F(DnsAnswersTest, TruncatedSubsetIsStablePerClient) {
 
   // Over TCP all instances fit, and the answer is never truncated.
   const auto whole = answers.answer(question_of(asked), {.address = one, .stream = true});
-  DnsReader in(whole);
+  Reader in(whole);
   in.skip(2);
   EXPECT_EQ(in.u16() & 0x0200, 0);
   in.skip(2);

@@ -72,13 +72,14 @@ TEST(DnsAnswer, StaysWithinSizeLimit) {
       DnsAnswer answer(*question, bytes_max, 1);
       std::size_t records = 0;
       while (answer.space() >= answer.srv_record_bytes(true, host.size())) {
-        answer.add_srv(80, host, IpAddress::v4(10, 0, 0, 1));
+        answer.add_srv(80, std::to_string(10'000'000 + records) + host.substr(8),
+                       IpAddress::v4(10, 0, 0, 1));
         ++records;
       }
       const auto bytes = std::move(answer).finish();
       EXPECT_LE(bytes.size(), bytes_max);
       EXPECT_GT(bytes.size() + 100, bytes_max * 3 / 4);
-      DnsReader in(bytes);
+      Reader in(bytes);
       in.skip(6);
       EXPECT_EQ(in.u16(), records);
     }
