@@ -1,6 +1,7 @@
 #include "agent/discovery/check_probe.h"
 
 #include <cerrno>
+#include <cstdlib>
 #include <utility>
 
 #include <fmt/format.h>
@@ -194,6 +195,9 @@ void CheckProbe::set_tls() {
   if (!http.ca_file.empty()) {
     curl_easy_setopt(easy_, CURLOPT_CAINFO, http.ca_file.c_str());
     curl_easy_setopt(easy_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  } else if (const char* bundle = std::getenv("SSL_CERT_FILE"); bundle != nullptr && *bundle != 0) {
+    // libcurl ignores this variable of OpenSSL, and its default path depends on the distribution.
+    curl_easy_setopt(easy_, CURLOPT_CAINFO, bundle);
   }
   if (!http.cert_file.empty()) {
     curl_easy_setopt(easy_, CURLOPT_SSLCERT, http.cert_file.c_str());
