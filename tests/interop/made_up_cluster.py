@@ -219,7 +219,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif url.path == "/v1/services":
             self.respond({"services": []})
         elif url.path == "/v1/agent":
-            self.respond({"name": cluster.name(0), "version": "0.1.0", "io": "io_uring", "encrypted": True, "keys": 2,
+            self.respond({"name": cluster.name(0), "version": "1.0.0", "io": "io_uring", "encrypted": True, "keys": 2,
                           "cell": "c0" if cluster.scene == "cells" else ""})
         else:
             self.respond({"error": "no such page"}, status=404)

@@ -1,7 +1,7 @@
 """Installs, starts, removes and purges the Debian packages in a Debian 12 container with systemd.
 
 The root file system is fetched with mmdebstrap (250 MB on disk) and cached in ~/.cache/starling-debian for a week. The
-container (systemd-nspawn) has no network. PACKAGES names a directory with the packages to test; by default they are built
+container (systemd-nspawn) has no network. PACKAGES names a directory with the files of scripts/release; by default they are built
 from the programs under test.
 """
 import contextlib
@@ -12,12 +12,30 @@ import re
 import shutil
 import signal
 import subprocess
+import tempfile
+import threading
 import time
 
 from harness import BINARIES, ROOT, Skip, check, expect, expect_equal, needs
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "starling-debian"
 WEEK = 7 * 86400
+RELEASE = tempfile.TemporaryDirectory(prefix="starling-release-")
+RELEASE_LOCK = threading.Lock()
+
+
+def release_directory(stage):
+    """Returns the directory with the files of scripts/release. The first check that needs them builds them."""
+    needs(os.geteuid() == 0, "running a container needs root")
+    for program in ("dpkg-buildpackage", "dh", "lintian", "mmdebstrap", "systemd-nspawn", "systemd-analyze"):
+        needs(shutil.which(program), f"{program} is not installed")
+    directory = pathlib.Path(os.environ.get("PACKAGES") or RELEASE.name).resolve()
+    with RELEASE_LOCK:
+        if "PACKAGES" not in os.environ and not (directory / "SHA256SUMS").exists():
+            built = pathlib.Path(BINARIES["starling"]).resolve().parents[1]
+            made = stage.run([ROOT / "scripts/release", built], 400, env=os.environ | {"RELEASE_DIR": str(directory)})
+            expect(made.returncode == 0, f"scripts/release: {(made.stdout + made.stderr)[-500:]}")
+    return directory
 
 
 def fresh_root(stage, packages):
@@ -112,19 +130,11 @@ def starling_paths(root):
 @check(240)
 def packages_install_upgrade_and_purge(stage):
     """Installing starts nothing. With a key, the unit starts, reloads, restarts on a hang, upgrades and leaves. A purge keeps only the state."""
-    needs(os.geteuid() == 0, "running a container needs root")
-    for program in ("dpkg-buildpackage", "dh", "lintian", "mmdebstrap", "systemd-nspawn", "systemd-analyze"):
-        needs(shutil.which(program), f"{program} is not installed")
+    packages = sorted(release_directory(stage).glob("starling_*.deb"))
     unit = ROOT / "debian/starling.service"
     security = stage.run(["systemd-analyze", "security", "--offline=true", "--no-pager", "--threshold=20", unit])
     expect(security.returncode == 0, f"the unit's systemd exposure score is too high: {security.stdout[-100:]}")
 
-    directory = pathlib.Path(os.environ.get("PACKAGES") or stage.directory / "packages")
-    if "PACKAGES" not in os.environ:
-        built = pathlib.Path(BINARIES["starling"]).resolve().parents[1]
-        made = stage.run([ROOT / "scripts/package", built], 200, env=os.environ | {"PACKAGE_DIR": str(directory)})
-        expect(made.returncode == 0, f"scripts/package: {(made.stdout + made.stderr)[-500:]}")
-    packages = sorted(directory.glob("starling_*.deb"))
     root = fresh_root(stage, packages)
     before = starling_paths(root)
     machine = Machine(stage, root)
