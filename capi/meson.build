@@ -48,7 +48,7 @@ foreach part : library_parts
 endforeach
 
 # Never a unity build: with one object per source, a static link omits the KV store and ordering unless it uses them.
-libstarling = both_libraries('starling', capi_sources, objects: library_objects, version: '1.0.0', soversion: '1',
+libstarling = both_libraries('starling', capi_sources, objects: library_objects, version: meson.project_version(),
   include_directories: [root, public_include], dependencies: [library_dependencies, xxhash],
   cpp_args: engine_arguments + ['-fvisibility=hidden', '-DSTARLING_VERSION="' + meson.project_version() + '"'],
   # The thread of a name lookup can outlive its node, so dlclose() must not unload the code.

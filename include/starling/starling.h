@@ -20,8 +20,8 @@
  * library replaces each NUL with the byte 0x1a.
  *
  * Compatibility. A struct that may grow begins with its size. Zero the struct and set `size`. An
- * older library returns STARLING_EUNSUPPORTED if a field that it does not know is set. The
- * interface may still change before version 1.
+ * older library returns STARLING_EUNSUPPORTED if a field that it does not know is set. A
+ * program runs with every later library of the same major version.
  *
  * License: Apache-2.0.
  */

@@ -10,7 +10,7 @@ from typing import Any
 from .errors import InvalidError, LibraryError, from_code
 
 SONAME = "libstarling.so.1"
-VERSION_MAJOR, VERSION_MINOR = 0, 1
+VERSION_MAJOR, VERSION_MINOR = 1, 0
 ADDRESS_TEXT_BYTES = 56
 KEYS_LIST, KEYS_INSTALL, KEYS_USE, KEYS_REMOVE, KEYS_LOCAL = 0, 1, 2, 3, 16
 
@@ -122,9 +122,9 @@ def library() -> ctypes.CDLL:
     except (OSError, AttributeError) as error:
         raise LibraryError(f"cannot load libstarling: {error}; install it and run ldconfig, "
                            f"or set STARLING_LIB to the path of {SONAME}") from None
-    # Before version 1, each minor version may change the interface.
     version, needed = text(loaded.starling_version()), f"{VERSION_MAJOR}.{VERSION_MINOR}"
-    if not version.startswith(f"{needed}."):
+    major, minor = map(int, version.split(".")[:2])
+    if major != VERSION_MAJOR or minor < VERSION_MINOR:
         raise LibraryError(f"incompatible libstarling: path={path} version={version}; install version {needed}")
     return loaded
 

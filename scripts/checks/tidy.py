@@ -160,11 +160,34 @@ def short_sources(root):
             yield f"{name}: {lines} lines; split it, or add it to LONG with a reason"
 
 
+def one_version(root):
+    """Files that are used without Meson repeat the version of meson.build."""
+    project = root / "meson.build"
+    found = project.exists() and re.search(r"^project\(.*? version: '([\d.]+)'", project.read_text())
+    if not found:
+        return
+    version = found[1]
+    macros = zip(("MAJOR", "MINOR", "PATCH"), version.split("."))
+    for name, text in {
+        "CHANGELOG.md": f"## {version}\n",
+        "README.md": f"version {version}",
+        "debian/changelog": f"starling ({version})",
+        "docs/guides/edge.md": f"starling:{version}",
+        "docs/guides/kubernetes.md": f"starling:{version}",
+        "examples/kubernetes/Chart.yaml": f"version: {version}\nappVersion: {version}\n",
+        "include/starling/base.h": "".join(f"#define STARLING_VERSION_{part} {number}\n" for part, number in macros),
+        "python/pyproject.toml": f'version = "{version}"',
+        "python/starling/_native.py": "VERSION_MINOR = {}, {}\n".format(*version.split(".")),
+    }.items():
+        if text not in (root / name).read_text():
+            yield f"{name}: the version differs from meson.build; expected {text!r}"
+
+
 def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2]).resolve()
     bad = 0
     for rule in (banned_words, tests_beside_sources, built_sources, clean_text, one_title, short_shard,
-                 short_sources):
+                 short_sources, one_version):
         for violation in rule(root):
             print(violation)
             bad += 1
