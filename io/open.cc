@@ -105,13 +105,4 @@ TransportFactory open_memory_network() {
   };
 }
 
-std::expected<TransportFactory, std::string> open_ring_network(
-    [[maybe_unused]] std::uint32_t transports_max, [[maybe_unused]] const TransportOptions& each) {
-#ifdef STARLING_DPDK
-  return open_rings(transports_max, each, open_memory_network());
-#else
-  return std::unexpected("rings: this program was built without DPDK");
-#endif
-}
-
 }  // namespace starling::io

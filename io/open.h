@@ -38,11 +38,5 @@ std::expected<std::vector<Opened>, std::string> open_shard_transport(TransportOp
 // Creates an in-process network (memory/network.h) and returns a factory for its transports. The
 // transports reach only each other and may outlive the factory. Any thread may call the factory.
 TransportFactory open_memory_network();
-// Like open_memory_network(), but datagrams travel through DPDK rings (dpdk/ring_network.h). At
-// most `transports_max` transports can be open at a time. The shared packet pool is sized for
-// transports that have the options in `each`. Starts DPDK if it is not running. Returns an error if
-// DPDK cannot be loaded or started, if it has too little memory, or if this build has no DPDK.
-std::expected<TransportFactory, std::string> open_ring_network(std::uint32_t transports_max,
-                                                               const TransportOptions& each);
 
 }  // namespace starling::io

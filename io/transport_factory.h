@@ -12,7 +12,7 @@
 namespace starling::io {
 
 // Each call opens one transport with the given options. It returns the transport, which the caller
-// owns, or an error message. See open_memory_network() and open_ring_network() in open.h.
+// owns, or an error message. See open_memory_network() in open.h.
 using TransportFactory =
     std::function<std::expected<std::unique_ptr<Transport>, std::string>(const TransportOptions&)>;
 

@@ -229,10 +229,6 @@ std::string eal_failure(std::string_view printed) {
   return failure;
 }
 
-bool eal_started() {
-  return started().has_value();
-}
-
 std::expected<EalStart, std::string> start_eal(std::string_view arguments, std::uint32_t shards) {
   if (started()) {
     if (started()->arguments == arguments) return started()->start;

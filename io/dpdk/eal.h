@@ -1,7 +1,7 @@
 // Starts DPDK's Environment Abstraction Layer (EAL) from a string of arguments.
 //
 // EAL is global and starts once per process, so the first caller's arguments apply to all. Any
-// thread may start it, but start_eal() and eal_started() are not thread-safe. Start EAL before
+// thread may start it, but start_eal() is not thread-safe. Start EAL before
 // other threads write to stdout or stderr, because both are redirected during the call.
 #pragma once
 
@@ -40,7 +40,5 @@ struct EalStart {
 // an error, because it cannot configure a device.
 std::expected<EalStart, std::string> start_eal(std::string_view arguments,
                                                std::uint32_t shards = 1);
-// Returns true if start_eal() has succeeded in this process, with any arguments.
-bool eal_started();
 
 }  // namespace starling::io

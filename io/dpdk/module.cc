@@ -62,12 +62,4 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
   return (*module)->open(std::move(options), std::move(kernels));
 }
 
-[[gnu::weak]] std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
-                                                                      const TransportOptions& each,
-                                                                      TransportFactory streams) {
-  const auto module = loaded_module();
-  if (!module) return std::unexpected(module.error());
-  return (*module)->rings(transports_max, each, std::move(streams));
-}
-
 }  // namespace starling::io

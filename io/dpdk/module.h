@@ -29,7 +29,6 @@ struct DpdkModule {
   Build build;
   decltype(&start_dpdk) start;
   decltype(&open_dpdk) open;
-  decltype(&open_rings) rings;
 };
 // The name of the exported DpdkModule, for dlsym().
 inline constexpr const char* dpdk_module_symbol = "starling_dpdk_module";

@@ -2,7 +2,6 @@
 
 #include "io/dpdk/eal.h"
 #include "io/dpdk/module.h"
-#include "io/dpdk/ring_network.h"
 #include "io/dpdk/transport.h"
 #include "io/errno_text.h"
 
@@ -56,24 +55,11 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions o
   return all;
 }
 
-std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
-                                                        const TransportOptions& each,
-                                                        TransportFactory streams) {
-  auto made = RingNetwork::create({.transports_max = transports_max, .transport = each},
-                                  std::move(streams));
-  if (!made) return std::unexpected(std::move(made.error()));
-  auto network = std::make_shared<RingNetwork>(std::move(*made));
-  return [network](const TransportOptions& options) { return network->open(options); };
-}
-
 }  // namespace starling::io
 
 // The function table for programs that load this transport at run time; see module.h.
 extern "C" {
 extern const starling::io::DpdkModule starling_dpdk_module;
-const starling::io::DpdkModule starling_dpdk_module{.build = {},
-                                                    .start = &starling::io::start_dpdk,
-                                                    .open = &starling::io::open_dpdk,
-
-                                                    .rings = &starling::io::open_rings};
+const starling::io::DpdkModule starling_dpdk_module{
+    .build = {}, .start = &starling::io::start_dpdk, .open = &starling::io::open_dpdk};
 }

@@ -9,7 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "io/transport_factory.h"
+#include "io/transport.h"
+#include "io/transport_options.h"
 
 namespace starling::io {
 
@@ -31,12 +32,6 @@ struct KernelSockets {
 // sockets, because their address can be on an interface that EAL creates. Returns an error if EAL
 // fails to start or has no free device.
 std::expected<void, std::string> start_dpdk(const TransportOptions& options);
-// Creates a RingNetwork (ring_network.h) and returns the factory for its transports. `streams`
-// opens the transports that carry their streams. See open_ring_network() in io/open.h for the other
-// parameters and the errors.
-std::expected<TransportFactory, std::string> open_rings(std::uint32_t transports_max,
-                                                        const TransportOptions& each,
-                                                        TransportFactory streams);
 // Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the device
 // that Device::select() returns for `options.dpdk_device`, with a free TAP device as the exception
 // path. Takes ownership of `kernels`, one per shard. Returns an error if no device can be selected

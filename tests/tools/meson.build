@@ -31,8 +31,8 @@ swarm_test_sources = files(
   'swarm/view_test.cc',
   'swarm/step_tracker_test.cc',
 )
-swarm_test = executable('swarm_test', swarm_test_sources, dependencies: [io_with_dpdk, swarm, gtest, json],
-  cpp_args: test_arguments + io_arguments)
+swarm_test = executable('swarm_test', swarm_test_sources, dependencies: [swarm, gtest, json],
+  cpp_args: test_arguments)
 test('swarm', swarm_test, timeout: 300)
 
 test('lab_program', import('python').find_installation('python3'), timeout: 300,

@@ -19,8 +19,6 @@ constexpr std::uint32_t slack = 64;
 // resident memory of an empty engine.
 constexpr std::uint64_t bytes_per_row = 260;
 constexpr std::uint64_t bytes_per_engine = 12u << 20;
-// Each engine's share of the ring network's preallocated packet buffers.
-constexpr std::uint64_t ring_bytes_per_engine = 13u << 20;
 constexpr std::uint64_t bytes_per_hosted_member = 320;
 
 // Returns the size of the gossip queue: small, but enough for the largest step. Bootstrap queues an
@@ -88,7 +86,7 @@ io::TransportOptions transport_options(const SwarmOptions& options, const Engine
   transport.tx_buffer_bytes = engine.tx_buffer_bytes();
   // All peers use the same buffer size.
   transport.datagram_bytes_max = transport.tx_buffer_bytes;
-  transport.send_slots = 256;  // the ring network preallocates them
+  transport.send_slots = 256;
   transport.streams_max = engine.capacity.streams_max;
   transport.long_lived_max = engine.capacity.streams_max;
   return transport;
@@ -96,9 +94,7 @@ io::TransportOptions transport_options(const SwarmOptions& options, const Engine
 
 std::uint64_t memory_needed(const SwarmOptions& options) {
   const std::uint64_t rows = std::uint64_t{options.members} * options.engines;
-  const std::uint64_t rings =
-      options.transport == SwarmTransport::rings ? ring_bytes_per_engine * options.engines : 0;
-  return rows * bytes_per_row + rings + std::uint64_t{options.engines} * bytes_per_engine +
+  return rows * bytes_per_row + std::uint64_t{options.engines} * bytes_per_engine +
          std::uint64_t{options.members} * bytes_per_hosted_member;
 }
 

@@ -30,17 +30,8 @@ void bind_to_core(std::thread& thread, unsigned number) {
 }
 
 // Returns the factory for the engines' transports. The transports keep their shared state alive.
-std::expected<io::TransportFactory, std::string> transport_factory(
-    const SwarmOptions& options, const io::TransportOptions& each) {
-  switch (options.transport) {
-    case SwarmTransport::memory:
-      return io::open_memory_network();
-    case SwarmTransport::rings:
-      return io::open_ring_network(options.engines, each);
-    case SwarmTransport::uring:
-    case SwarmTransport::sockets:
-      break;
-  }
+io::TransportFactory transport_factory(const SwarmOptions& options) {
+  if (options.transport == SwarmTransport::memory) return io::open_memory_network();
   return [](const io::TransportOptions& requested)
              -> std::expected<std::unique_ptr<io::Transport>, std::string> {
     auto opened = io::open_transport(requested);
@@ -56,20 +47,14 @@ std::expected<std::unique_ptr<EnginePool>, std::string> EnginePool::create(
     const Population& population) {
   std::unique_ptr<EnginePool> pool(new EnginePool);
   pool->thread_count_ = std::min(threads, options.engines);
-  io::TransportFactory opener;
+  const io::TransportFactory opener = transport_factory(options);
   const Instant start = io::MonotonicClock::now();
   for (std::uint32_t index = 0; index < options.engines; ++index) {
     const auto fail = [&](const std::string& why) {
       return std::unexpected("engine " + std::to_string(index) + ": " + why);
     };
     const EngineOptions engine = engine_options(options, swim, serf, index);
-    const io::TransportOptions requested = transport_options(options, engine);
-    if (!opener) {
-      auto made = transport_factory(options, requested);
-      if (!made) return std::unexpected(std::move(made.error()));
-      opener = std::move(*made);
-    }
-    auto transport = opener(requested);
+    auto transport = opener(transport_options(options, engine));
     if (!transport) return fail(transport.error());
     pool->transport_name_ = (*transport)->name();
     auto cut = std::make_unique<FaultyTransport>(

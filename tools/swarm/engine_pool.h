@@ -42,7 +42,7 @@ class EnginePool {
   void starve(double share) { starved_share_.store(share, std::memory_order_relaxed); }
   // The CPU time withheld so far, summed over all threads.
   Duration starved() const { return Duration(starved_for_.load(std::memory_order_relaxed)); }
-  // "memory", "rings", "io_uring", "sockets".
+  // "memory", "io_uring", "sockets".
   const std::string& transport_name() const { return transport_name_; }
 
  private:

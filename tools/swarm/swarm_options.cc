@@ -59,7 +59,6 @@ std::optional<SwarmTransport> swarm_transport_from(std::string_view text) {
   if (text == "memory") return SwarmTransport::memory;
   if (text == "uring") return SwarmTransport::uring;
   if (text == "sockets") return SwarmTransport::sockets;
-  if (text == "rings") return SwarmTransport::rings;
   return std::nullopt;
 }
 
@@ -71,8 +70,6 @@ std::string_view to_text(SwarmTransport transport) {
       return "uring";
     case SwarmTransport::sockets:
       return "sockets";
-    case SwarmTransport::rings:
-      return "rings";
   }
   return "";
 }
@@ -85,10 +82,9 @@ FlagSet SwarmFlags::flags() {
              number(options_.engines));
   set.custom({"threads", "cores", "Threads that run the engines. Default: one per core."},
              number(options_.threads));
-  set.custom({"transport", "memory|rings|uring|sockets",
-              "Transport between engines. memory and rings (DPDK) stay in\n"
-              "the process. uring and sockets use loopback, with one\n"
-              "address per engine."},
+  set.custom({"transport", "memory|uring|sockets",
+              "Transport between engines. memory stays in the process.\n"
+              "uring and sockets use loopback, with one address per engine."},
              choice(options_.transport, swarm_transport_from));
   set.custom({"probe-interval", "duration",
               "Probe interval. The profile's other timings scale with it.\n"

@@ -19,7 +19,6 @@ enum class SwarmTransport : std::uint8_t {
   memory,   // in-process queues
   uring,    // loopback, with io_uring
   sockets,  // loopback, with ordinary system calls
-  rings,    // in-process DPDK rings of mbufs
 };
 std::optional<SwarmTransport> swarm_transport_from(std::string_view text);
 std::string_view to_text(SwarmTransport transport);

@@ -8,7 +8,6 @@
 
 #include "io/bind.h"
 #include "io/dpdk/eal.h"
-#include "io/dpdk/ring_network.h"
 #include "io/open.h"
 #include "io/sockets/transport.h"
 
@@ -130,29 +129,6 @@ TransportKind dpdk_kind() {
             const bool first = *device == pair.a;
             introduce(**transport, first ? pair.to_a : pair.to_b, first ? pair.b : pair.a);
             return TransportKind::Result{std::move(*transport), ""};
-          }};
-}
-
-TransportKind rings_kind() {
-  return {.name = "rings", .open = [](const TransportOptions& options) {
-            if (const std::string eal_error = start_test_eal(); !eal_error.empty()) {
-              return TransportKind::Result{nullptr, eal_error};
-            }
-            if (options.tx_buffer_bytes > 2048) {
-              return TransportKind::Result{nullptr, "a datagram must fit in one mbuf"};
-            }
-            // All tests share one network, because EAL has memory for only a few.
-            static std::optional<RingNetwork> network;
-            if (!network) {
-              auto made =
-                  RingNetwork::create({.transports_max = 8, .waiting_max = 1024, .transport = {}},
-                                      open_memory_network());
-              EXPECT_TRUE(made) << made.error();
-              network.emplace(std::move(*made));
-            }
-            auto opened = network->open(options);
-            EXPECT_TRUE(opened) << opened.error();
-            return TransportKind::Result{std::move(*opened), ""};
           }};
 }
 

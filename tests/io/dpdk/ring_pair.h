@@ -38,8 +38,6 @@ class WireTap {
 
 // Opens a socket transport, as io/open.cc does.
 std::unique_ptr<Transport> kernel_transport(const TransportOptions& options);
-// Opens transports of one RingNetwork.
-TransportKind rings_kind();
 // Opens transports on the free end of the shared pair. Each already knows the other end's MAC,
 // because the suites poll only one end at a time.
 TransportKind dpdk_kind();

@@ -8,9 +8,6 @@ namespace {
 class Transports : public testing::TestWithParam<SwarmTransport> {};
 
 TEST_P(Transports, EnginesStartAndAddHostedMembers) {
-#ifndef STARLING_DPDK
-  if (GetParam() == SwarmTransport::rings) GTEST_SKIP() << "this build has no DPDK";
-#endif
   SwarmOptions options = small_options();
   options.transport = GetParam();
   SmallSwarm swarm(options);
@@ -26,8 +23,7 @@ TEST_P(Transports, EnginesStartAndAddHostedMembers) {
   swarm.pool().stop();  // stop() is idempotent
 }
 INSTANTIATE_TEST_SUITE_P(EnginePool, Transports,
-                         testing::Values(SwarmTransport::memory, SwarmTransport::sockets,
-                                         SwarmTransport::rings),
+                         testing::Values(SwarmTransport::memory, SwarmTransport::sockets),
                          [](const auto& each) { return std::string(to_text(each.param)); });
 
 TEST(EnginePool, CreateErrorNamesFailedEngine) {
