@@ -1,7 +1,5 @@
 #include <csignal>
 
-#include <unistd.h>
-
 #include "agent/loop/signals.h"
 #include "tools/commands.h"
 #include "tools/swarm/swarm.h"
@@ -26,16 +24,14 @@ int run_swarm(std::span<const std::string> arguments, Console& console) {
         // Created before any thread starts, so that all threads inherit the signal mask.
         Signals signals;
         bool ended = false;
-        swarm::SwarmConsole swarm_console{
-            .out = console.out,
-            .json = console.json,
-            .colored = console.colored,
-            .page = !console.json && console.colored && isatty(STDOUT_FILENO) == 1,
-            .interrupted = [&] {
-              const auto signal = signals.take();
-              ended = ended || signal == SIGINT || signal == SIGTERM;
-              return ended;
-            }};
+        swarm::SwarmConsole swarm_console{.out = console.out,
+                                          .json = console.json,
+                                          .colored = console.colored,
+                                          .interrupted = [&] {
+                                            const auto signal = signals.take();
+                                            ended = ended || signal == SIGINT || signal == SIGTERM;
+                                            return ended;
+                                          }};
         return swarm::run_swarm(options, swarm_console);
       });
 }

@@ -8,7 +8,6 @@
 namespace starling::agent {
 namespace {
 
-constexpr std::array<std::string_view, 9> rising = {" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
 constexpr std::array<std::string_view, 8> filling = {"", "▏", "▎", "▍", "▌", "▋", "▊", "▉"};
 
 // One character or escape sequence at the front of `text`.
@@ -61,21 +60,10 @@ std::string bar(double share, std::size_t width) {
   const auto eighths =
       static_cast<std::size_t>(std::clamp(share, 0.0, 1.0) * static_cast<double>(width) * 8);
   std::string text;
-  for (std::size_t i = 0; i < eighths / 8; ++i) text += rising.back();
+  for (std::size_t i = 0; i < eighths / 8; ++i) text += "█";
   text += filling[eighths % 8];
   const std::size_t used = eighths / 8 + (eighths % 8 > 0 ? 1 : 0);
   text.append(width - std::min(width, used), ' ');
-  return text;
-}
-
-std::string sparkline(std::span<const double> values, std::size_t width) {
-  values = values.last(std::min(width, values.size()));
-  const double largest = values.empty() ? 0 : std::max(0.0, *std::ranges::max_element(values));
-  std::string text;
-  for (const double value : values) {
-    const double step = largest > 0 ? std::max(0.0, value) / largest * 8 : 0;
-    text += rising[static_cast<std::size_t>(step + 0.5)];
-  }
   return text;
 }
 

@@ -1,10 +1,9 @@
-// Human-readable formatting of counts, byte sizes, durations, bars and sparklines.
+// Human-readable formatting of counts, byte sizes, durations and bars.
 //
 // Pure functions. The results are UTF-8, with one column per character.
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -21,8 +20,6 @@ std::string time_text(Duration time);
 // Returns a bar that is `width` columns wide, with the fraction `share` (0 to 1) filled. The
 // resolution is an eighth of a column.
 std::string bar(double share, std::size_t width);
-// Plots the last `width` values in eight levels, scaled from 0 to the largest value.
-std::string sparkline(std::span<const double> values, std::size_t width);
 // Returns the display width of `text`. Escape sequences have zero width.
 std::size_t columns_of(std::string_view text);
 // Truncates or pads with spaces to `width` columns. Escape sequences are preserved.

@@ -202,7 +202,7 @@ def together_in_a_swarm(stage):
     space = Space(stage, "swarm")  # every swarm uses the same addresses
     page = browser_for(stage, space.prefix).page()
     swarm = stage.spawn([*space.prefix, BINARIES["starling"], "swarm", f"-members={SWARM_MEMBERS}", "-engines=4", "-threads=1", "-transport=sockets",
-                         f"-probe-interval={max(5, SWARM_MEMBERS // 20_000)}s", "-scenario=wait 1h", "-no-view"], "swarm.log")
+                         f"-probe-interval={max(5, SWARM_MEMBERS // 20_000)}s", "-scenario=wait 1h"], "swarm.log")
     swarm_log = stage.directory / "swarm.log"
     stage.wait("the swarm has bootstrapped", lambda: ("wait 1h" in swarm_log.read_text(), swarm_log.read_text()[-300:]), SWARM_SECONDS)
     members = Members(stage)

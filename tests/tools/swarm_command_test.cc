@@ -12,8 +12,8 @@ TEST(SwarmCommand, RunsScenarioAndExitsWithZero) {
   // Retry: a busy machine can make the swarm miss its time bounds.
   Outcome outcome;
   for (int tries = 0; tries < 3 && outcome.status != 0; ++tries) {
-    outcome = swarm_outcome({"-members=20", "-engines=2", "-probe-interval=200ms", "-no-view",
-                             "-scenario", "update 2"});
+    outcome = swarm_outcome(
+        {"-members=20", "-engines=2", "-probe-interval=200ms", "-scenario", "update 2"});
   }
   EXPECT_EQ(outcome.status, 0) << outcome.out;
   EXPECT_NE(outcome.out.find("passed: 1 of 1 steps"), std::string::npos) << outcome.out;

@@ -19,7 +19,6 @@ SwarmController::SwarmController(const SwarmPlan& plan, Population& population, 
       running_(population.engines(), true),
       living_count_(population.members()),
       begin_(io::MonotonicClock::now()) {
-  status_.plan = &plan_;
   status_.result = &result_;
   result_.engines.resize(pool.size());
 }
@@ -42,18 +41,16 @@ SwarmController::WaitResult SwarmController::wait(const Wait& what,
   if (interrupted()) return WaitResult::interrupted;
   const Instant began = io::MonotonicClock::now();
   status_.activity = what.activity;
-  status_.bound = what.bound;
   while (true) {
-    status_.activity_time = io::MonotonicClock::now() - began;
+    const Duration waited = io::MonotonicClock::now() - began;
     status_.progress =
         what.progress ? what.progress()
-                      : static_cast<double>(status_.activity_time.count()) /
+                      : static_cast<double>(waited.count()) /
                             static_cast<double>(std::max<Duration::rep>(1, what.bound.count()));
     status_.progress = std::clamp(status_.progress, 0.0, 1.0);
     if (!tick()) return WaitResult::interrupted;
     if (done()) return WaitResult::done;
-    if (status_.activity_time >= what.bound || elapsed() >= plan_.timeout)
-      return WaitResult::timed_out;
+    if (waited >= what.bound || elapsed() >= plan_.timeout) return WaitResult::timed_out;
     std::this_thread::sleep_for(tick_interval);
   }
 }

@@ -73,13 +73,10 @@ struct RunResult {
 
 // The state that the view displays during a run.
 struct RunStatus {
-  const SwarmPlan* plan = nullptr;
   const RunResult* result = nullptr;
   Duration elapsed{};
   std::string activity;  // the current activity, such as "kill 1000"
   double progress = 0;   // 0..1
-  Duration activity_time{};
-  Duration bound{};  // zero: no bound
 };
 
 }  // namespace starling::agent::swarm

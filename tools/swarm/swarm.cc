@@ -147,7 +147,7 @@ std::expected<bool, std::string> run_swarm(const SwarmOptions& options, SwarmCon
 
   RunResult result;
   {
-    View view(text, {.page = console.page && options.view, .colored = console.colored});
+    View view(text);
     SwarmController controller(plan, population, **pool, result, [&](const RunStatus& status) {
       view.show(status, io::MonotonicClock::now());
       return !console.interrupted || !console.interrupted();

@@ -25,7 +25,6 @@ struct SwarmConsole {
   std::ostream& out;
   bool json = false;  // write only the JSON report to `out`
   bool colored = false;
-  bool page = false;  // `out` is a terminal that supports the full-screen view
   std::function<bool()> interrupted = nullptr;  // called on every tick; optional
 };
 

@@ -116,7 +116,6 @@ FlagSet SwarmFlags::flags() {
   set.text({"json", "file",
             "Write the results to this file as JSON.\nSee docs/reference/swarm-json.md."},
            options_.json_path);
-  set.boolean({"no-view", "", "Print plain progress lines, even on a terminal."}, no_view_);
   set.custom({"limit-memory", "GiB",
               "Refuse to start if the estimated memory use exceeds this\n"
               "limit. Default: 90 % of the free memory."},
@@ -132,7 +131,6 @@ std::expected<SwarmOptions, std::string> SwarmFlags::finish() {
   auto steps = parse_scenario(scenario_);
   if (!steps) return std::unexpected(steps.error());
   options_.steps = std::move(*steps);
-  options_.view = !no_view_;
   if (auto error = validate(options_)) return std::unexpected(*std::move(error));
   return options_;
 }

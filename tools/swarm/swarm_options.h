@@ -35,8 +35,7 @@ struct SwarmOptions {
   bool compress = false;
   std::uint64_t seed = 1;
   std::vector<ScenarioStep> steps;
-  std::string json_path;  // empty: write no file
-  bool view = true;
+  std::string json_path;               // empty: write no file
   std::uint64_t memory_bytes_max = 0;  // 0: 90 % of the free memory
   // The detection time that members announce shortly before a `kill` step crashes them.
   DetectTime detect;
@@ -55,7 +54,6 @@ class SwarmFlags {
  private:
   SwarmOptions options_;
   std::string scenario_;
-  bool no_view_ = false;
 };
 
 // Returns an error that names the invalid option and its limit, or nullopt if all are valid.

@@ -44,13 +44,6 @@ TEST(Humanize, BarHasFixedWidthAtEveryEighth) {
   EXPECT_EQ(bar(0.125, 2), "▎ ");
 }
 
-TEST(Humanize, SparklineScalesToLargestValue) {
-  const std::vector<double> values = {9, 0, 1, 4, 8};
-  EXPECT_EQ(sparkline(values, 4), " ▁▄█");
-  EXPECT_EQ(sparkline({}, 4), "");
-  EXPECT_EQ(sparkline(std::vector<double>{0, 0}, 4), "  ");
-}
-
 TEST(Humanize, TruncationPreservesEscapeSequences) {
   EXPECT_EQ(fit_to_width("abc", 5), "abc  ");
   EXPECT_EQ(fit_to_width("abcdef", 3), "abc");

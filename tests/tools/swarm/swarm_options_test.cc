@@ -17,14 +17,13 @@ TEST(SwarmOptions, NoFlagsGiveDefaults) {
   EXPECT_EQ(options->engines, 16u);
   EXPECT_EQ(options->transport, SwarmTransport::memory);
   EXPECT_TRUE(options->steps.empty());
-  EXPECT_TRUE(options->view);
 }
 
 TEST(SwarmOptions, ParsesEveryFlag) {
   const auto options =
       read({"--members", "100000", "--engines=32", "--threads=4", "--transport=sockets",
             "--probe-interval=2s", "--profile=wan", "--encrypt", "--compress", "--seed=9", "--json",
-            "out.json", "--no-view", "--limit-memory=1.5", "--timeout=10m"});
+            "out.json", "--limit-memory=1.5", "--timeout=10m"});
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->members, 100'000u);
   EXPECT_EQ(options->engines, 32u);
@@ -36,7 +35,6 @@ TEST(SwarmOptions, ParsesEveryFlag) {
   EXPECT_TRUE(options->compress);
   EXPECT_EQ(options->seed, 9u);
   EXPECT_EQ(options->json_path, "out.json");
-  EXPECT_FALSE(options->view);
   EXPECT_EQ(options->memory_bytes_max, 3ull << 29);
   EXPECT_EQ(options->timeout, std::chrono::minutes(10));
 }
