@@ -1,22 +1,13 @@
 #include "sim/command_line.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "core/node/node_view.h"
+#include "sim/read_number.h"
 
 namespace starling::sim {
 
 namespace {
-
-template <class Number>
-std::optional<Number> number_from(std::string_view text) {
-  Number value{};
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  if (error != std::errc{} || stop != end || text.empty()) return std::nullopt;
-  return value;
-}
 
 // Parses a comma-separated list of fault kinds into `mask`.
 bool read_kinds(std::string_view text, FaultMask& mask) {
@@ -31,6 +22,37 @@ bool read_kinds(std::string_view text, FaultMask& mask) {
   return true;
 }
 
+// Returns the field that the option `name` sets to true, or nullptr.
+bool* campaign_flag(std::string_view name, CommandLine& line) {
+  if (name == "--quiet") return &line.quiet;
+  if (name == "--demand-all") return &line.demand_all;
+  if (name == "--everything") return &line.run.everything;
+  if (name == "--order") return &line.run.order;
+  if (name == "--broadcast") return &line.run.broadcast;
+  if (name == "--short") return &line.run.short_run;
+  return name == "--large" ? &line.run.large : nullptr;
+}
+
+// Returns false if the option is unknown or its value is invalid.
+bool read_campaign_option(std::string_view name, std::string_view value, CommandLine& line) {
+  if (name == "--first") return read_number(value, 0, UINT64_MAX, line.first_seed);
+  if (name == "--without") return read_kinds(value, line.run.without);
+  if (name == "--seeds" && read_number(value, 0, UINT64_MAX, line.seeds)) {
+    line.task = CommandLine::Task::campaign;
+  } else if (name == "--reduce" && read_number(value, 0, UINT64_MAX, line.seed)) {
+    line.task = CommandLine::Task::reduce;
+  } else if (name == "--nodes" && read_number(value, 2, checked_nodes_max, line.stalls.nodes)) {
+    line.run.nodes = line.stalls.nodes;
+  } else if (name == "--shards" && read_number(value, 1, shards_max, line.stalls.shards)) {
+    line.run.shards = line.stalls.shards;
+  } else if (const auto within = detect_time_from(value); name == "--within" && within) {
+    line.stalls.within = *within;
+  } else {
+    return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 std::string_view usage() {
@@ -38,8 +60,6 @@ std::string_view usage() {
          "starling_sim --seeds N       Run N consecutive seeds (0: unlimited). Stop at the\n"
          "                             first seed that violates an invariant.\n"
          "starling_sim --reduce SEED   Find the kinds of fault that a failing seed needs.\n"
-         "starling_sim --detect        Measure failure detection time. Writes JSON.\n"
-         "starling_sim --disseminate   Measure how fast an update spreads. Writes JSON.\n"
          "starling_sim --stalls        Run Lifeguard's overload experiment on 80 clusters of\n"
          "                             128 nodes. Exits with 1 if a healthy member marks\n"
          "                             another healthy member as failed.\n"
@@ -63,18 +83,11 @@ std::string_view usage() {
          "  --short          Inject faults for 2 to 10 s. Omit ordered events, KV writes and\n"
          "                   the fault-free phase.\n"
          "  --everything     Enable every feature and kind of fault in each seed.\n"
-         "  --nodes N        Number of nodes (default: set by the seed; 64 for --detect and\n"
-         "                   --disseminate).\n"
+         "  --nodes N        Number of nodes, 2 to 4096 (default: set by the seed).\n"
          "  --quiet          Do not print a line for each passing seed.\n"
          "  --demand-all     Fail if a kind of fault or behavior never occurs.\n"
-         "  --repeat R       Repetitions of a measurement (default 20).\n"
-         "  --shards N       Shards per node (default 1).\n"
-         "  --victims V      Nodes that fail at the same time in --detect (default 1).\n"
-         "  --within TIME    Detection time of all nodes in measurements.\n"
-         "  --loss PERCENT   Datagram loss in --detect.\n"
-         "  --dark           In --detect, power off machines instead of killing processes.\n"
-         "  --profile P      Timing profile for measurements: lan (default), wan or local.\n"
-         "  --json FILE      Output file for a measurement (default: standard output).\n"
+         "  --shards N       Shards per node, 1 to 32 (default 1).\n"
+         "  --within TIME    Detection time of all nodes in --stalls.\n"
          "\n"
          "Options of --matrix (a LIST is separated by commas):\n"
          "  --scenarios LIST     Prefixes of scenario names (default: all scenarios).\n"
@@ -127,107 +140,22 @@ std::expected<CommandLine, std::string> read_command_line(
     return line;
   }
   for (std::size_t i = 0; i < arguments.size(); ++i) {
-    const std::string_view argument = arguments[i];
-    if (argument == "--quiet") {
-      line.quiet = true;
-      continue;
-    }
-    if (argument == "--everything") {
-      line.run.everything = true;
-      continue;
-    }
-    if (argument == "--order") {
-      line.run.order = true;
-      continue;
-    }
-    if (argument == "--broadcast" || argument == "--short") {
-      (argument == "--short" ? line.run.short_run : line.run.broadcast) = true;
-      continue;
-    }
-    if (argument == "--large") {
-      line.run.large = true;
-      continue;
-    }
-    if (argument == "--demand-all") {
-      line.demand_all = true;
-      continue;
-    }
-    if (argument == "--detect" || argument == "--disseminate") {
-      line.task = argument == "--detect" ? Task::detect : Task::disseminate;
-      continue;
-    }
-    if (argument == "--replay") continue;
-    if (argument == "--serf-envelope") {
+    const std::string_view name = arguments[i];
+    if (bool* const flag = campaign_flag(name, line)) {
+      *flag = true;
+    } else if (name == "--serf-envelope") {
       line.freshness = false;
-      continue;
-    }
-    if (argument == "--dark") {
-      line.probe.dark = true;
-      continue;
-    }
-    if (argument == "--stalls") {
+    } else if (name == "--stalls") {
       line.task = Task::stalls;
-      continue;
-    }
-    if (!argument.starts_with("-")) {
-      const auto seed = number_from<std::uint64_t>(argument);
-      if (!seed) return std::unexpected("invalid seed: " + std::string(argument));
+    } else if (read_number(name, 0, UINT64_MAX, line.seed)) {
       line.task = Task::trace;
-      line.seed = *seed;
-      continue;
-    }
-    if (i + 1 == arguments.size()) {
-      return std::unexpected(std::string(argument) + ": unknown option or missing value");
-    }
-    const std::string_view value = arguments[++i];
-    const auto number = number_from<std::uint64_t>(value);
-    const bool needs_number = argument != "--without" && argument != "--profile" &&
-                              argument != "--json" && argument != "--within";
-    if (needs_number && !number) {
-      return std::unexpected(std::string(argument) +
-                             ": unknown option, or the value is not a number");
-    }
-    if (argument == "--seeds") {
-      line.task = Task::campaign;
-      line.seeds = *number;
-    } else if (argument == "--reduce") {
-      line.task = Task::reduce;
-      line.seed = *number;
-    } else if (argument == "--first") {
-      line.first_seed = line.probe.first_seed = line.stalls.seed = *number;
-    } else if (argument == "--nodes") {
-      if (*number < 2 || *number > checked_nodes_max)
-        return std::unexpected("--nodes must be 2 to 4096");
-      line.run.nodes = line.probe.nodes = line.stalls.nodes = *number;
-    } else if (argument == "--shards") {
-      if (*number < 1 || *number > shards_max) return std::unexpected("--shards must be 1 to 32");
-      line.run.shards = line.probe.shards = line.stalls.shards =
-          static_cast<std::uint32_t>(*number);
-    } else if (argument == "--repeat") {
-      line.probe.repeats = *number;
-    } else if (argument == "--victims") {
-      line.probe.victims = *number;
-    } else if (argument == "--without") {
-      if (!read_kinds(value, line.run.without)) {
-        return std::unexpected("unknown kind of fault: " + std::string(value));
-      }
-    } else if (argument == "--profile") {
-      const std::optional<Profile> profile = profile_from(value);
-      if (!profile) return std::unexpected("unknown profile: " + std::string(value));
-      line.probe.profile = *profile;
-    } else if (argument == "--json") {
-      line.json = value;
-    } else if (argument == "--within") {
-      const std::optional<DetectTime> within = detect_time_from(value);
-      if (!within) return std::unexpected("invalid detection time: " + std::string(value));
-      line.probe.within = line.stalls.within = *within;
-    } else if (argument == "--loss") {
-      if (*number > 99) return std::unexpected("--loss must be 0 to 99");
-      line.probe.loss = static_cast<double>(*number) / 100;
-    } else {
-      return std::unexpected("unknown option: " + std::string(argument));
+    } else if (name != "--replay" &&
+               (++i == arguments.size() || !read_campaign_option(name, arguments[i], line))) {
+      return std::unexpected("unknown option or invalid value; see --help: option=" +
+                             std::string(name));
     }
   }
+  line.stalls.seed = line.first_seed;
   if (has("--replay")) line.task = Task::replay;
   return line;
 }

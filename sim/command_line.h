@@ -10,24 +10,12 @@
 #include "sim/campaign.h"
 #include "sim/fleet/options.h"
 #include "sim/matrix/options.h"
-#include "sim/probe.h"
 #include "sim/stalls.h"
 
 namespace starling::sim {
 
 struct CommandLine {
-  enum class Task : std::uint8_t {
-    trace,
-    campaign,
-    reduce,
-    detect,
-    disseminate,
-    stalls,
-    replay,
-    matrix,
-    fleet,
-    help
-  };
+  enum class Task : std::uint8_t { trace, campaign, reduce, stalls, replay, matrix, fleet, help };
   Task task = Task::help;
   std::uint64_t seed = 0;        // for trace and reduce
   std::uint64_t seeds = 0;       // number of seeds in a campaign; 0: unlimited
@@ -36,11 +24,9 @@ struct CommandLine {
   bool demand_all = false;       // fails a campaign if any coverage count is 0
   bool freshness = true;         // for replay; false selects Serf's envelope
   RunOptions run;
-  ProbeOptions probe;
   StallOptions stalls;
   matrix::Options matrix;
   FleetRunOptions fleet;
-  std::string json;  // output file for measurements; empty: standard output
 };
 
 std::expected<CommandLine, std::string> read_command_line(

@@ -134,24 +134,16 @@ int reduce(const CommandLine& line) {
   return 0;
 }
 
-// Writes to standard output if `path` is empty. Returns the exit status.
+// Returns the exit status.
 int write_json(const std::string& path, const std::string& json) {
-  std::FILE* const file = path.empty() ? stdout : std::fopen(path.c_str(), "w");
+  std::FILE* const file = std::fopen(path.c_str(), "w");
   if (file == nullptr) {
     std::fprintf(stderr, "starling_sim: cannot write %s\n", path.c_str());
     return 1;
   }
   std::fwrite(json.data(), 1, json.size(), file);
-  if (file != stdout) std::fclose(file);
+  std::fclose(file);
   return 0;
-}
-
-int measure(const CommandLine& line) {
-  const std::string json =
-      line.task == CommandLine::Task::detect
-          ? detections_to_json(line.probe, probe_detection(line.probe))
-          : disseminations_to_json(line.probe, probe_dissemination(line.probe));
-  return write_json(line.json, json);
 }
 
 // Runs a separate cluster for each parameter combination.
@@ -233,9 +225,6 @@ int run(std::span<const std::string_view> arguments) {
       return run_campaign(*line);
     case CommandLine::Task::reduce:
       return reduce(*line);
-    case CommandLine::Task::detect:
-    case CommandLine::Task::disseminate:
-      return measure(*line);
     case CommandLine::Task::replay:
       return run_replay_campaign(*line);
     case CommandLine::Task::stalls:

@@ -18,8 +18,8 @@ TEST(CommandLine, SelectsTaskFromArguments) {
   EXPECT_EQ(read({"--seeds", "5", "--first", "100"})->task, Task::campaign);
   EXPECT_EQ(read({"--seeds", "5", "--first", "100"})->first_seed, 100U);
   EXPECT_EQ(read({"--reduce", "9"})->task, Task::reduce);
-  EXPECT_EQ(read({"--detect", "--nodes", "8"})->probe.nodes, 8U);
-  EXPECT_EQ(read({"--disseminate", "--profile", "local"})->probe.profile, Profile::local);
+  EXPECT_EQ(read({"--stalls", "--nodes", "8"})->stalls.nodes, 8U);
+  EXPECT_EQ(read({"--replay", "--seeds", "2"})->task, Task::replay);
   EXPECT_EQ(read({"5", "--help"})->task, Task::help);
 }
 
@@ -48,9 +48,7 @@ TEST(CommandLine, RejectsInvalidArgumentsWithMessage) {
                                                   {"--seeds", "many"},
                                                   {"--without", "meteor"},
                                                   {"--nodes", "1"},
-                                                  {"--profile", "mars"},
                                                   {"--within", "soon"},
-                                                  {"--loss", "100"},
                                                   {"--frobnicate", "1"},
                                                   {"--frobnicate"}}) {
     const auto line = read(wrong);

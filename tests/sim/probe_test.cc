@@ -3,75 +3,115 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
+#include <map>
+#include <set>
+
+#include "sim/bounds.h"
 
 namespace starling::sim {
 namespace {
 
 using namespace std::chrono_literals;
 
-const ProbeOptions small_probe{.nodes = 8, .repeats = 2, .victims = 2, .profile = Profile::local};
+struct SpreadTrial {
+  enum class Change { kill, power_off, update };
+  ProbeOptions cluster;
+  Change change = Change::kill;
+  std::size_t subjects = 1;  // nodes that change at the same time
+  std::uint64_t seeds = 2;
+  double loss = 0;
+
+  // The times at which the first and the last of the other nodes reported one subject's change.
+  struct Times {
+    Duration first, last;
+  };
+
+  std::vector<Times> run() const {
+    std::vector<Times> all;
+    for (std::uint64_t seed = 1; seed <= seeds; ++seed) run_one(seed, all);
+    EXPECT_EQ(all.size(), seeds * subjects) << "every node must report every subject";
+    return all;
+  }
+
+  // Returns the name of the member whose change `event` reports, or an empty string.
+  std::string_view subject_of(const Event& event) const {
+    if (change == Change::update) {
+      const auto* const member = event.as<events::Member>();
+      return member != nullptr && member->change == MemberEventKind::update ? member->name : "";
+    }
+    const auto* const trace = event.as<events::Trace>();
+    return trace != nullptr && trace->kind == TraceKind::member_dead ? trace->name : "";
+  }
+
+  void run_one(std::uint64_t seed, std::vector<Times>& all) const {
+    Random random = Random(seed).fork("probe");
+    World world(probed_world(cluster, seed));
+    settle(world, random);
+    world.network().conditions().loss = loss;
+    std::vector<NodeId> chosen = world.all_nodes();
+    random.shuffle(std::span(chosen));
+    chosen.resize(subjects);
+
+    const Instant begin = world.now();
+    std::map<NodeId, Duration> first;
+    std::map<NodeId, std::set<NodeId>> reporters;
+    world.set_event_hook([&](Instant now, NodeId node, const Event& event) {
+      const std::optional<NodeId> subject = node_with_name(subject_of(event), cluster.nodes);
+      if (!subject || !std::ranges::count(chosen, *subject)) return;
+      if (std::ranges::count(chosen, node) || !reporters[*subject].insert(node).second) return;
+      first.emplace(*subject, now - begin);
+      if (reporters[*subject].size() == cluster.nodes - subjects) {
+        all.push_back({first[*subject], now - begin});
+      }
+    });
+    for (const NodeId node : chosen) {
+      if (change == Change::update) {
+        world.set_meta(node);
+      } else {
+        world.stop(node, change == Change::power_off);
+      }
+    }
+    world.run_until(begin + detection(world.options().swim, cluster.nodes),
+                    [&] { return all.size() == seed * subjects; });
+    world.set_event_hook({});
+    EXPECT_EQ(world.checkers().violations().count(), 0U);
+  }
+};
+
+const ProbeOptions small_probe{.nodes = 8, .profile = Profile::local};
 
 TEST(Probe, EverySurvivorDetectsEveryVictim) {
-  const std::vector<ProbeSample> samples = probe_detection(small_probe);
-  ASSERT_EQ(samples.size(), 4U);
-  for (const ProbeSample& sample : samples) {
-    EXPECT_EQ(sample.observers, 6U);
-    EXPECT_EQ(sample.milliseconds.size(), 6U);
-    EXPECT_TRUE(std::is_sorted(sample.milliseconds.begin(), sample.milliseconds.end()));
-    EXPECT_GT(sample.milliseconds.front(), 3000)
-        << "must exceed the local profile's minimum suspicion timeout";
+  for (const auto& times : SpreadTrial{.cluster = small_probe, .subjects = 2}.run()) {
+    EXPECT_GT(times.first, 3s) << "must exceed the local profile's minimum suspicion timeout";
   }
 }
 
 // Covers power loss, then adds datagram loss and the simultaneous failure of a tenth of the nodes.
 TEST(Probe, AllNodesDetectFailureWithinDetectionTime) {
-  ProbeOptions options{
-      .nodes = 30, .repeats = 5, .victims = 1, .within = {.within = 1s}, .dark = true};
-  // Returns the number of failures that some node detects later than `milliseconds`.
-  const auto late = [&](double milliseconds) {
-    int count = 0;
-    for (const ProbeSample& sample : probe_detection(options)) {
-      EXPECT_EQ(sample.milliseconds.size(), sample.observers);
-      count += sample.milliseconds.back() > milliseconds;
-    }
-    return count;
+  SpreadTrial trial{.cluster = {.nodes = 30, .within = {.within = 1s}},
+                    .change = SpreadTrial::Change::power_off,
+                    .seeds = 5};
+  // Returns the number of failures that some node detects later than `bound`.
+  const auto late = [&](Duration bound) {
+    return std::ranges::count_if(trial.run(),
+                                 [&](const auto& times) { return times.last > bound; });
   };
-  EXPECT_EQ(late(800), 0);
-  options.loss = 0.05;
-  EXPECT_EQ(late(1000), 0);
+  EXPECT_EQ(late(800ms), 0);
+  trial.loss = 0.05;
+  EXPECT_EQ(late(1s), 0);
   // With loss and three failures at once, up to 2% of the failures are late on arbitrary seeds.
-  options.victims = 3;
-  EXPECT_LE(late(1000), 1);
-  options.shards = 2;
-  EXPECT_LE(late(1000), 1);
-  options.shards = 1;
-  options.within.within = 50ms;
-  EXPECT_LE(late(50), 1);
+  trial.subjects = 3;
+  EXPECT_LE(late(1s), 1);
+  trial.cluster.shards = 2;
+  EXPECT_LE(late(1s), 1);
+  trial.cluster.shards = 1;
+  trial.cluster.within.within = 50ms;
+  EXPECT_LE(late(50ms), 1);
 }
 
 TEST(Probe, UpdateReachesEveryNode) {
-  for (const ProbeSample& sample : probe_dissemination(small_probe)) {
-    EXPECT_EQ(sample.milliseconds.size(), 7U);
-    EXPECT_LT(sample.milliseconds.front(), 500);
-  }
-}
-
-TEST(Probe, WritesJsonInComparisonFormat) {
-  const std::vector<ProbeSample> samples{
-      {.subject = "n001", .observers = 2, .milliseconds = {10.5, 20}},
-      {.subject = "n002", .observers = 2, .milliseconds = {}}};
-  const auto detections = nlohmann::json::parse(detections_to_json(small_probe, samples));
-  EXPECT_EQ(detections["nodes"], 8);
-  EXPECT_EQ(detections["profile"], "local");
-  ASSERT_EQ(detections["detections"].size(), 2U);
-  EXPECT_EQ(detections["detections"][0]["victim"], "n001");
-  EXPECT_EQ(detections["detections"][0]["all_ms"], 20.0);
-  EXPECT_EQ(detections["detections"][0]["observers_ms"].size(), 2U);
-  EXPECT_EQ(detections["detections"][1]["first_ms"], -1.0);
-  EXPECT_EQ(detections["detections"][1]["all_ms"], -1.0);
-  const auto updates = nlohmann::json::parse(disseminations_to_json(small_probe, samples));
-  EXPECT_EQ(updates["disseminations"][0]["times_ms"][0], 10.5);
+  const SpreadTrial trial{.cluster = small_probe, .change = SpreadTrial::Change::update};
+  for (const auto& times : trial.run()) EXPECT_LT(times.first, 500ms);
 }
 
 }  // namespace
