@@ -5,23 +5,15 @@
 #include <netinet/in.h>
 
 #include <array>
-#include <charconv>
 #include <cstring>
+
+#include "wire/base/number.h"
 
 namespace starling::io {
 
 namespace {
 
 constexpr std::size_t mapped_prefix_bytes = 12;  // ten zero bytes, then ff ff
-
-template <class Number>
-std::optional<Number> number_from(std::string_view text) {
-  Number number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{} || stop != end) return std::nullopt;
-  return number;
-}
 
 std::optional<Zone> zone_from(std::string_view text) {
   if (text.empty() || text.size() >= IF_NAMESIZE) return std::nullopt;

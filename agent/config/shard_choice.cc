@@ -1,18 +1,16 @@
 #include "agent/config/shard_choice.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "core/node/node_view.h"
+#include "wire/base/number.h"
 
 namespace starling::agent {
 
 std::optional<std::uint32_t> shard_count(std::string_view text, unsigned cores) {
   if (text == "auto") return std::clamp(cores, 1u, shards_max);
-  std::uint32_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, count);
-  if (error != std::errc{} || stop != end || count < 1 || count > shards_max) return std::nullopt;
+  const auto count = number_from<std::uint32_t>(text);
+  if (!count || *count < 1 || *count > shards_max) return std::nullopt;
   return count;
 }
 

@@ -1,10 +1,10 @@
 #include "agent/http/exchange.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "agent/base/member_names.h"
 #include "member/base/go_text.h"
+#include "wire/base/number.h"
 
 namespace starling::agent {
 
@@ -16,12 +16,8 @@ std::string_view HttpRequest::argument(std::string_view key) const {
 
 std::uint64_t HttpRequest::number(std::string_view key, std::uint64_t fallback,
                                   std::uint64_t max) const {
-  const std::string_view text = argument(key);
-  std::uint64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [read_to, error] = std::from_chars(text.data(), end, value);
-  if (text.empty() || error != std::errc() || read_to != end || value > max) return fallback;
-  return value;
+  const auto value = number_from<std::uint64_t>(argument(key));
+  return value && *value <= max ? *value : fallback;
 }
 
 HttpResponse http_error(unsigned status, std::string_view text) {

@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "agent/base/member_names.h"
 #include "core/base/endpoint.h"
 #include "member/base/go_text.h"
+#include "wire/base/number.h"
 #include "wire/msgpack.h"
 
 namespace starling::agent {
@@ -48,9 +48,8 @@ std::optional<Endpoint> parse_service_endpoint(std::string_view text) {
     endpoint.address = *address;
     text.remove_prefix(colon + 1);
   }
-  const char* const end = text.data() + text.size();
-  const auto [read_to, error] = std::from_chars(text.data(), end, endpoint.port);
-  if (error != std::errc() || read_to != end || endpoint.port == 0) return std::nullopt;
+  endpoint.port = number_from<std::uint16_t>(text).value_or(0);
+  if (endpoint.port == 0) return std::nullopt;
   return endpoint;
 }
 

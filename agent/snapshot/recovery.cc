@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -18,6 +17,7 @@
 #include "io/errno_text.h"
 #include "io/file.h"
 #include "member/base/go_text.h"
+#include "wire/base/number.h"
 
 namespace starling::agent {
 namespace {
@@ -31,16 +31,6 @@ std::string shown(std::string_view text) {
   if (text.size() <= bytes_max) return go_quote(text);
   return fmt::format("{} and {} bytes more", go_quote(text.substr(0, bytes_max)),
                      text.size() - bytes_max);
-}
-
-// Go's strconv.ParseUint with base 10.
-template <class Number>
-std::optional<Number> number_from(std::string_view text) {
-  Number value{};
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value);
-  if (error != std::errc() || at != end || text.empty()) return std::nullopt;
-  return value;
 }
 
 // "NAME ADDRESS"; a name may contain spaces, an address does not.

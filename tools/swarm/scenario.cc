@@ -1,11 +1,11 @@
 #include "tools/swarm/scenario.h"
 
-#include <charconv>
 #include <optional>
 
 #include "agent/base/member_names.h"
 #include "agent/config/event_rules.h"
 #include "member/base/durations.h"
+#include "wire/base/number.h"
 
 namespace starling::agent::swarm {
 namespace {
@@ -26,15 +26,6 @@ std::string_view trimmed(std::string_view text) {
   const std::size_t first = text.find_first_not_of(" \t\n");
   if (first == std::string_view::npos) return {};
   return text.substr(first, text.find_last_not_of(" \t\n") - first + 1);
-}
-
-template <class Number>
-std::optional<Number> number_from(std::string_view text) {
-  Number value{};
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value);
-  if (error != std::errc() || at != end) return std::nullopt;
-  return value;
 }
 
 std::optional<std::string> read_length(std::string_view text, ScenarioStep& step) {

@@ -4,6 +4,7 @@
 
 #include "member/base/durations.h"
 #include "tools/swarm/population.h"
+#include "wire/base/number.h"
 
 namespace starling::agent::swarm {
 namespace {
@@ -43,10 +44,7 @@ FlagSet::Setter choice(Choice& target, std::optional<Choice> (*from)(std::string
 
 FlagSet::Setter gibibytes(std::uint64_t& target) {
   return [&target](std::string_view text) -> std::optional<std::string> {
-    double value = 0;
-    const char* const end = text.data() + text.size();
-    const auto [at, error] = std::from_chars(text.data(), end, value);
-    if (error != std::errc() || at != end) return "parse error";
+    const double value = number_from<double>(text).value_or(0);
     if (!(value > 0) || value > 1e6) return "must be greater than 0 and at most 1000000";
     target = static_cast<std::uint64_t>(value * static_cast<double>(1u << 30));
     return std::nullopt;
