@@ -121,7 +121,6 @@ struct ExtensionIn {
       const Bytes text = event_message(shard, now, *event);
       if (!packets.add(text)) break;
       count_up(event->delivery->served);
-      ++shard.counters.user_events_served;
       ++shard.counters.user_events_out;
       ++shard.counters.serf_messages_out;
       shard.counters.serf_message_bytes_out += text.size() - 1;

@@ -73,10 +73,10 @@ void apply_member_ihave(MembershipState& membership, Instant now,
     const std::optional<Slot> slot = shard.members.find(name);
     // Request a dead member's update regardless of the incarnation, because the member may have
     // restarted elsewhere with a lower one.
-    if (slot && shard.members.listed(*slot) && is_exposed(shard.members.state(*slot)) &&
-        shard.members.incarnation(*slot) >= id.incarnation) {
-      ++shard.counters.member_ids_duplicate;
-    } else {
+    const bool known = slot && shard.members.listed(*slot) &&
+                       is_exposed(shard.members.state(*slot)) &&
+                       shard.members.incarnation(*slot) >= id.incarnation;
+    if (!known) {
       membership.member_wants.add(EventId{id.name}, announcer, now, EventSource::requested,
                                   to_number(id.incarnation));
     }
@@ -113,7 +113,6 @@ void serve_member_iwant(ShardState& shard, const WantList::Announcer& requester,
     }
     if (!may_send(shard)) return;
     builder.add(alive);
-    ++shard.counters.member_updates_served;
   });
   if (builder.parts() > 0) send_datagram(shard, requester.at, builder.finish(), false);
   // Wrong cookie: announce the ids again, with the cookie for the request's source address.
@@ -135,7 +134,6 @@ void request_member_updates(MembershipState& membership, Instant now) {
     for (const EventId name : std::span(names).first(count)) {
       put_member_id({.name = to_number(name)}, out);
     }
-    shard.counters.member_updates_requested += count;
     send_uncompressed(shard, announcer.at, out.written());
   }
   const Instant due = membership.member_wants.next_due();

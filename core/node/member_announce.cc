@@ -65,7 +65,6 @@ std::size_t MemberIdBatch::add(Bytes queued) {
   CHECK(alive);
   put_member_id({.name = to_number(hash_name(alive->node)), .incarnation = alive->incarnation},
                 out_);
-  ++shard_.counters.member_ids_out;
   if (has_serf_peers_) return queued.size() + compound_part_overhead_bytes;
   return out_.size() - before + (first ? compound_part_overhead_bytes : 0);
 }

@@ -89,7 +89,6 @@ void after_exchange_step(SyncState& sync, Instant now) {
       }
       // The node is not ready without the table, so it does not wait for the next tick.
       if (shard.join_evidence.table_loading || outcome.rows_added >= range_rows) {
-        ++shard.counters.syncs_resumed;
         continue_with_digests(sync, now, digest_sync.exchange.peer());
       }
       break;
