@@ -48,9 +48,9 @@ void DigestSum::sum_groups(std::size_t first_group, std::uint32_t group,
   }
 }
 
-template <class Number>
-void DigestSum::fold_to(std::uint32_t log2, std::uint32_t first_group, std::uint32_t shift,
-                        std::span<Number> out) const {
+void DigestSum::fold(std::uint32_t log2, std::uint32_t first_group, std::uint32_t byte,
+                     std::span<std::uint8_t> out) const {
+  CHECK(byte < 8);
   CHECK(log2 <= bucket_bits && first_group + out.size() <= std::size_t{1} << log2);
   const std::uint32_t group = 1U << (bucket_bits - log2);
   std::array<std::uint64_t, 256> buffer;
@@ -58,19 +58,8 @@ void DigestSum::fold_to(std::uint32_t log2, std::uint32_t first_group, std::uint
     const auto sums = std::span(buffer).first(std::min(buffer.size(), out.size() - done));
     sum_groups(first_group + done, group, sums);
     for (std::size_t i = 0; i < sums.size(); ++i)
-      out[done + i] = static_cast<Number>(sums[i] >> shift);
+      out[done + i] = static_cast<std::uint8_t>(sums[i] >> (8 * byte));
   }
-}
-
-void DigestSum::fold(std::uint32_t log2, std::uint32_t first_group, std::uint32_t byte,
-                     std::span<std::uint8_t> out) const {
-  CHECK(byte < 8);
-  fold_to(log2, first_group, 8 * byte, out);
-}
-
-void DigestSum::fold(std::uint32_t log2, std::uint32_t first_group,
-                     std::span<std::uint16_t> out) const {
-  fold_to(log2, first_group, 0, out);
 }
 
 Root DigestSum::copy_coded_symbols(std::uint32_t first, std::span<CodedSymbol> out) const {

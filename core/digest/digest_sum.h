@@ -29,11 +29,9 @@ class DigestSum {
   std::uint64_t sum(Bucket first, std::uint32_t buckets) const;
 
   // Combines adjacent buckets into 2^log2 equal groups, with log2 from 0 to 12, and fills `out`
-  // with part of each group's sum, starting at `first_group`. The first overload takes one byte of
-  // the sum (`byte` 0 is the lowest, 7 the highest). The second takes the lowest 16 bits.
+  // with one byte of each group's sum, starting at `first_group`. `byte` is 0 (lowest) to 7.
   void fold(std::uint32_t log2, std::uint32_t first_group, std::uint32_t byte,
             std::span<std::uint8_t> out) const;
-  void fold(std::uint32_t log2, std::uint32_t first_group, std::span<std::uint16_t> out) const;
 
   // Returns the number of coded symbols, or 0 while those of any table are incomplete.
   std::uint32_t coded_symbols() const;
@@ -44,9 +42,6 @@ class DigestSum {
 
  private:
   void sum_groups(std::size_t first_group, std::uint32_t group, std::span<std::uint64_t> out) const;
-  template <class Number>
-  void fold_to(std::uint32_t log2, std::uint32_t first_group, std::uint32_t shift,
-               std::span<Number> out) const;
 
   std::span<const DigestTable* const> tables_;
   const DigestTable* own_;

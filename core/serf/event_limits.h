@@ -14,7 +14,6 @@ namespace starling {
 
 // Upper bound for the configured limit. Serf calls it the "sane limit".
 inline constexpr std::size_t user_event_bytes_sane = 9216;
-inline constexpr std::size_t user_event_bytes_default = 512;
 
 struct UserEventSize {
   std::size_t name_bytes = 0;

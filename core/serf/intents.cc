@@ -81,12 +81,6 @@ std::optional<RecentIntent> RecentIntents::find(NameHash name) const {
   return RecentIntent{entry.kind, entry.time};
 }
 
-std::optional<LamportTime> RecentIntents::find(NameHash name, IntentKind kind) const {
-  const std::optional<RecentIntent> found = find(name);
-  if (!found || found->kind != kind) return std::nullopt;
-  return found->time;
-}
-
 std::uint32_t RecentIntents::expire(Instant now, Duration age) {
   std::uint32_t expired = 0;
   while (oldest_ != nothing && now - entries_[oldest_].updated_at > age) {

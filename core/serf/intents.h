@@ -37,8 +37,6 @@ class RecentIntents {
   bool upsert(NameHash name, IntentKind kind, LamportTime time, Instant now);
 
   std::optional<RecentIntent> find(NameHash name) const;
-  // Returns the time of the name's entry if the entry is of this kind.
-  std::optional<LamportTime> find(NameHash name, IntentKind kind) const;
 
   // Drops the entries last updated more than `age` ago and returns their number.
   std::uint32_t expire(Instant now, Duration age);

@@ -44,15 +44,12 @@ TEST(DigestSum, FoldsByAddition) {
   for (std::uint32_t log2 = 0; log2 <= bucket_bits; ++log2) {
     const std::uint32_t groups = 1U << log2, width = bucket_count >> log2;
     std::vector<std::uint8_t> bytes(groups);
-    std::vector<std::uint16_t> words(groups);
     digest.fold(log2, 0, log2 % 8, bytes);
-    digest.fold(log2, 0, words);
     std::uint64_t total = 0;
     for (std::uint32_t i = 0; i < groups; ++i) {
       const std::uint64_t sum = digest.sum(Bucket{static_cast<std::uint16_t>(i * width)}, width);
       total += sum;
       ASSERT_EQ(bytes[i], sum >> (8 * (log2 % 8)) & 0xff);
-      ASSERT_EQ(words[i], sum & 0xffff);
     }
     EXPECT_EQ(total, digest.root().sum);
     std::vector<std::uint8_t> half(groups / 2);

@@ -27,8 +27,6 @@ TEST(RecentIntents, KeepsNewestIntentPerName) {
   EXPECT_FALSE(intents.upsert(a, IntentKind::join, LamportTime{2}, began));
 
   EXPECT_EQ(intents.find(a), (RecentIntent{IntentKind::leave, LamportTime{3}}));
-  EXPECT_EQ(intents.find(a, IntentKind::leave), LamportTime{3});
-  EXPECT_EQ(intents.find(a, IntentKind::join), std::nullopt);
   EXPECT_EQ(intents.size(), 1u);
 }
 

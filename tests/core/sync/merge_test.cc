@@ -102,7 +102,8 @@ TEST_F(Merging, LeftMemberBecomesLeaveIntentAtNextTime) {
   const Slot a = *node_.members.find(hash_name("a"), "a");
   EXPECT_EQ(node_.serf.status(a), MemberStatus::leaving);
   EXPECT_EQ(to_number(node_.serf.status_time(a)), 6u);
-  EXPECT_EQ(node_.recent_intents.find(hash_name("unknown"), IntentKind::leave), LamportTime{8});
+  EXPECT_EQ(node_.recent_intents.find(hash_name("unknown")),
+            (RecentIntent{IntentKind::leave, LamportTime{8}}));
   EXPECT_EQ(node_.intent_queue.size(), 0u) << "merged intents must not be rebroadcast";
 }
 
