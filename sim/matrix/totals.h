@@ -5,6 +5,7 @@
 #include <numeric>
 #include <vector>
 
+#include "core/base/percentile.h"
 #include "sim/matrix/result.h"
 
 namespace starling::sim::matrix {
@@ -24,8 +25,7 @@ struct Totals {
   // These three return 0 if no run had a victim.
   double known_s_max() const { return known_s.empty() ? 0 : known_s.back(); }
   double known_s_median() const {
-    const std::size_t count = known_s.size();
-    return count == 0 ? 0 : (known_s[(count - 1) / 2] + known_s[count / 2]) / 2;
+    return (median(known_s) + percentile(known_s, 0.5, std::negate{})) / 2;  // both middle values
   }
   double known_s_mean() const {
     const double sum = std::accumulate(known_s.begin(), known_s.end(), 0.0);

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/humanize.h"
+#include "core/base/percentile.h"
 #include "sim/lab/engines.h"
 #include "sim/lab/model.h"
 
@@ -36,14 +37,8 @@ double work_of(const Experiment& experiment) {
 
 // Returns the `share` quantile of `values`. nullopt sorts after every duration.
 std::optional<Duration> quantile(std::vector<std::optional<Duration>> values, double share) {
-  if (values.empty()) return std::nullopt;
-  const auto later = [](const auto& a, const auto& b) {
-    return a.value_or(Duration::max()) < b.value_or(Duration::max());
-  };
-  std::ranges::sort(values, later);
-  const auto size = static_cast<double>(values.size());
-  const auto at = static_cast<std::size_t>(std::ceil(share * size - 1e-9));
-  return values[std::clamp<std::size_t>(at, 1, values.size()) - 1];
+  return percentile(std::move(values), share,
+                    [](const auto& time) { return time.value_or(Duration::max()); });
 }
 
 bool counts(const Series& series) {
