@@ -1,6 +1,6 @@
 #include "agent/cli/json_text.h"
 
-#include "agent/dns/addresses.h"
+#include "agent/http/member_json.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -21,19 +21,9 @@ std::string object(const Tags& tags, const std::string& indent) {
 }  // namespace
 
 void MembersJson::add(const MemberInfo& member) {
-  const Versions& versions = member.versions;
-  const std::string address = format_endpoint({member.address, member.port});
-  out_ << (started_ ? ",\n    {\n" : "{\n  \"members\": [\n    {\n");
-  out_ << "      \"name\": " << json_quote(member.name) << ",\n";
-  out_ << "      \"addr\": " << json_quote(address) << ",\n";
-  out_ << "      \"port\": " << member.port << ",\n";
-  out_ << "      \"tags\": " << object(member.tags, "      ") << ",\n";
-  out_ << "      \"status\": " << json_quote(member.status) << ",\n";
-  out_ << "      \"protocol\": {\n";
-  out_ << "        \"max\": " << unsigned{versions.delegate_max} << ",\n";
-  out_ << "        \"min\": " << unsigned{versions.delegate_min} << ",\n";
-  out_ << "        \"version\": " << unsigned{versions.delegate_current} << "\n";
-  out_ << "      }\n    }";
+  std::string text = started_ ? ",\n    " : "{\n  \"members\": [\n    ";
+  append_json(text, member, true);
+  out_ << text;
   started_ = true;
 }
 

@@ -6,7 +6,7 @@
 #include "agent/cli/interrupt.h"
 #include "agent/cli/member_printer.h"
 #include "agent/cli/scope_flag.h"
-#include "agent/dns/addresses.h"
+#include "agent/http/member_json.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -49,24 +49,14 @@ Help members_help() {
                    options.flags());
 }
 
-// The displayed fields of each member, by name. -watch compares successive lists.
-using MembersByName = std::map<std::string, nlohmann::ordered_json>;
-
-nlohmann::ordered_json json_of(const MemberInfo& member) {
-  return {{"name", member.name},
-          {"addr", format_endpoint({member.address, member.port})},
-          {"port", member.port},
-          {"tags", member.tags},
-          {"status", member.status},
-          {"protocol",
-           {{"max", member.versions.delegate_max},
-            {"min", member.versions.delegate_min},
-            {"version", member.versions.delegate_current}}}};
-}
+// The JSON of each member, by name. -watch compares successive lists.
+using MembersByName = std::map<std::string, std::string>;
 
 void print_differences(const MembersByName& before, const MembersByName& now, Console& console) {
-  const auto print_change = [&](std::string_view change, const nlohmann::ordered_json& member) {
-    print_json(console.out, {{"change", change}, {"member", member}});
+  const auto print_change = [&](std::string_view change, const std::string& member) {
+    console.out << R"({"change": ")" << change << R"(", "member": )" << printable_json(member)
+                << "}\n"
+                << std::flush;
   };
   for (const auto& [name, member] : now) {
     const auto old = before.find(name);
@@ -97,7 +87,7 @@ int watch(RpcClient& client, const MembersFilteredRequest& filter, const Members
     MembersByName now;
     MemberPrinter printer(console, "text", options.detailed);
     const auto done = client.members_filtered(filter, [&](const MemberInfo& member) {
-      now.emplace(member.name, json_of(member));
+      append_json(now[member.name].erase(), member, false);
       printer.add(member);
     });
     if (!done && interrupt.interrupted()) return 0;

@@ -7,6 +7,7 @@
 
 #include "agent/dns/addresses.h"
 #include "member/base/go_text.h"
+#include "member/mirror/tag_sets.h"
 #include "wire/msgpack.h"
 
 namespace starling::agent {
@@ -16,6 +17,40 @@ namespace {
 bool is_plain(char character) {
   return character >= ' ' && character <= '~' && character != '"' && character != '\\' &&
          character != '<' && character != '>' && character != '&';
+}
+
+struct ObjectLayout {
+  std::string_view open = "{", comma = ", ", close = "}";
+};
+
+void append_tags_object(std::string& out, std::string_view encoded, const ObjectLayout& layout) {
+  Reader in(as_bytes(encoded), "tags");
+  const std::uint64_t pairs = msgpack::read_map_header(in);
+  for (std::uint64_t i = 0; i < pairs && in.ok(); ++i) {
+    append_json(out.append(i == 0 ? layout.open : layout.comma), msgpack::read_text(in));
+    append_json(out.append(": "), msgpack::read_text(in));
+  }
+  out += pairs == 0 ? "{}" : layout.close;
+}
+
+void append_member_object(std::string& out, const MemberView& member, std::string_view status,
+                          bool indented) {
+  ObjectLayout outer, inner;
+  if (indented) {
+    outer = {"{\n      ", ",\n      ", "\n    }"};
+    inner = {"{\n        ", ",\n        ", "\n      }"};
+  }
+  append_json(out.append(outer.open).append("\"name\": "), member.name);
+  fmt::format_to(std::back_inserter(out), R"({0}"addr": "{1}"{0}"port": {2}{0}"tags": )",
+                 outer.comma, format_endpoint(member.endpoint), member.endpoint.port);
+  append_tags_object(out, member.tags, inner);
+  append_json(out.append(outer.comma).append("\"status\": "), status);
+  out.append(outer.comma).append("\"protocol\": ").append(inner.open);
+  const Versions& versions = member.versions;
+  fmt::format_to(std::back_inserter(out), R"("max": {1}{0}"min": {2}{0}"version": {3})",
+                 inner.comma, versions.delegate_max, versions.delegate_min,
+                 versions.delegate_current);
+  out.append(inner.close).append(outer.close);
 }
 
 }  // namespace
@@ -39,31 +74,17 @@ void append_json_bytes(std::string& out, std::string_view key, std::string_view 
 }
 
 void append_json_tags(std::string& out, std::string_view encoded) {
-  Reader in(as_bytes(encoded), "tags");
-  out += '{';
-  const std::uint64_t pairs = msgpack::read_map_header(in);
-  for (std::uint64_t i = 0; i < pairs && in.ok(); ++i) {
-    if (i > 0) out += ", ";
-    append_json(out, msgpack::read_text(in));
-    out += ": ";
-    append_json(out, msgpack::read_text(in));
-  }
-  out += '}';
+  append_tags_object(out, encoded, {});
 }
 
 void append_json(std::string& out, const MemberView& member) {
-  out += "{\"name\": ";
-  append_json(out, member.name);
-  out += ", \"addr\": \"";
-  out += format_endpoint(member.endpoint);
-  fmt::format_to(std::back_inserter(out), "\", \"port\": {}, \"tags\": ", member.endpoint.port);
-  append_json_tags(out, member.tags);
-  const Versions& versions = member.versions;
-  fmt::format_to(
-      std::back_inserter(out),
-      ", \"status\": \"{}\", \"protocol\": {{\"max\": {}, \"min\": {}, \"version\": {}}}}}",
-      to_text(member.status), versions.delegate_max, versions.delegate_min,
-      versions.delegate_current);
+  append_member_object(out, member, to_text(member.status), false);
+}
+
+void append_json(std::string& out, const MemberInfo& member, bool indented) {
+  const std::string tags = encode_tags(member.tags);
+  const MemberView view{member.name, {member.address, member.port}, {}, member.versions, tags};
+  append_member_object(out, view, member.status, indented);
 }
 
 std::string line_of(const nlohmann::ordered_json& value) {

@@ -1,4 +1,4 @@
-// Serializes members as single-line JSON, with the fields of `starling members -format json`.
+// Serializes members as JSON for HTTP and the CLI, with the fields of `serf members -format json`.
 //
 // The functions append directly to a string, because long member lists are built from them.
 #pragma once
@@ -21,6 +21,8 @@ void append_json_bytes(std::string& out, std::string_view key, std::string_view 
 void append_json_tags(std::string& out, std::string_view encoded);
 // {"name": ..., "addr": ..., "port": ..., "tags": {...}, "status": ..., "protocol": {...}}
 void append_json(std::string& out, const MemberView& member);
+// The same object. If `indented`, it has the layout of an element of Serf's member list.
+void append_json(std::string& out, const MemberInfo& member, bool indented);
 
 // Serializes `value` on one line. Invalid UTF-8 is replaced with U+FFFD.
 std::string line_of(const nlohmann::ordered_json& value);
