@@ -11,8 +11,8 @@ using MemberLookup = std::tuple<std::string, std::string, Tags>;  // name, statu
 
 class MemberListBody final : public ChunkSource {
  public:
-  MemberListBody(Backend& backend, MemberFilter filter, bool serving)
-      : backend_(backend), filter_(std::move(filter)), serving_(serving) {}
+  MemberListBody(MembersMirror& members, MemberFilter filter)
+      : filter_(std::move(filter)), listing_(members.list()) {}
 
   Then read(std::string& out) override {
     if (listing_.lost()) {
@@ -31,19 +31,13 @@ class MemberListBody final : public ChunkSource {
  private:
   bool select() {
     filter_.clear_cache();
-    const auto matches = [this](MemberView member) {
-      if (serving_ && member.status == MemberStatus::failed && backend_.retains(member.name))
-        member.status = MemberStatus::alive;
-      return filter_.matches(member);
-    };
+    const auto matches = [this](const MemberView& member) { return filter_.matches(member); };
     const Instant until = EventLoop::now() + std::chrono::microseconds(500);
     return listing_.select(matches, [&] { return EventLoop::now() >= until; });
   }
 
-  Backend& backend_;
   MemberFilter filter_;
-  const bool serving_;
-  MembersMirror::Listing listing_ = backend_.members().list();
+  MembersMirror::Listing listing_;
   bool selecting_ = true;
 };
 
@@ -74,11 +68,11 @@ fleet::CallServer::Options member_lookups(Context& context, Backend& backend) {
     const auto request = fleet::decode_fields<MemberLookup>(message);
     if (!request) return reply->finish("invalid request");
     const auto& [name, status, tags] = *request;
-    auto filter = MemberFilter::from({name, status, tags});
+    auto filter =
+        MemberFilter::from({name, status, tags}, std::bind_front(&Backend::retains, &backend));
     if (!filter) return reply->finish("invalid filter");
     send_body(context, *reply,
-              {.rest = std::make_unique<MemberListBody>(backend, std::move(*filter),
-                                                        status == serving_status)});
+              {.rest = std::make_unique<MemberListBody>(backend.members(), std::move(*filter))});
   };
   // A list of a million members takes 4 MB.
   return {.kind = fleet::ChannelKind::member_lookup, .calls_max = 16, .handler = serve};

@@ -27,7 +27,8 @@ bool tag_filter_matches(std::string_view encoded, std::string_view key,
 
 }  // namespace
 
-std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& request) {
+std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& request,
+                                               std::function<bool(std::string_view)> retains) {
   RegexBudget budget(filter_instructions_max);
   const auto anchored = [&](const std::string& expression) -> std::optional<BoundedRegex> {
     auto compiled = budget.compile("^" + expression + "$");
@@ -35,6 +36,7 @@ std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& req
     return std::move(*compiled);
   };
   MemberFilter filter;
+  if (request.status == serving_status) filter.retains_ = std::move(retains);
   if (!request.name.empty()) {
     filter.name_ = anchored(request.name);
     if (!filter.name_) return std::nullopt;
@@ -52,7 +54,8 @@ std::optional<MemberFilter> MemberFilter::from(const MembersFilteredRequest& req
 }
 
 bool MemberFilter::matches(const MemberView& member) {
-  if (status_ && !status_->partial_match(to_text(member.status))) return false;
+  const bool retained = retains_ && member.status == MemberStatus::failed && retains_(member.name);
+  if (status_ && !retained && !status_->partial_match(to_text(member.status))) return false;
   if (!tags_.empty()) {
     // Tag sets are stored at least 32 bytes apart.
     const auto address = reinterpret_cast<std::uintptr_t>(member.tags.data());

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <array>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,8 +23,10 @@ inline constexpr std::string_view serving_status = "alive|retained";
 
 class MemberFilter {
  public:
-  // Returns nullopt if an expression is invalid.
-  static std::optional<MemberFilter> from(const MembersFilteredRequest& request);
+  // Returns nullopt if an expression is invalid. With serving_status, a failed member counts as
+  // alive if `retains` returns true for its name.
+  static std::optional<MemberFilter> from(const MembersFilteredRequest& request,
+                                          std::function<bool(std::string_view)> retains = {});
 
   // Returns whether the member matches. The result of the tag expressions is cached, keyed by the
   // memory address of the member's encoded tags.
@@ -42,6 +45,7 @@ class MemberFilter {
   std::optional<BoundedRegex> name_;      // unset matches any name
   std::optional<BoundedRegex> status_;    // unset matches any status
   std::vector<std::pair<std::string, BoundedRegex>> tags_;
+  std::function<bool(std::string_view)> retains_;
 };
 
 }  // namespace starling::agent

@@ -23,17 +23,12 @@ void RpcSession::hosted() {
 }
 
 void RpcSession::members_filtered(const MembersFilteredRequest& request) {
-  auto filter = MemberFilter::from(request);
+  auto filter = MemberFilter::from(request, std::bind_front(&Backend::retains, &backend_));
   if (!filter) return close("failed to compile a members-filtered expression");
   if (begin_remote_list(request)) return;
   // Shared, because std::function must be copyable.
   const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
-  const auto selector = [this, shared,
-                         serving = request.status == serving_status](MemberView member) {
-    if (serving && member.status == MemberStatus::failed && backend_.retains(member.name))
-      member.status = MemberStatus::alive;
-    return shared->matches(member);
-  };
+  const auto selector = [shared](const MemberView& member) { return shared->matches(member); };
   respond_with_members(request.cell_only ? backend_.cell_members() : backend_.members(), selector,
                        [shared] { shared->clear_cache(); });
 }
