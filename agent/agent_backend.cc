@@ -416,8 +416,8 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
             std::make_shared<NameSearch>(name, std::span(explanation->accusers).first(accusers));
         const auto respond = [this, name, names, explanation = *explanation, done] {
           const auto name_of = [&](NameHash hash) { return names->name_of(hash); };
-          const Stats explained = agent::explain(name, explanation, parts_.history.find(name),
-                                                 name_of, names->observers());
+          const ExplainResponse explained = agent::explain(
+              name, explanation, parts_.history.find(name), name_of, names->observers());
           if (explained.empty()) return done({}, unexplained_error(name, parts_.config, members()));
           path_query_.ask(name, paths_of(explanation, names->observers()),
                           [this, explained, done](std::vector<ObserverPath> paths) {
@@ -444,7 +444,7 @@ std::vector<ObserverPath> AgentBackend::paths_of(const Explanation& explanation,
   return paths;
 }
 
-void AgentBackend::respond_with_paths(Stats explained, std::vector<ObserverPath> paths,
+void AgentBackend::respond_with_paths(ExplainResponse explained, std::vector<ObserverPath> paths,
                                       ExplainDone done) {
   std::vector<Endpoint> relays;
   for (const ObserverPath& path : paths) {

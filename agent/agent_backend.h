@@ -147,7 +147,8 @@ class AgentBackend : public Backend {
   std::vector<ObserverPath> paths_of(const Explanation& explanation,
                                      const std::vector<std::string>& observers) const;
   // Resolves the names of the relays, adds `paths` to `explained`, and calls `done` with it.
-  void respond_with_paths(Stats explained, std::vector<ObserverPath> paths, ExplainDone done);
+  void respond_with_paths(ExplainResponse explained, std::vector<ObserverPath> paths,
+                          ExplainDone done);
 
   const Parts parts_;
   member::Member& member_;

@@ -1,9 +1,11 @@
-#include <algorithm>
+#include <cmath>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "agent/cli/command.h"
-#include "agent/members/explain.h"
+#include "agent/rpc/explain_messages.h"
+#include "member/base/durations.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -22,109 +24,97 @@ Help explain_help() {
       options.flags());
 }
 
-std::string value(const Stats& response, const std::string& section, const std::string& key) {
-  const auto values = response.find(section);
-  if (values == response.end()) return "";
-  const auto at = values->second.find(key);
-  return at == values->second.end() ? "" : at->second;
+// Prints one labeled line. The line is escaped, because names come from untrusted senders.
+template <class... Values>
+void print_fact(std::ostream& out, std::string_view label, fmt::format_string<Values...> format,
+                Values&&... values) {
+  out << fmt::format("  {:<13}{}\n", label,
+                     printable(fmt::format(format, std::forward<Values>(values)...)));
 }
 
-void print_member(const Stats& response, std::ostream& out) {
-  const auto of = [&](const std::string& key) { return value(response, "member", key); };
-  out << of("name") << " is " << of("status");
-  if (of("degraded") == "true") out << " but degraded";
-  if (!of("gone_s").empty()) out << " for " << of("gone_s") << " s";
-  out << ", status Lamport time " << (of("status_time").empty() ? "unknown" : of("status_time"))
-      << "\n";
-  out << "  address      " << of("address") << "\n";
-  out << "  state        " << of("state") << " for " << of("changed_s") << " s, incarnation "
-      << of("incarnation") << "\n";
-  if (of("in_node_list") == "false")
-    out << "  node list    removed (only the Serf layer still tracks it)\n";
-  if (of("supports_extensions") == "false" && of("status") == "alive") {
-    out << "  extensions   not supported: events are sent in full, as to Serf peers\n";
-  }
-  if (of("hosted") == "true") {
-    out << "  hosted       by this agent, health " << value(response, "host", "health_score")
-        << ", leave " << value(response, "host", "leave") << "\n";
+void print_member(const ExplainedMember& member, std::ostream& out) {
+  out << printable(member.name + " is " + member.status);
+  if (member.degraded.value_or(false)) out << " but degraded";
+  if (member.gone_s) out << fmt::format(" for {:.3f} s", *member.gone_s);
+  out << ", status Lamport time "
+      << (member.status_time ? std::to_string(*member.status_time) : "unknown") << "\n";
+  print_fact(out, "address", "{}", member.address);
+  print_fact(out, "state", "{} for {:.3f} s, incarnation {}", member.state, member.changed_s,
+             member.incarnation);
+  if (!member.in_node_list)
+    print_fact(out, "node list", "removed (only the Serf layer still tracks it)");
+  if (!member.supports_extensions && member.status == "alive") {
+    print_fact(out, "extensions", "not supported: events are sent in full, as to Serf peers");
   }
 }
 
-void print_detection(const Stats& response, std::ostream& out) {
-  const auto of = [&](const std::string& key) { return value(response, "detection", key); };
-  out << "  detection    within " << of("time") << (of("dry_run") == "true" ? " (dry run)" : "")
-      << ", observers: " << (of("observers").empty() ? "none" : of("observers")) << "\n";
-  if (!of("last_ack_ago_s").empty()) {
-    out << "               last ack " << of("last_ack_ago_s") << " s ago, RTT "
-        << of("round_trip_ms") << " ms, longest heartbeat gap " << of("longest_heartbeat_gap_ms")
-        << " ms\n";
+void print_detection(const ExplainedDetection& detection, std::ostream& out) {
+  print_fact(out, "detection", "within {}{}, observers: {}{}",
+             format_duration(Duration(std::llround(detection.time_s * 1e9))),
+             detection.dry_run ? " (dry run)" : "", fmt::join(detection.observers, ", "),
+             detection.observers.empty() ? "none" : "");
+  if (detection.last_ack_ago_s) {
+    print_fact(out, "", "last ack {:.3f} s ago, RTT {:.3f} ms, longest heartbeat gap {:.3f} ms",
+               *detection.last_ack_ago_s, detection.round_trip_ms.value_or(0),
+               detection.longest_heartbeat_gap_ms.value_or(0));
   }
-  if (!of("decided_ago_s").empty()) {
-    out << "               decided " << of("decided_ago_s") << " s ago ";
-    if (of("voters_asked") == "0") {
-      out << "without a quorum probe\n";
-    } else {
-      out << "by quorum probe: unreachable, " << of("voters_responded") << " of "
-          << of("voters_asked") << " voters responded\n";
-    }
-  }
-}
-
-void print_paths(const std::string& name, const Stats& response, std::ostream& out) {
-  for (const auto& entry : response) {
-    if (!entry.first.starts_with("path_")) continue;
-    const auto of = [&](const std::string& key) { return value(response, entry.first, key); };
-    out << "  path         " << of("observer") << " -> " << name << ": " << of("state");
-    if (of("state") != "healthy") out << " (" << of("description") << ")";
-    out << "\n";
-    if (of("detection_in_effect").empty()) continue;
-    out << "               ";
-    if (!of("relay").empty()) out << "relay " << of("relay") << ", ";
-    out << "heartbeat loss " << of("heartbeat_loss_percent") << " %, RTT " << of("round_trip_ms")
-        << " ms, detection time in effect: " << of("detection_in_effect") << "\n";
-  }
-}
-
-void print_text(const std::string& name, const Stats& response, std::ostream& out) {
-  if (response.contains("member")) {
-    print_member(response, out);
+  if (!detection.decided_ago_s) return;
+  if (detection.voters_asked.value_or(0) == 0) {
+    print_fact(out, "", "decided {:.3f} s ago without a quorum probe", *detection.decided_ago_s);
   } else {
-    out << name << " is not a member\n";
+    print_fact(
+        out, "", "decided {:.3f} s ago by quorum probe: unreachable, {} of {} voters responded",
+        *detection.decided_ago_s, detection.voters_responded.value_or(0), *detection.voters_asked);
   }
-  if (response.contains("probe")) {
-    const std::string trip = value(response, "probe", "round_trip_ms");
-    out << "  last probe   " << value(response, "probe", "ago_s") << " s ago, "
-        << value(response, "probe", "result");
-    if (!trip.empty()) out << " after " << trip << " ms";
-    out << "\n";
+}
+
+void print_path(const std::string& name, const ExplainedPath& path, std::ostream& out) {
+  print_fact(out, "path", "{} -> {}: {}{}", path.observer, name, path.state,
+             path.state == "healthy" ? "" : " (" + path.description + ")");
+  if (!path.detection_in_effect) return;
+  print_fact(out, "", "{}heartbeat loss {} %, RTT {:.3f} ms, detection time in effect: {}",
+             path.relay ? "relay " + *path.relay + ", " : "",
+             path.heartbeat_loss_percent.value_or(0), path.round_trip_ms.value_or(0),
+             *path.detection_in_effect);
+}
+
+void print_text(const std::string& name, const ExplainResponse& response, std::ostream& out) {
+  if (response.member) {
+    print_member(*response.member, out);
+  } else {
+    out << printable(name) << " is not a member\n";
   }
-  if (response.contains("suspicion")) {
-    const auto of = [&](const std::string& key) { return value(response, "suspicion", key); };
-    out << "  suspicion    for " << of("since_s") << " s, accused by " << of("accusers")
-        << ", ends in " << of("ends_in_s") << " s, " << of("confirmations") << " of "
-        << of("confirmations_needed") << " confirmations\n";
+  if (const auto& host = response.host) {
+    print_fact(out, "hosted", "by this agent, health {}, leave {}", host->health_score,
+               host->leave);
   }
-  if (response.contains("detection")) print_detection(response, out);
-  print_paths(name, response, out);
-  if (response.contains("death")) {
-    const std::string by = value(response, "death", "by");
-    out << (by == name ? "  left         " : "  dead         ") << value(response, "death", "ago_s")
-        << " s ago, declared by " << by << ", incarnation "
-        << value(response, "death", "incarnation") << "\n";
+  if (const auto& probe = response.probe) {
+    print_fact(out, "last probe", "{:.3f} s ago, {}{}", probe->ago_s, probe->result,
+               probe->round_trip_ms ? fmt::format(" after {:.3f} ms", *probe->round_trip_ms) : "");
   }
-  if (response.contains("intent")) {
-    out << "  intent       " << value(response, "intent", "kind") << ", Lamport time "
-        << value(response, "intent", "time") << "\n";
+  if (const auto& suspicion = response.suspicion) {
+    print_fact(out, "suspicion",
+               "for {:.3f} s, accused by {}, ends in {:.3f} s, {} of {} confirmations",
+               suspicion->since_s, fmt::join(suspicion->accusers, ", "), suspicion->ends_in_s,
+               suspicion->confirmations, suspicion->confirmations_needed);
   }
-  const auto history = response.find("history");
-  if (history == response.end()) return;
-  const std::string dropped = value(response, "history_limit", "dropped");
-  out << "  history" << (dropped.empty() ? "" : " (older entries dropped: " + dropped + ")")
-      << "\n";
-  for (const auto& [number, line] : history->second) {
-    const std::size_t space = std::min(line.find(' '), line.size());
-    out << fmt::format("  {:>10} s ago  {}\n", line.substr(0, space),
-                       line.substr(std::min(space + 1, line.size())));
+  if (response.detection) print_detection(*response.detection, out);
+  for (const ExplainedPath& path : response.paths) print_path(name, path, out);
+  if (const auto& death = response.death) {
+    print_fact(out, death->by == name ? "left" : "dead",
+               "{:.3f} s ago, declared by {}, incarnation {}", death->ago_s, death->by,
+               death->incarnation);
+  }
+  if (const auto& intent = response.intent) {
+    print_fact(out, "intent", "{}, Lamport time {}", intent->kind, intent->time);
+  }
+  if (response.history.empty()) return;
+  out << "  history";
+  if (response.history_dropped > 0)
+    out << " (older entries dropped: " << response.history_dropped << ")";
+  out << "\n";
+  for (const ExplainedEntry& entry : response.history) {
+    out << fmt::format("  {:>10.3f} s ago  {}\n", entry.ago_s, printable(entry.message));
   }
 }
 
@@ -144,7 +134,7 @@ int run_explain(std::span<const std::string> arguments, Console& console) {
   if (options.format.json()) {
     print_json(console.out, explanation_json(*response));
   } else {
-    print_text(printable(*name), printable_stats(*response), console.out);
+    print_text(*name, *response, console.out);
   }
   return 0;
 }

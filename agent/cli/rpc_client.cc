@@ -13,6 +13,7 @@
 #include "agent/config/listen_socket.h"
 #include "agent/dns/addresses.h"
 #include "agent/rpc/bench_messages.h"
+#include "agent/rpc/explain_messages.h"
 #include "agent/rpc/members_decoder.h"
 #include "io/address.h"
 #include "io/errno_text.h"
@@ -369,8 +370,8 @@ std::expected<Stats, std::string> RpcClient::stats() {
   return call_decoded<Stats>("stats", NoRequest{});
 }
 
-std::expected<Stats, std::string> RpcClient::explain(const ExplainRequest& request) {
-  return call_decoded<Stats>("explain", request);
+std::expected<ExplainResponse, std::string> RpcClient::explain(const ExplainRequest& request) {
+  return call_decoded<ExplainResponse>("explain", request);
 }
 
 std::expected<BenchResponse, std::string> RpcClient::bench(const BenchRequest& request) {

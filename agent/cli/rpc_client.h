@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "agent/members/bench_requests.h"
+#include "agent/members/explain_response.h"
 #include "agent/rpc/order_messages.h"
 #include "member/keys/key_change.h"
 
@@ -62,8 +63,7 @@ class RpcClient {
   std::expected<Stats, std::string> stats();
   // May take several seconds if the backbone is down.
   std::expected<CellsResponse, std::string> cells();
-  // Returns sections of key-value pairs; see agent/members/explain.h.
-  std::expected<Stats, std::string> explain(const ExplainRequest& request);
+  std::expected<ExplainResponse, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
   std::expected<KvResponse, std::string> kv(const KvRequest& request);
   std::expected<BenchResponse, std::string> bench(const BenchRequest& request);

@@ -20,6 +20,7 @@
 #include "agent/events/event.h"
 #include "agent/log/log.h"
 #include "agent/members/bench_requests.h"
+#include "agent/members/explain_response.h"
 #include "agent/members/requests.h"
 #include "member/commands/event_sender.h"
 #include "member/keys/key_change.h"
@@ -36,7 +37,7 @@ class Backend {
   using JoinDone = std::function<void(std::size_t reached, const std::string& error)>;
   using StatsDone = std::function<void(const Stats&)>;
   using CoordinateDone = std::function<void(const std::optional<Coordinate>& known)>;
-  using ExplainDone = std::function<void(const Stats&, const std::string& error)>;
+  using ExplainDone = std::function<void(const ExplainResponse&, const std::string& error)>;
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
   using KvDone = std::function<void(const KvResponse&, const std::string& error)>;
   using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;

@@ -13,7 +13,7 @@
 
 #include "agent/http/member_cursor.h"
 #include "agent/http/member_json.h"
-#include "agent/members/explain.h"
+#include "agent/rpc/explain_messages.h"
 
 namespace starling::agent {
 namespace {
@@ -180,18 +180,19 @@ void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
 }
 
 void MemberPages::member(const HttpRequest& request, const HttpDone& done) {
-  backend_->explain({.node = request.name}, [this, name = request.name, done](
-                                                const Stats& explained, const std::string& error) {
-    const auto row = mirror_.find(name);
-    if (!row && !error.empty()) return done(http_error(404, error));
-    std::string body = "{\"member\": ";
-    if (row) {
-      append_json(body, *row);
-    } else {
-      body += "null";
-    }
-    done({.body = body + ", \"explain\": " + line_of(explanation_json(explained)) + "}\n"});
-  });
+  backend_->explain(
+      {.node = request.name}, [this, name = request.name, done](const ExplainResponse& explained,
+                                                                const std::string& error) {
+        const auto row = mirror_.find(name);
+        if (!row && !error.empty()) return done(http_error(404, error));
+        std::string body = "{\"member\": ";
+        if (row) {
+          append_json(body, *row);
+        } else {
+          body += "null";
+        }
+        done({.body = body + ", \"explain\": " + line_of(explanation_json(explained)) + "}\n"});
+      });
 }
 
 void MemberPages::summary(const HttpRequest& request, const HttpDone& done) {

@@ -1,12 +1,9 @@
 #include "agent/members/explain.h"
 
 #include <algorithm>
-#include <array>
-#include <chrono>
+#include <cmath>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/dns/addresses.h"
 #include "agent/members/degraded_paths.h"
@@ -46,13 +43,17 @@ std::string_view leave_text(LeaveStage stage) {
   return "";
 }
 
-std::string bool_text(bool value) {
-  return value ? "true" : "false";
+double rounded_s(Duration time) {
+  return std::round(in_seconds(std::max(time, Duration{0})) * 1e3) / 1e3;
 }
 
-Tags suspicion_section(const Explanation& explanation, const MemberHistory::Member* history,
-                       const NameOf& name_of) {
-  std::string accusers;
+double rounded_ms(Duration time) {
+  return std::round(in_seconds(time) * 1e6) / 1e3;
+}
+
+ExplainedSuspicion suspicion_section(const Explanation& explanation,
+                                     const MemberHistory::Member* history, const NameOf& name_of) {
+  std::vector<std::string> accusers;
   for (std::size_t i = 0; i < 1 + std::size_t{explanation.confirmations}; ++i) {
     const NameHash hash = explanation.accusers[i];
     std::string name;
@@ -62,131 +63,90 @@ Tags suspicion_section(const Explanation& explanation, const MemberHistory::Memb
       }
     }
     if (name.empty()) name = name_of(hash);
-    accusers += (accusers.empty() ? "" : ", ") + (name.empty() ? "?" : name);
+    accusers.push_back(name.empty() ? "?" : name);
   }
-  return {{"since_s", age_text(explanation.now, explanation.suspicion_started)},
-          {"ends_in_s",
-           fmt::format("{:.3f}", in_seconds(std::max(explanation.suspicion_ends - explanation.now,
-                                                     Duration{0})))},
-          {"confirmations", std::to_string(explanation.confirmations)},
-          {"confirmations_needed", std::to_string(explanation.confirmations_needed)},
-          {"accusers", accusers}};
+  return {.since_s = rounded_s(explanation.now - explanation.suspicion_started),
+          .ends_in_s = rounded_s(explanation.suspicion_ends - explanation.now),
+          .confirmations = explanation.confirmations,
+          .confirmations_needed = explanation.confirmations_needed,
+          .accusers = std::move(accusers)};
 }
 
-Tags member_section(std::string_view name, const Explanation& explanation) {
-  Tags member{{"name", std::string(name)},
-              {"address", format_endpoint(explanation.endpoint)},
-              {"state", std::string(state_text(explanation.state))},
-              {"incarnation", std::to_string(to_number(explanation.incarnation))},
-              {"changed_s", age_text(explanation.now, explanation.state_changed)},
-              {"in_node_list", bool_text(explanation.listed)},
-              {"hosted", bool_text(explanation.hosted)},
-              {"supports_extensions", bool_text(explanation.supports_extensions)}};
-  if (explanation.status == MemberStatus::none) {
-    member["status"] = "unknown to Serf";
-    return member;
-  }
-  member["status"] = std::string(to_text(explanation.status));
-  member["status_time"] = std::to_string(to_number(explanation.status_time));
+ExplainedMember member_section(std::string_view name, const Explanation& explanation) {
+  ExplainedMember member{.name = std::string(name),
+                         .address = format_endpoint(explanation.endpoint),
+                         .state = std::string(state_text(explanation.state)),
+                         .status = "unknown to Serf",
+                         .incarnation = to_number(explanation.incarnation),
+                         .changed_s = rounded_s(explanation.now - explanation.state_changed),
+                         .in_node_list = explanation.listed,
+                         .hosted = explanation.hosted,
+                         .supports_extensions = explanation.supports_extensions};
+  if (explanation.status == MemberStatus::none) return member;
+  member.status = to_text(explanation.status);
+  member.status_time = to_number(explanation.status_time);
   if (explanation.status != MemberStatus::alive) {
-    member["gone_s"] = age_text(explanation.now, explanation.gone_since);
+    member.gone_s = rounded_s(explanation.now - explanation.gone_since);
   }
   return member;
 }
 
-std::string milliseconds_text(Duration time) {
-  return fmt::format("{:.3f}", in_seconds(time) * 1000);
-}
-
-Tags detection_section(const Explanation& explanation, const std::vector<std::string>& observers) {
-  Tags section{{"time", format_duration(explanation.detect.within)},
-               {"dry_run", bool_text(explanation.detect.dry_run)},
-               {"observers", fmt::format("{}", fmt::join(observers, ", "))}};
+ExplainedDetection detection_section(const Explanation& explanation,
+                                     const std::vector<std::string>& observers) {
+  ExplainedDetection section{.time_s = rounded_s(explanation.detect.within),
+                             .dry_run = explanation.detect.dry_run,
+                             .observers = observers};
   if (!explanation.observed) return section;
   if (explanation.last_ack != Instant{}) {
-    section["last_ack_ago_s"] = age_text(explanation.now, explanation.last_ack);
-    section["round_trip_ms"] = milliseconds_text(explanation.round_trip);
-    section["longest_heartbeat_gap_ms"] = milliseconds_text(explanation.longest_heartbeat_gap);
+    section.last_ack_ago_s = rounded_s(explanation.now - explanation.last_ack);
+    section.round_trip_ms = rounded_ms(explanation.round_trip);
+    section.longest_heartbeat_gap_ms = rounded_ms(explanation.longest_heartbeat_gap);
   }
   if (explanation.decided_at != Instant{}) {
-    section["decided_ago_s"] = age_text(explanation.now, explanation.decided_at);
-    section["voters_asked"] = std::to_string(explanation.voters);
-    section["voters_responded"] = std::to_string(explanation.voters_responded);
+    section.decided_ago_s = rounded_s(explanation.now - explanation.decided_at);
+    section.voters_asked = explanation.voters;
+    section.voters_responded = explanation.voters_responded;
   }
   return section;
 }
 
-Tags path_section(const ObserverPath& path, Duration swim_time) {
+ExplainedPath path_section(const ObserverPath& path, Duration swim_time) {
   if (!path.report) {
-    return {{"observer", path.observer},
-            {"state", "no-response"},
-            {"description", "the observer did not respond; run explain on that agent"}};
+    return {path.observer, "no-response",
+            "the observer did not respond; run explain on that agent"};
   }
   const PathReport& report = *path.report;
   if (!report.observed) {
-    return {{"observer", path.observer},
-            {"state", "not-observing"},
-            {"description", "that agent sends no heartbeats to the member"}};
+    return {path.observer, "not-observing", "that agent sends no heartbeats to the member"};
   }
-  Tags section{
-      {"observer", path.observer},
-      {"state", std::string(to_text(report.state))},
-      {"description", std::string(path_description(report.state))},
-      {"detection_in_effect", detection_text(report.detect_in_effect)},
-      {"detection_in_effect_s", fmt::format("{:.3f}", in_seconds(report.detect_in_effect))},
-      {"heartbeat_loss_percent", std::to_string(report.heartbeat_loss_percent)},
-      {"round_trip_ms", milliseconds_text(report.round_trip)}};
+  ExplainedPath section{.observer = path.observer,
+                        .state = std::string(to_text(report.state)),
+                        .description = std::string(path_description(report.state)),
+                        .detection_in_effect = detection_text(report.detect_in_effect),
+                        .detection_in_effect_s = rounded_s(report.detect_in_effect),
+                        .round_trip_ms = rounded_ms(report.round_trip),
+                        .heartbeat_loss_percent = report.heartbeat_loss_percent};
   if (report.detect_in_effect == Duration::zero()) {
-    section["detection_in_effect"] += fmt::format(", about {:.0f} s", in_seconds(swim_time));
+    *section.detection_in_effect += fmt::format(", about {:.0f} s", in_seconds(swim_time));
   }
   if (!report.relay.address.empty()) {
-    section["relay"] = path.relay_name.empty() ? format_endpoint(report.relay) : path.relay_name;
+    section.relay = path.relay_name.empty() ? format_endpoint(report.relay) : path.relay_name;
   }
   return section;
 }
 
-void add_history(Stats& result, Instant now, const MemberHistory::Member& history) {
-  if (history.probe) {
-    Tags& probe = result["probe"];
-    probe = {{"ago_s", age_text(now, history.probe->at)}, {"result", history.probe->result}};
-    if (history.probe->round_trip) {
-      probe["round_trip_ms"] = fmt::format("{:.3f}", in_seconds(*history.probe->round_trip) * 1000);
-    }
+void add_history(ExplainResponse& result, Instant now, const MemberHistory::Member& history) {
+  if (const auto& probe = history.probe) {
+    result.probe = ExplainedProbe{rounded_s(now - probe->at), probe->result};
+    if (probe->round_trip) result.probe->round_trip_ms = rounded_ms(*probe->round_trip);
   }
-  if (history.death) {
-    result["death"] = {{"ago_s", age_text(now, history.death->at)},
-                       {"by", history.death->from},
-                       {"incarnation", std::to_string(history.death->incarnation)}};
+  if (const auto& death = history.death) {
+    result.death = ExplainedDeath{rounded_s(now - death->at), death->from, death->incarnation};
   }
-  if (history.dropped > 0) {
-    result["history_limit"] = {{"dropped", std::to_string(history.dropped)}};
+  result.history_dropped = history.dropped;
+  for (const MemberHistory::HistoryEntry& entry : history.entries) {
+    result.history.push_back({rounded_s(now - entry.at), entry.text});
   }
-  std::size_t number = 0;
-  for (const MemberHistory::HistoryEntry& happening : history.entries) {
-    result["history"][fmt::format("{:02}", ++number)] =
-        age_text(now, happening.at) + " " + happening.text;
-  }
-}
-
-// Returns whether the key has a numeric value.
-bool is_number(std::string_view key) {
-  constexpr std::array<std::string_view, 9> counts{
-      "voters_asked", "voters_responded", "incarnation",
-      "status_time",  "health_score",     "confirmations_needed",
-      "time",         "confirmations",    "dropped"};
-  return key.ends_with("_s") || key.ends_with("_ms") || key.ends_with("_percent") ||
-         std::ranges::find(counts, key) != counts.end();
-}
-
-nlohmann::ordered_json json_value(std::string_view key, const std::string& text) {
-  if (text == "true" || text == "false") {
-    if (key == "in_node_list" || key == "hosted" || key == "dry_run" || key == "degraded" ||
-        key == "supports_extensions")
-      return text == "true";
-  }
-  if (!is_number(key)) return text;
-  const auto number = nlohmann::ordered_json::parse(text, nullptr, false);
-  return number.is_number() ? number : nlohmann::ordered_json(text);
 }
 
 }  // namespace
@@ -195,63 +155,39 @@ std::string age_text(Instant now, Instant then) {
   return fmt::format("{:.3f}", in_seconds(std::max(now - then, Duration{0})));
 }
 
-Stats explain(std::string_view name, const Explanation& explanation,
-              const MemberHistory::Member* history, const NameOf& name_of,
-              const std::vector<std::string>& observers) {
-  Stats result;
+ExplainResponse explain(std::string_view name, const Explanation& explanation,
+                        const MemberHistory::Member* history, const NameOf& name_of,
+                        const std::vector<std::string>& observers) {
+  ExplainResponse result;
   if (explanation.known) {
-    result["member"] = member_section(name, explanation);
+    result.member = member_section(name, explanation);
     if (explanation.hosted) {
-      result["host"] = {{"health_score", std::to_string(explanation.health)},
-                        {"leave", std::string(leave_text(explanation.leave))}};
+      result.host = ExplainedHost{explanation.health, std::string(leave_text(explanation.leave))};
     }
-    if (explanation.detect) result["detection"] = detection_section(explanation, observers);
+    if (explanation.detect) result.detection = detection_section(explanation, observers);
     if (explanation.suspicion) {
-      result["suspicion"] = suspicion_section(explanation, history, name_of);
+      result.suspicion = suspicion_section(explanation, history, name_of);
     }
   }
   if (explanation.has_intent) {
-    result["intent"] = {{"kind", explanation.intent == IntentKind::join ? "join" : "leave"},
-                        {"time", std::to_string(to_number(explanation.intent_time))}};
+    result.intent = ExplainedIntent{explanation.intent == IntentKind::join ? "join" : "leave",
+                                    to_number(explanation.intent_time)};
   }
   if (history != nullptr) add_history(result, explanation.now, *history);
   return result;
 }
 
-void add_paths(Stats& result, const std::vector<ObserverPath>& paths, Duration swim_time) {
+void add_paths(ExplainResponse& result, const std::vector<ObserverPath>& paths,
+               Duration swim_time) {
   if (paths.empty()) return;
   bool degraded = false;
-  std::size_t number = 0;
   for (const ObserverPath& path : paths) {
-    result[fmt::format("path_{}", ++number)] = path_section(path, swim_time);
+    result.paths.push_back(path_section(path, swim_time));
     if (path.report && path.report->observed && path.report->state != PathState::healthy) {
       degraded = true;
     }
   }
-  result["member"]["degraded"] = bool_text(degraded);
-}
-
-nlohmann::ordered_json explanation_json(const Stats& result) {
-  nlohmann::ordered_json shown = nlohmann::ordered_json::object();
-  for (const auto& [section, values] : result) {
-    if (section == "history") {
-      nlohmann::ordered_json& history = shown[section] = nlohmann::ordered_json::array();
-      for (const auto& [number, line] : values) {
-        const std::size_t space = line.find(' ');
-        history.push_back({{"ago_s", json_value("ago_s", line.substr(0, space))},
-                           {"message", space == std::string::npos ? "" : line.substr(space + 1)}});
-      }
-      continue;
-    }
-    nlohmann::ordered_json object = nlohmann::ordered_json::object();
-    for (const auto& [key, text] : values) object[key] = json_value(key, text);
-    if (section.starts_with("path_")) {
-      shown["paths"].push_back(std::move(object));
-    } else {
-      shown[section] = std::move(object);
-    }
-  }
-  return shown;
+  if (result.member) result.member->degraded = degraded;
 }
 
 }  // namespace starling::agent

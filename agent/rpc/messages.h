@@ -14,7 +14,7 @@
 //   unhost-member  {"Name"}                          responds once the member has left
 //   member-tags    {"Member", "Tags", "DeleteTags"}  like tags, for one hosted member
 //   hosted         no body                           responds like members
-//   explain        {"Node"}                          responds like stats (agent/members/explain.h)
+//   explain        {"Node"}                          responds with an ExplainResponse
 //   trace-event    {"Name", "Sample"}                responds with an EventTrace
 //   kv             {"Op", "Key", "Value", "TTL", "Stale"}  responds with a KvResponse
 //   bench          {"Op", "Run", ...}                responds with a BenchResponse

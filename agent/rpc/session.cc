@@ -5,6 +5,7 @@
 
 #include "agent/loop/event_loop.h"
 #include "agent/rpc/bench_messages.h"
+#include "agent/rpc/explain_messages.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent {

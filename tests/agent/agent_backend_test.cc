@@ -95,18 +95,20 @@ TEST(AgentBackend, HostedCountExcludesLocalMember) {
 
 TEST(AgentBackend, ReturnsStatsAndExplanations) {
   BackendFixture f("a");
-  std::optional<Stats> stats, reasons;
+  std::optional<Stats> stats;
+  std::optional<ExplainResponse> reasons;
   f.service.stats([&](const Stats& result) { stats = result; });
   f.service.explain({.node = "a"},
-                    [&](const Stats& result, const std::string&) { reasons = result; });
+                    [&](const ExplainResponse& result, const std::string&) { reasons = result; });
   ASSERT_TRUE(f.run_until([&] { return stats && reasons; }));
   EXPECT_EQ((*stats)["agent"]["name"], "a");
   EXPECT_EQ((*stats)["serf"]["members"], "1");
   EXPECT_EQ((*stats)["tags"], (Tags{{"role", "web"}}));
   EXPECT_EQ((*stats)["starling"]["more"], "7") << "added by other components";
-  EXPECT_TRUE(reasons->contains("member"));
+  EXPECT_TRUE(reasons->member);
   std::string error;
-  f.service.explain({.node = "b"}, [&](const Stats&, const std::string& why) { error = why; });
+  f.service.explain({.node = "b"},
+                    [&](const ExplainResponse&, const std::string& why) { error = why; });
   EXPECT_TRUE(f.run_until([&] { return !error.empty(); }));
   EXPECT_EQ(error, "unknown member \"b\"");
 }
@@ -164,28 +166,29 @@ TEST(AgentBackend, ExplainAsksObserversOnlyForMemberWithDetectionTime) {
     });
   };
   const auto explain_b = [&](BackendFixture& on) {
-    std::optional<Stats> result;
-    on.service.explain({.node = "b"}, [&](const Stats& got, const std::string&) { result = got; });
+    std::optional<ExplainResponse> result;
+    on.service.explain({.node = "b"},
+                       [&](const ExplainResponse& got, const std::string&) { result = got; });
     EXPECT_TRUE(both_until([&] { return result.has_value(); }));
-    return result.value_or(Stats{});
+    return result.value_or(ExplainResponse{});
   };
   a.engine->commands().send(commands::Join{.at = b.engine->transport().bound()},
                             [](const events::Done&) {});
   ASSERT_TRUE(both_until([&] { return a.members.size() == 2 && b.members.size() == 2; }));
-  EXPECT_FALSE(explain_b(b).contains("path_1"));
+  EXPECT_TRUE(explain_b(b).paths.empty());
 
   b.service.change_tags({.tags = {{"detect", "10s"}}, .delete_tags = {}},
                         [](const std::string&) {});
   // The observer starts its heartbeats some time after it has received the tag.
   for (BackendFixture* const on : {&a, &b}) {
-    Stats result;
+    ExplainResponse result;
     ASSERT_TRUE(both_until([&] {
       result = explain_b(*on);
-      return result["path_1"]["state"] == "healthy";
+      return !result.paths.empty() && result.paths[0].state == "healthy";
     }));
-    EXPECT_EQ(result["path_1"]["observer"], "a");
-    EXPECT_EQ(result["member"]["degraded"], "false");
-    EXPECT_FALSE(result.contains("path_2"));
+    EXPECT_EQ(result.paths[0].observer, "a");
+    EXPECT_EQ(result.member->degraded, false);
+    EXPECT_EQ(result.paths.size(), 1U);
   }
 }
 

@@ -101,7 +101,7 @@ struct FakeBackend : Backend {
   }
   void explain(const ExplainRequest& request, ExplainDone done) override {
     if (request.node != "known") return done({}, "no such member");
-    done({{"member", {{"name", request.node}}}}, "");
+    done({.member = ExplainedMember{.name = request.node}}, "");
   }
   void trace_event(const TraceEventRequest& request, TraceEventDone done) override {
     if (request.name != "known") return done({}, "no such event");

@@ -2,6 +2,7 @@
 #include <cmath>
 #include <string>
 
+#include "agent/rpc/explain_messages.h"
 #include "agent/rpc/messages.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -62,6 +63,9 @@ void check_rpc_responses(Bytes input) {
     const auto second = decode_as<KvChange>(as_bytes(again));
     CHECK(second && second->key == change->key && second->value == change->value &&
           second->id == change->id && second->deleted == change->deleted);
+  }
+  if (const auto response = decode_as<ExplainResponse>(input)) {
+    CHECK(explanation_json(*response).is_object());
   }
   static_cast<void>(decode_as<KvResponse>(input));
   static_cast<void>(decode_as<JoinResponseBody>(input));

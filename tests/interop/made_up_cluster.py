@@ -131,7 +131,7 @@ class Cluster:
         if self.states[row] == FAILED:
             happened += [[41.2, "declared dead by db-3, incarnation 1"], [41.2, "failed"]]
         if self.states[row] == SUSPECTED:
-            details["suspicion"] = {"since_s": 4.1, "ends_in_s": 12.2, "accusers": ", ".join(accusers)}
+            details["suspicion"] = {"since_s": 4.1, "ends_in_s": 12.2, "accusers": accusers}
         details["history"] = [{"ago_s": ago, "message": what} for ago, what in happened]
         return {"member": self.info(row), "explain": details}
 

@@ -1,59 +1,45 @@
 #include "agent/members/explain.h"
+#include "agent/rpc/explain_messages.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {
 namespace {
 
-Outcome explained(const Stats& answer, const std::string& error,
+Outcome explained(const ExplainResponse& answer, const std::string& error,
                   const std::vector<std::string>& more) {
   std::string bytes;
   append(bytes, ResponseHeader{.error = "", .sequence = 1});
   append(bytes, ResponseHeader{.error = error, .sequence = 2});
-  append_stats(bytes, answer);
+  append(bytes, answer);
   OneShotServer server(bytes, SIZE_MAX);
   std::vector<std::string> arguments{"-rpc-addr=" + server.address(), "x"};
   arguments.insert(arguments.begin(), more.begin(), more.end());
   return run_command(explain_command(), arguments);
 }
 
-const Stats suspect{{"member",
-                     {{"name", "x"},
-                      {"status", "alive"},
-                      {"status_time", "4"},
-                      {"address", "127.0.0.1:7946"},
-                      {"state", "suspect"},
-                      {"changed_s", "2.500"},
-                      {"incarnation", "3"},
-                      {"in_node_list", "true"},
-                      {"hosted", "false"}}},
-                    {"suspicion",
-                     {{"since_s", "2.500"},
-                      {"ends_in_s", "1.000"},
-                      {"confirmations", "1"},
-                      {"confirmations_needed", "2"},
-                      {"accusers", "b, c"}}},
-                    {"probe", {{"ago_s", "0.100"}, {"result", "unanswered"}}},
-                    {"history", {{"01", "9.000 joined"}, {"02", "2.500 suspected by b"}}}};
+const ExplainResponse suspect{.member = ExplainedMember{.name = "x",
+                                                        .address = "127.0.0.1:7946",
+                                                        .state = "suspect",
+                                                        .status = "alive",
+                                                        .incarnation = 3,
+                                                        .changed_s = 2.5,
+                                                        .in_node_list = true,
+                                                        .supports_extensions = true,
+                                                        .status_time = 4},
+                              .suspicion = ExplainedSuspicion{2.5, 1, 1, 2, {"b", "c"}},
+                              .probe = ExplainedProbe{0.1, "unanswered"},
+                              .history = {{9, "joined"}, {2.5, "suspected by b"}}};
 
 TEST(ExplainCommand, PrintsDetectionSection) {
-  Stats observed = suspect;
-  observed.erase("suspicion");
-  observed.erase("history");
-  observed["detection"] = {{"time", "1s"},
-                           {"dry_run", "true"},
-                           {"observers", "a, k"},
-                           {"last_ack_ago_s", "0.100"},
-                           {"round_trip_ms", "0.3"},
-                           {"longest_heartbeat_gap_ms", "180"},
-                           {"decided_ago_s", "2.000"},
-                           {"voters_asked", "16"},
-                           {"voters_responded", "15"}};
+  ExplainResponse observed = suspect;
+  observed.detection = ExplainedDetection{1, true, {"a", "k"}, 0.1, 0.3, 180, 2, 16, 15};
   const std::string out = explained(observed, "", {}).out;
   EXPECT_NE(
-      out.find("  detection    within 1s (dry run), observers: a, k\n"
-               "               last ack 0.100 s ago, RTT 0.3 ms, longest heartbeat gap 180 ms\n"
-               "               decided 2.000 s ago by quorum probe: unreachable, 15 of 16 voters "
-               "responded\n"),
+      out.find(
+          "  detection    within 1s (dry run), observers: a, k\n"
+          "               last ack 0.100 s ago, RTT 0.300 ms, longest heartbeat gap 180.000 ms\n"
+          "               decided 2.000 s ago by quorum probe: unreachable, 15 of 16 voters "
+          "responded\n"),
       std::string::npos)
       << out;
 }
@@ -75,26 +61,26 @@ TEST(ExplainCommand, PrintsStateProbeSuspicionAndHistory) {
 TEST(ExplainCommand, FlagsLiveMemberWithoutExtensions) {
   const std::string line =
       "  extensions   not supported: events are sent in full, as to Serf peers\n";
-  Stats other = suspect;
-  for (const char* const supported : {"true", "false"}) {
-    other["member"]["supports_extensions"] = supported;
+  ExplainResponse other = suspect;
+  for (const bool supported : {true, false}) {
+    other.member->supports_extensions = supported;
     const bool printed = explained(other, "", {}).out.find(line) != std::string::npos;
-    EXPECT_EQ(printed, supported == std::string("false"));
+    EXPECT_EQ(printed, !supported);
     const auto shown = nlohmann::json::parse(explained(other, "", {"-format=json"}).out);
     EXPECT_EQ(shown["member"]["supports_extensions"], !printed);
   }
-  other["member"]["status"] = "failed";
+  other.member->status = "failed";
   EXPECT_EQ(explained(other, "", {}).out.find(line), std::string::npos)
       << "a failed member receives no events";
 }
 
 TEST(ExplainCommand, ReportsDroppedHistoryEntries) {
-  Stats more = suspect;
-  more["history_limit"] = {{"dropped", "12"}};
+  ExplainResponse more = suspect;
+  more.history_dropped = 12;
   EXPECT_NE(explained(more, "", {}).out.find("  history (older entries dropped: 12)\n"),
             std::string::npos);
   const auto shown = nlohmann::json::parse(explained(more, "", {"-format=json"}).out);
-  EXPECT_EQ(shown["history_limit"]["dropped"], 12);
+  EXPECT_EQ(shown["history_dropped"], 12);
 }
 
 TEST(ExplainCommand, JsonOutputHasTypedValues) {
@@ -120,7 +106,7 @@ TEST(ExplainCommand, UnknownNameIsAnError) {
 
 TEST(ExplainCommand, PrintsDegradedMemberAndEachPath) {
   using namespace std::chrono_literals;
-  Stats degraded{{"member", suspect.at("member")}};
+  ExplainResponse degraded{.member = suspect.member};
   const PathReport indirect{.observed = true,
                             .state = PathState::indirect,
                             .round_trip = 3ms,

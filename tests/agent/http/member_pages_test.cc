@@ -98,8 +98,8 @@ TEST(MemberPages, ExplainSingleMember) {
 TEST(MemberPages, ExplanationHasTypedValuesAndToleratesInvalidUtf8) {
   struct Accused : FakeBackend {
     void explain(const ExplainRequest&, ExplainDone done) override {
-      done({{"death", {{"by", "b\xff"}, {"incarnation", "3"}}},
-            {"history", {{"01", "1.500 declared dead by b\xff"}}}},
+      done({.death = ExplainedDeath{.by = "b\xff", .incarnation = 3},
+            .history = {{1.5, "declared dead by b\xff"}}},
            "");
     }
   } backend;

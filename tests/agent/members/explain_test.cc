@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "agent/rpc/explain_messages.h"
 #include "core/base/hash.h"
 #include "core/swim/versions.h"
 
@@ -44,27 +45,19 @@ TEST(Explain, ListsAccusersOfSuspectMember) {
   history.suspicion = MemberHistory::Suspicion{now, 3, {"b"}};
   history.probe = MemberHistory::Probe{now - 1s, "acked", 2ms};
   history.entries.push_back({now - 3s, "joined"});
-  const Stats result = explain("a", suspect, &history, [](NameHash hash) {
+  const ExplainResponse result = explain("a", suspect, &history, [](NameHash hash) {
     return hash == hash_name("c") ? std::string("c") : std::string();
   });
-  EXPECT_EQ(result.at("member").at("status"), "alive");
-  EXPECT_EQ(result.at("member").at("state"), "suspect");
-  EXPECT_EQ(result.at("member").at("address"), "127.0.0.1:7946");
-  EXPECT_EQ(result.at("member").at("changed_s"), "2.500");
-  EXPECT_EQ(result.at("member").at("supports_extensions"), "false");
-  EXPECT_FALSE(result.at("member").contains("gone_s"));
-  EXPECT_EQ(result.at("suspicion"), (Tags{{"accusers", "b, c, ?"},
-                                          {"confirmations", "2"},
-                                          {"confirmations_needed", "2"},
-                                          {"ends_in_s", "1.000"},
-                                          {"since_s", "2.500"}}));
-  EXPECT_EQ(result.at("probe"),
-            (Tags{{"ago_s", "1.000"}, {"result", "acked"}, {"round_trip_ms", "2.000"}}));
-  EXPECT_EQ(result.at("history"), (Tags{{"01", "3.000 joined"}}));
-  EXPECT_FALSE(result.contains("history_limit"));
+  EXPECT_EQ(explanation_json(result).dump(),
+            R"({"history":[{"ago_s":3.0,"message":"joined"}],"history_dropped":0,)"
+            R"("member":{"address":"127.0.0.1:7946","changed_s":2.5,"hosted":false,)"
+            R"("in_node_list":true,"incarnation":3,"name":"a","state":"suspect","status":"alive",)"
+            R"("status_time":8,"supports_extensions":false},"paths":[],)"
+            R"("probe":{"ago_s":1.0,"result":"acked","round_trip_ms":2.0},)"
+            R"("suspicion":{"accusers":["b","c","?"],"confirmations":2,"confirmations_needed":2,)"
+            R"("ends_in_s":1.0,"since_s":2.5}})");
   history.dropped = 7;
-  EXPECT_EQ(explain("a", suspect, &history, no_name).at("history_limit"), (Tags{{"dropped", "7"}}));
-  EXPECT_FALSE(result.contains("host") || result.contains("death") || result.contains("intent"));
+  EXPECT_EQ(explain("a", suspect, &history, no_name).history_dropped, 7U);
 }
 
 TEST(Explain, DescribesFailedMemberHostedMemberAndIntent) {
@@ -75,19 +68,19 @@ TEST(Explain, DescribesFailedMemberHostedMemberAndIntent) {
                            .state = MemberState::dead,
                            .status = MemberStatus::failed,
                            .gone_since = now - 4s};
-  const Stats result = explain("a", failed, &history, no_name);
-  EXPECT_EQ(result.at("member").at("gone_s"), "4.000");
-  EXPECT_EQ(result.at("member").at("in_node_list"), "false");
-  EXPECT_EQ(result.at("death"), (Tags{{"ago_s", "4.000"}, {"by", "b"}, {"incarnation", "3"}}));
+  const ExplainResponse result = explain("a", failed, &history, no_name);
+  EXPECT_EQ(result.member->gone_s, 4.0);
+  EXPECT_FALSE(result.member->in_node_list);
+  EXPECT_EQ(explanation_json(result)["death"].dump(), R"({"ago_s":4.0,"by":"b","incarnation":3})");
 
   const Explanation own{
       .now = now, .known = true, .hosted = true, .health = 2, .leave = LeaveStage::left};
-  EXPECT_EQ(explain("me", own, nullptr, no_name).at("host"),
-            (Tags{{"health_score", "2"}, {"leave", "has left"}}));
+  EXPECT_EQ(explanation_json(explain("me", own, nullptr, no_name))["host"].dump(),
+            R"({"health_score":2,"leave":"has left"})");
   const Explanation intent{
       .now = now, .has_intent = true, .intent = IntentKind::leave, .intent_time = LamportTime{5}};
-  EXPECT_EQ(explain("x", intent, nullptr, no_name),
-            (Stats{{"intent", {{"kind", "leave"}, {"time", "5"}}}}));
+  EXPECT_EQ(explanation_json(explain("x", intent, nullptr, no_name))["intent"].dump(),
+            R"({"kind":"leave","time":5})");
 }
 
 TEST(Explain, DescribesDetectionTimeObserversAndQuorumProbe) {
@@ -98,33 +91,17 @@ TEST(Explain, DescribesDetectionTimeObserversAndQuorumProbe) {
                        .last_ack = now - 100ms,
                        .round_trip = 300us,
                        .longest_heartbeat_gap = 180ms};
-  EXPECT_EQ(explain("x", observed, nullptr, no_name, {"a", "k", "r"}).at("detection"),
-            (Tags{{"time", "1s"},
-                  {"dry_run", "false"},
-                  {"observers", "a, k, r"},
-                  {"last_ack_ago_s", "0.100"},
-                  {"round_trip_ms", "0.300"},
-                  {"longest_heartbeat_gap_ms", "180.000"}}));
+  EXPECT_EQ(
+      explanation_json(explain("x", observed, nullptr, no_name, {"a", "k"}))["detection"].dump(),
+      R"({"dry_run":false,"last_ack_ago_s":0.1,"longest_heartbeat_gap_ms":180.0,)"
+      R"("observers":["a","k"],"round_trip_ms":0.3,"time_s":1.0})");
   observed.decided_at = now - 2s;
   observed.voters = 16;
   observed.voters_responded = 15;
-  const Tags failed = explain("x", observed, nullptr, no_name).at("detection");
-  EXPECT_EQ(failed.at("decided_ago_s"), "2.000");
-  EXPECT_EQ(failed.at("voters_asked"), "16");
-  EXPECT_EQ(failed.at("voters_responded"), "15");
-}
-
-TEST(ExplanationJson, KeyDeterminesValueType) {
-  const Stats answer{
-      {"member", {{"name", "17"}, {"incarnation", "3"}, {"in_node_list", "false"}}},
-      {"detection",
-       {{"time", "1s"}, {"dry_run", "true"}, {"voters_asked", "16"}, {"voters_responded", "15"}}},
-      {"history", {{"01", "2.500 joined"}, {"02", "0.000 suspected by b"}}}};
-  EXPECT_EQ(explanation_json(answer).dump(),
-            R"({"detection":{"dry_run":true,"time":"1s","voters_asked":16,"voters_responded":15},)"
-            R"("history":[{"ago_s":2.5,"message":"joined"},)"
-            R"({"ago_s":0.0,"message":"suspected by b"}],)"
-            R"("member":{"in_node_list":false,"incarnation":3,"name":"17"}})");
+  const auto failed = explain("x", observed, nullptr, no_name).detection.value();
+  EXPECT_EQ(failed.decided_ago_s, 2.0);
+  EXPECT_EQ(failed.voters_asked, 16U);
+  EXPECT_EQ(failed.voters_responded, 15U);
 }
 
 TEST(Explain, DegradedReportMarksMemberAndEachObserverGetsAPath) {
@@ -134,7 +111,7 @@ TEST(Explain, DegradedReportMarksMemberAndEachObserverGetsAPath) {
   observed.round_trip = 3ms;
   observed.heartbeat_loss_percent = 25;
   observed.relay = {IpAddress::v4(127, 0, 0, 3), 7946};
-  Stats result;
+  ExplainResponse result{.member = ExplainedMember{}};
   add_paths(
       result,
       {{.observer = "a", .report = path_report_of(observed), .relay_name = "r"},
@@ -155,18 +132,18 @@ TEST(Explain, DegradedReportMarksMemberAndEachObserverGetsAPath) {
 }
 
 TEST(Explain, MissingAndHealthyReportsDoNotMarkMemberAsDegraded) {
-  Stats result;
+  ExplainResponse result{.member = ExplainedMember{}};
   add_paths(result, {}, 6s);
-  EXPECT_TRUE(result.empty());
+  EXPECT_FALSE(result.member->degraded.has_value());
   add_paths(result,
             {{.observer = "a"},
              {.observer = "b", .report = PathReport{}},
              {.observer = "c", .report = PathReport{.observed = true}}},
             6s);
-  EXPECT_EQ(result["member"]["degraded"], "false");
-  EXPECT_EQ(result["path_1"]["state"], "no-response");
-  EXPECT_EQ(result["path_2"]["state"], "not-observing");
-  EXPECT_EQ(result["path_3"]["state"], "healthy");
+  EXPECT_EQ(result.member->degraded, false);
+  EXPECT_EQ(result.paths.at(0).state, "no-response");
+  EXPECT_EQ(result.paths.at(1).state, "not-observing");
+  EXPECT_EQ(result.paths.at(2).state, "healthy");
 }
 
 }  // namespace

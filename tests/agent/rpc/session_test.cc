@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/loop/event_loop.h"
+#include "agent/rpc/explain_messages.h"
 #include "tests/agent/cli/replay.h"
 #include "tests/agent/rpc/session/fixture.h"
 
@@ -97,8 +98,8 @@ TEST(RpcSession, ExplainReturnsDetailsOrError) {
   RpcSessionFixture f;
   f.greet();
   std::string known, unknown;
-  append_stats(known, {{"member", {{"name", "known"}}}});
-  append_stats(unknown, {});
+  append(known, ExplainResponse{.member = ExplainedMember{.name = "known"}});
+  append(unknown, ExplainResponse{});
   EXPECT_EQ(f.request("explain", ExplainRequest{.node = "known"}), header("", 9) + known);
   EXPECT_EQ(f.request("explain", ExplainRequest{.node = "x"}),
             header("no such member", 9) + unknown);
