@@ -29,6 +29,7 @@
 
 #include "bench/bench_node.h"
 #include "bench/samples.h"
+#include "core/base/percentile.h"
 #include "io/bind.h"
 #include "io/open.h"
 #include "io/thread/run_shard.h"
@@ -262,11 +263,6 @@ Rate measure_rate(Pinger& pinger, pid_t server, double seconds) {
   const auto answers = static_cast<double>(answered - answered_before);
   return {answers / passed, (cpu_seconds(server) - cpu_before) * 1e6 / answers,
           1000 * static_cast<double>(lost - lost_before) / answers};
-}
-
-double median(std::vector<double> values) {
-  std::ranges::sort(values);
-  return values.empty() ? 0 : values[values.size() / 2];
 }
 
 int run(const AnswerOptions& options) {

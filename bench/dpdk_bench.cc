@@ -27,6 +27,7 @@
 
 #include "bench/bench_node.h"
 #include "bench/samples.h"
+#include "core/base/percentile.h"
 #include "io/clock.h"
 #include "io/dpdk/datagrams.h"
 #include "io/dpdk/eal.h"
@@ -384,11 +385,6 @@ void memif_part(int rounds, Rates& rates) {
     }
   }
   std::filesystem::remove_all(directory);
-}
-
-double median(std::vector<double> values) {
-  std::ranges::sort(values);
-  return values.empty() ? 0 : values[values.size() / 2];
 }
 
 std::string json(const char* name, const Rates& rates) {

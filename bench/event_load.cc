@@ -1,4 +1,4 @@
-// The load client of bench/peers/events. Publishes events over Serf's RPC or NATS's text protocol,
+// The load client of scripts/bench. Publishes events over Serf's RPC or NATS's text protocol,
 // receives them at every subscriber, and prints one line of JSON.
 //
 //   event_load serf|nats SIZE RATE SECONDS PUBLISHER,... SUBSCRIBER,...     addresses are IPv4:port
@@ -6,7 +6,7 @@
 // With a RATE, event k is due at k / RATE, and its latency counts from then. With RATE 0, the
 // client sends as fast as the sockets accept. Each subscriber has one bit per event, so loss and
 // duplicates are exact. NATS core has no acks, so a written event counts as accepted. The program
-// uses no starling code: both systems get the same client, and it builds in seconds.
+// links no starling code: both systems get the same client, and it builds in seconds.
 #include <poll.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "bench/load_client.h"
+#include "core/base/percentile.h"
 
 namespace {
 
@@ -107,12 +108,6 @@ class Load {
       lost += accepted() - std::min(accepted(), each.received);
       slowest = std::min(slowest, each.received);
     }
-    std::ranges::sort(latencies_ms_);
-    const auto quantile = [&](double share) -> double {
-      if (latencies_ms_.empty()) return 0;
-      return latencies_ms_[static_cast<std::size_t>(share *
-                                                    static_cast<double>(latencies_ms_.size() - 1))];
-    };
     const auto elapsed_ns = static_cast<double>(std::max(duration_ns_, delivered_ns_ - start_ns_));
     std::printf(
         "{\"offered\": %lu, \"accepted\": %lu, \"refused\": %s, \"lost\": %lu, \"duplicates\": "
@@ -120,8 +115,8 @@ class Load {
         "\"corrupt\": %lu, \"disconnects\": %lu, \"throughput\": %.1f, \"p50_ms\": %.4f, "
         "\"p99_ms\": %.4f}\n",
         offered_, accepted(), refusal_.empty() ? "false" : "true", lost, duplicates_, corrupt_,
-        disconnects_, static_cast<double>(slowest) * second_ns / elapsed_ns, quantile(0.5),
-        quantile(0.99));
+        disconnects_, static_cast<double>(slowest) * second_ns / elapsed_ns,
+        starling::percentile(latencies_ms_, 0.5), starling::percentile(latencies_ms_, 0.99));
   }
 
  private:

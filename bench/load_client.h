@@ -1,5 +1,5 @@
-// Sockets, the clock and msgpack for the load clients event_load.cc and order_load.cc, which use no
-// starling code.
+// Sockets, the clock and msgpack for the load clients event_load.cc and order_load.cc, which link
+// no starling code.
 #pragma once
 
 #include <arpa/inet.h>

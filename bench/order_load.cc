@@ -1,4 +1,4 @@
-// The load client of bench/peers/order. Publishes in total order over starling's RPC, or puts to
+// The load client of scripts/bench. Publishes in total order over starling's RPC, or puts to
 // etcd over gRPC, and receives the events with `follow` or a watch at every subscriber.
 //
 //   order_load starling|etcd SIZE RATE WINDOW SECONDS PUBLISHER,... SUBSCRIBER,...
@@ -22,6 +22,7 @@
 #include <protozero/pbf_writer.hpp>
 
 #include "bench/load_client.h"
+#include "core/base/percentile.h"
 
 namespace {
 
@@ -294,10 +295,6 @@ class Load final : Observer {
   }
 
   void print() {
-    std::ranges::sort(latencies_ms_);
-    const auto quantile = [&](std::size_t percent) -> double {
-      return latencies_ms_.empty() ? 0 : latencies_ms_[(latencies_ms_.size() - 1) * percent / 100];
-    };
     const auto lost = std::ranges::count_if(
         events_, [&](const Event& event) { return event.accepted && event.seen != all_seen(); });
     const auto elapsed_ns = static_cast<double>(std::max(duration_ns_, delivered_ns_ - start_ns_));
@@ -306,8 +303,9 @@ class Load final : Observer {
         "\"corrupt\": %lu, \"throughput\": %.1f, \"p50_ms\": %.4f, \"p99_ms\": %.4f, "
         "\"stall_s\": %.3f, \"recovered\": %s}\n",
         events_.size() - accepted_, lost, duplicates_, misordered_, corrupt_,
-        static_cast<double>(delivered_ - publishers_) * second_ns / elapsed_ns, quantile(50),
-        quantile(99), static_cast<double>(stall_ns_) / second_ns,
+        static_cast<double>(delivered_ - publishers_) * second_ns / elapsed_ns,
+        starling::percentile(latencies_ms_, 0.5), starling::percentile(latencies_ms_, 0.99),
+        static_cast<double>(stall_ns_) / second_ns,
         events_.back().seen == all_seen() ? "true" : "false");
   }
 

@@ -1,4 +1,4 @@
-"""Network faults and mass failures on real agents, shared by detecting_degraded.py and bench/peers/degraded. Needs root.
+"""Network faults and mass failures on real agents, shared by detecting_degraded.py and scripts/bench. Needs root.
 
 A scenario takes a Trial, starts a cluster, injects a fault and records the measurements in the trial. Agents use the lan
 profile and default settings, and starling agents use `-detect=1s`.
@@ -19,13 +19,14 @@ class Trial:
     """One run of a scenario on agents of one kind.
 
     `fault_seconds` is the duration of a fault that must cause no failure. `limit_seconds` bounds each wait for a detection or
-    a recovery. `arguments` are extra flags for starling agents.
+    a recovery. `arguments` are extra flags for starling agents. `settings` maps an agent's number to options of Agent.
 
     `seconds` maps the name of each wait to its duration, or to None if the wait reached its entry in `limits`.
     """
 
-    def __init__(self, stage, kind, fault_seconds, limit_seconds, arguments=()):
+    def __init__(self, stage, kind, fault_seconds, limit_seconds, arguments=(), settings=lambda number: {}):
         self.stage, self.kind, self.arguments = stage, kind, list(arguments)
+        self.settings = settings
         self.fault_seconds, self.limit_seconds = fault_seconds, limit_seconds
         self.router = Router(stage)
         self.agents = []
@@ -41,8 +42,10 @@ class Trial:
         kind = kind or self.kind
         args = ["-log-level=info", *([*flags, *self.arguments] if kind == "starling" else [])]
         for _ in range(count):
-            self.agents.append(self.router.agent(kind, f"{kind}-{len(self.agents) + 1}", args=args, handle=None,
-                                                 config={"reconnect_interval": "30s"}, **options))  # the default interval
+            number = len(self.agents) + 1
+            own = {"name": f"{kind}-{number}"} | self.settings(number) | options
+            self.agents.append(self.router.agent(kind, args=args, handle=None,
+                                                 config={"reconnect_interval": "30s"}, **own))  # the default interval
         return self.agents[-count:]
 
     def start(self, count=0):

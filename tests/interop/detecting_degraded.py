@@ -1,6 +1,6 @@
 """Failure detection on degraded networks and after mass failures. Needs root.
 
-The checks run the scenarios of bench/peers/degraded once, without retries. Their bounds separate heartbeat detection from
+The checks run the scenarios of scripts/bench once, without retries. Their bounds separate heartbeat detection from
 SWIM, which needs at least 10 s for the loss of a third; they are not performance figures.
 """
 import re

@@ -232,7 +232,7 @@ def af_packet_leave_is_not_a_failure(stage, leaver):
 
 @check(90)
 def af_packet_heartbeats_detect_a_pause(stage):
-    """Heartbeat detection works on a DPDK device. bench/detection measures the shortest usable detection time."""
+    """Heartbeat detection works on a DPDK device."""
     agents = _, serf = pair(stage, AF_PACKET, "star", profile="wan", tags={"detect": f"{WITHIN:g}s"})
     await_heartbeats(stage, agents)
     failed = time_to_fail(agents, [serf], serf.pause)

@@ -9,7 +9,7 @@ test('reference', python, args: [scripts / 'reference', '--check', starling_prog
   depends: lab_program)
 test('limits_page', python, args: [scripts / 'checks/limits.py'], suite: 'lint', timeout: 300)
 test('pages', python, args: [scripts / 'checks/pages.py'], suite: 'lint', timeout: 300)
-test('picture', python, args: [scripts / 'plot-beside-serf', '--check'], suite: 'lint', timeout: 300)
+test('picture', python, args: [scripts / 'bench', '--check'], suite: 'lint', timeout: 300)
 test('format', find_program(scripts / 'format'), args: ['--check'], suite: 'lint', timeout: 600)
 # These compile many files, so only scripts/test --all runs them.
 test('headers', python, suite: 'headers', timeout: 3600, is_parallel: false,

@@ -148,7 +148,6 @@ TEST_F(EventGossip, SendsOneCopyPerMemberWithoutWaitingForTick) {
   }
 }
 
-// bench/event_bench.cc measures larger clusters.
 TEST_F(EventGossip, FrequentEventsCostAFractionOfWhatMemberlistSends) {
   WorldOptions options = probed_world({.nodes = 100}, 7);
   options.compress = false;  // the repetitive payload would compress unrealistically well

@@ -27,11 +27,10 @@ import (
 )
 
 var (
-	part    = flag.String("part", "", "comma-separated parts to run: messages, push_pulls, lzw, ciphers, shards, table, memory (default: all but memory)")
+	part    = flag.String("part", "", "comma-separated parts to run: messages, push_pulls, lzw, ciphers, shards (default: all)")
 	only    = flag.String("only", "", "run only the benchmarks that match this regular expression")
 	rounds  = flag.Int("rounds", 5, "rounds of each measurement")
 	round   = flag.Duration("round", 100*time.Millisecond, "minimum duration of a round")
-	members = flag.Int("members", 1000000, "number of members in the memory part")
 	address = flag.String("address", "127.0.0.1", "loopback address to bind the nodes to")
 	results = map[string]float64{}
 	pattern *regexp.Regexp
@@ -314,8 +313,8 @@ func main() {
 	for _, one := range []struct {
 		name string
 		run  func()
-	}{{"messages", messages}, {"push_pulls", pushPulls}, {"lzw", lzw}, {"ciphers", ciphers}, {"shards", shards}, {"table", table}, {"memory", memory}} {
-		if *part == "" && one.name != "memory" || strings.Contains(","+*part+",", ","+one.name+",") {
+	}{{"messages", messages}, {"push_pulls", pushPulls}, {"lzw", lzw}, {"ciphers", ciphers}, {"shards", shards}} {
+		if *part == "" || strings.Contains(","+*part+",", ","+one.name+",") {
 			one.run()
 		}
 	}
