@@ -6,7 +6,7 @@ import time
 
 import rpc
 from basics import expect_events_once, user_events
-from harness import Failure, check, expect, expect_equal
+from harness import check, expect, expect_equal
 from telemetry import Collector
 
 RULES = ["auto", "count", "saturate", "hops", "decay:0.8", "compare", "digest"]
