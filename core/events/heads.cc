@@ -50,14 +50,14 @@ LogSummary summary_for(const LogState& state, const Endpoint& to, SummaryStage s
 }
 
 // The message may come from another address than the row's, so it is only checked for a live row.
-void learn_log_support(ShardState& shard, const LogSummary& summary, bool relays) {
+void learn_log_support(ShardState& shard, Instant now, const LogSummary& summary, bool relays) {
   const std::optional<Slot> slot = shard.members.find(NameHash{summary.member});
   if (!slot || shard.is_self(*slot)) return;
   learn_abilities(
-      shard, *slot,
+      shard, now, *slot,
       ability_extensions | ability_logs | (relays ? ability_log_relay : std::uint8_t{0}));
-  learn_abilities(shard, *slot, summary.missing_services);
-  if (summary.ungrouped) learn_abilities(shard, *slot, ability_ungrouped);
+  learn_abilities(shard, now, *slot, summary.missing_services);
+  if (summary.ungrouped) learn_abilities(shard, now, *slot, ability_ungrouped);
 }
 
 void send_differing_heads(LogState& state, Instant now, const Endpoint& to, const LogSummary& ours,
@@ -157,7 +157,7 @@ void send_log_hello(LogState& state, Slot slot) {
 void apply_log_summary(LogState& state, Instant now, const Endpoint& from,
                        const LogSummary& summary) {
   const bool welcome = summary.stage == SummaryStage::welcome;
-  learn_log_support(state.shard, summary, !welcome || summary.other == summary.member);
+  learn_log_support(state.shard, now, summary, !welcome || summary.other == summary.member);
   LogSummary ours = summary_for(state, from, SummaryStage::differs, summary.cookie);
   if (summary.stage == SummaryStage::hello) {
     if (!state.shard.hosted.has(NameHash{summary.other})) return;

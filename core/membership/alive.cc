@@ -116,6 +116,12 @@ Bytes message_to_forward(const Alive& alive, const Versions& versions, const End
   return out.written();
 }
 
+// Serf has no event for a change of versions, but the application's copy of the row needs it.
+void report_versions(ShardState& shard, Instant now, Slot slot) {
+  if (shard.serf.status(slot) == MemberStatus::none) return;
+  shard.report.member(now, shard.members, shard.serf, slot, std::nullopt, shard.counters);
+}
+
 void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash hash,
                const Alive& alive, const Versions& versions, const Endpoint& at,
                const AliveOrigin& origin) {
@@ -142,7 +148,8 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
     if (rejoins) make_urgent(shard, now, subject_of(slot));
   }
 
-  if (before != MemberState::alive || shard.members.versions(slot) != versions) {
+  const bool versions_changed = shard.members.versions(slot) != versions;
+  if (before != MemberState::alive || versions_changed) {
     const LiveRow live(shard, slot);
     shard.members.versions(slot) = versions;
     shard.members.state(slot) = MemberState::alive;
@@ -175,6 +182,7 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
     case StatusChange::update:
       return serf_updated(membership, now, slot);
     case StatusChange::none:
+      if (versions_changed) report_versions(shard, now, slot);
       return;
   }
 }
@@ -213,13 +221,14 @@ bool admit_member(ShardState& shard, Instant now, const Applicant& applicant) {
   return false;
 }
 
-void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities) {
+void learn_abilities(ShardState& shard, Instant now, Slot slot, std::uint8_t abilities) {
   const std::uint8_t known = shard.members.versions(slot).abilities;
   if ((known | abilities) == known) return;
   {
     const LiveRow live(shard, slot);
     shard.members.versions(slot).abilities |= abilities;
   }
+  report_versions(shard, now, slot);
   if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
   if ((abilities & ability_timed_envelope) != 0)
     learn_envelope(shard, shard.members.endpoint(slot), abilities);
@@ -307,7 +316,7 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
     case AliveVerdict::ignore:
       if (facts.exists && !facts.is_self && !facts.address_differs) {
         if (alive.incarnation == facts.stored) {
-          learn_abilities(shard, *slot, versions.abilities);
+          learn_abilities(shard, now, *slot, versions.abilities);
         }
         update_known_alives(shard, hash, facts, origin);
       }

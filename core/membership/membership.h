@@ -43,7 +43,7 @@ struct AliveOrigin {
 void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
                  const AliveOrigin& origin);
 // Adds the ability bits (supported starling extensions) that a peer reported to the member's row.
-void learn_abilities(ShardState& shard, Slot slot, std::uint8_t abilities);
+void learn_abilities(ShardState& shard, Instant now, Slot slot, std::uint8_t abilities);
 // Returns the result of MemberlistOptions::admit. Counts and traces a refusal.
 bool admit_member(ShardState& shard, Instant now, const Applicant& applicant);
 
