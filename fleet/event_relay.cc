@@ -58,9 +58,14 @@ bool EventRelay::Port::broadcast(const StoredPtr& event) {
                  cluster_ == cell && relay_.topology_.options().serf),
       [event, backlog = backlog_bytes_, log = member_.context().log](const events::Done& done) {
         *backlog -= event->bytes();
-        if (done.result != CommandResult::ok)
+        if (done.result != CommandResult::ok) {
           log.refused("fleet event")
               .warn("fleet: The engine refused an event: name={}", event->name);
+        } else if (done.number > 0) {
+          log.refused("fleet event")
+              .warn("fleet: Serf members miss an event of another cell: name={} members={}; {}",
+                    event->name, done.number, done.text);
+        }
       });
   return true;
 }

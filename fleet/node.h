@@ -35,6 +35,10 @@ class Node final : member::FleetLink {
   std::optional<Endpoint> address_of(std::string_view name) override {
     return roster.address_of(name);
   }
+  bool is_cell_only(std::string_view name) override {
+    const auto row = topology.cell().mirror().find(name);
+    return row && !topology.can_bridge(*row);
+  }
   bool has_remote_peers() override {
     return topology.backbone() != nullptr && topology.backbone()->mirror().living() > 1;
   }

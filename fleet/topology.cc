@@ -5,7 +5,6 @@
 
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
-#include "core/swim/versions.h"
 #include "member/base/address_text.h"
 #include "member/base/go_text.h"
 #include "member/mirror/tag_text.h"
@@ -103,8 +102,9 @@ void Topology::on_keyring(const Keyring& keyring) {
   });
 }
 
+// Agents agree on tags, but not on abilities, which a Serf member does not pass on.
 bool Topology::can_bridge(const member::MemberView& row) const {
-  return speaks_extensions(row.versions) && find_tag(row.tags, cell_tag) == options_.cell;
+  return find_tag(row.tags, cell_tag) == options_.cell;
 }
 
 std::optional<unsigned> Topology::bridge_rank() const {

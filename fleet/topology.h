@@ -74,6 +74,8 @@ class Topology final : member::Service {
   std::optional<unsigned> bridge_rank() const;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
+  // Returns true if this member of the cell has a fleet::Node.
+  bool can_bridge(const member::MemberView& row) const;
   // On the backbone, returns true if the cell has live members without a fleet::Node.
   bool is_mixed() const { return mixed_; }
   // Returns true if the agent is on the backbone, has its table and reaches its members.
@@ -102,7 +104,6 @@ class Topology final : member::Service {
   bool take(const events::User&) override { return false; }
   void on_keyring(const Keyring& keyring) override;
   void on_backbone_member(std::string_view name);
-  bool can_bridge(const member::MemberView& row) const;
   CellSummary summarize();
   member::Tags backbone_tags();
   void publish_tags();

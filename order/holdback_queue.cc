@@ -134,6 +134,9 @@ void HoldbackQueue::deliver(const Held& held) {
     Run& run = run_for(held.event->run);
     held.event->delivery.late = held.number <= run.skipped;
     run.delivered = held.number;
+  }
+  // Members that never receive the event must not wait for it as a dependency.
+  if (held.number != 0 && state_.host.reaches_all_members(held.event->delivery.sender)) {
     for (const Dependency& covered : held.dependencies) {
       const auto known = frontier_.find(covered.run);
       if (known != frontier_.end() && known->second.first <= covered.number) frontier_.erase(known);

@@ -19,6 +19,8 @@ class Host : public DirectSender {
   // engine's ring is. The host must pass each completion to Ordering::on_broadcast_done(), in
   // order. Ordering bounds the bytes that are outstanding.
   virtual void broadcast(const commands::UserEvent& event) = 0;
+  // Returns false if the broadcasts of `sender` reach fewer members than those of this member.
+  virtual bool reaches_all_members(std::string_view /*sender*/) { return true; }
   // Sets `sequencer_tag` to `topics`, and `since_tag` to `since` unless that is 0. Removes both
   // tags if `topics` is empty.
   virtual void advertise(std::string_view topics, std::uint64_t since) = 0;

@@ -115,6 +115,12 @@ void BenchCoordinator::open(const BenchRequest& request) {
 
 void BenchCoordinator::read_clocks(unsigned rounds_left) {
   begin_round({.operation = BenchOperation::clock}, [this, rounds_left] {
+    // Library members do not take part in benchmarks.
+    const auto is_silent = [](const Sampled& member) { return !member.status; };
+    const auto responding = std::ranges::count_if(sample_, std::not_fn(is_silent));
+    if (rounds_left == clock_rounds && responding > 1 &&
+        std::cmp_greater_equal(responding, senders_))
+      std::erase_if(sample_, is_silent);
     if (const std::string error = round_error(); !error.empty()) {
       sample_.clear();
       return respond(error);

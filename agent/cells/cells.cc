@@ -88,8 +88,18 @@ void Cells::redirect(JoinTarget target, const Lookup& lookup) {
   const bool is_seed = remove_own_addresses(seeds, {parts_.bind, parts_.advertise});
   if (seeds.empty()) return lookup.done(target);
   // Bridges merge a split cell. Partition checks of all agents would overload the seeds.
-  if (!options.serf && lookup.background && parts_.engine.member().mirror().living() > 1)
-    return lookup.done(JoinTarget{});
+  const member::MembersMirror& cell = parts_.engine.member().mirror();
+  if (lookup.background && cell.living() > 1) {
+    if (!options.serf) {
+      for (const Endpoint& seed : seeds) node_.topology.add_seed(seed);
+      return lookup.done(JoinTarget{});
+    }
+    // A Serf member logs an error for each placement request.
+    member::MembersMirror::Walk walk;
+    cell.visit_more(walk, SIZE_MAX,
+                    [&](const member::MemberView& row) { std::erase(seeds, row.endpoint); });
+    if (seeds.empty()) return lookup.done(target);
+  }
   const auto call = placements_.emplace(placements_.end());
   *call = fleet::request_placement(
       node_.channels, options, seeds,

@@ -19,6 +19,8 @@ class FleetLink {
                       const std::shared_ptr<EventSender>& sender) = 0;
   // Returns the gossip address of a sequencer in another cell.
   virtual std::optional<Endpoint> address_of(std::string_view name) = 0;
+  // Returns true if `name` is a member of this cell whose events and requests stay in it.
+  virtual bool is_cell_only(std::string_view name) = 0;
   // Returns true on a member of a backbone that has other live members.
   virtual bool has_remote_peers() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.

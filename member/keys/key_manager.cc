@@ -117,6 +117,11 @@ void KeyManager::on_change_query(KeyChange change, const SeenQuery& query,
     return respond.for_all_members(encoded({}));  // Serf's response has no message either
   }
   if (!admit_query(to_text(change), query, respond)) return;
+  if (context_.fleet != nullptr && context_.fleet->is_cell_only(query.from)) {
+    ++queries_refused_;
+    return respond.for_all_members(
+        encoded({.message = "this would change one cell only; use an agent that has -cell"}));
+  }
   const auto key = context_.gate.admit({CommandKind::keys, to_text(change), {}, *raw});
   if (!key) return respond.for_all_members(encoded({.message = key.error()}));
   const auto done = [respond](const std::string& error) {

@@ -67,6 +67,9 @@ class OrderService final : private Service, private order::Host {
     member_.direct().reply(requester, message);
   }
   void broadcast(const commands::UserEvent& event) override;
+  bool reaches_all_members(std::string_view sender) override {
+    return context_.fleet == nullptr || !context_.fleet->is_cell_only(sender);
+  }
   void advertise(std::string_view topics, std::uint64_t since) override;
   void deliver(const order::Delivery& delivery) override;
   void on_space() override;

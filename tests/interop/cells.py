@@ -238,7 +238,34 @@ def cells_take_over_a_running_serf_cluster(stage):
     names = ["bridge", "flat", "library", "new", "serf"]
     expect_responses(new, ["whoami"], names, names, "a query to the Serf cell")
     expect_equal(keys_of(new), {fleet.key: 5}, "the keys")
+    expect_error(serf.cli("keys", f"-install={new_key()}"), "one cell only")
+    new.do("event", "large", "x" * 500)
+    fleet.agents[0].expect_logged("Serf members miss an event of another cell: name=large members=1")
     flat.kill()
     flat.command += ["-cell=auto", "-zone=east"]
     fleet.start(flat)
     fleet.expect("the member has moved", lambda: statuses(new, Tags={"cell": "east-1"}), {"flat": "alive", "new": "alive"})
+
+
+@check(60)
+def cells_agree_on_bridges_with_a_serf_seed(stage):
+    fleet = Fleet(stage)
+    serf = stage.started("serf", "serf", key=fleet.key)
+    for number in range(6):
+        agent = fleet.start(fleet.agent(f"legacy-{number}", "legacy", "-cell-serf"), join=[serf])
+    fleet.expect("three bridges remain", lambda: len(bridges(fleet.agents)), 3)
+    serf.do("leave")
+    fleet.expect("Serf's size limit ends", lambda: agent.cli("event", "-order=fifo", "large", "x" * 500).returncode, 0)
+
+
+@check(90)
+def cells_reconnect_to_a_seed_at_a_new_address(stage):
+    fleet, seeds = Fleet(stage), stage.directory / "seeds"
+    old = fleet.add("old", "hub", "-view=all")
+    seeds.write_text(old.address)
+    for number in range(2):
+        fleet.start(fleet.agent(f"west-{number}", "west", f"-retry-join=exec=cat {seeds}", "-retry-interval=1s"), join=[])
+    fleet.expect_formed()
+    old.kill()
+    seeds.write_text(fleet.start(fleet.agent("new", "hub", "-view=all"), join=[]).address)
+    fleet.expect_formed()

@@ -29,6 +29,13 @@ TEST_F(Holdback, CausalEventAndItsSendersLaterEventsWaitForTheCause) {
   EXPECT_EQ(c.got.names, (Texts{"cause", "effect", "next"}));
 }
 
+TEST_F(Holdback, EventThatStaysInACellIsNoDependency) {
+  run(3s);
+  b.peers_are_cell_only = true;
+  publish_cause_and_effect();
+  EXPECT_EQ(c.got.names, (Texts{"effect", "next"}));
+}
+
 TEST_F(Holdback, MissingCauseYieldsAGapAndIsLateIfItArrives) {
   run(3s);
   publish_cause_and_effect();

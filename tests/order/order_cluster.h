@@ -68,6 +68,8 @@ class OrderCluster : public testing::Test {
     std::string name, payload, stamp;
   };
   struct Node final : Host {
+    bool peers_are_cell_only = false;
+    bool reaches_all_members(std::string_view) override { return !peers_are_cell_only; }
     Node(OrderCluster& owner, std::uint16_t index) : cluster(owner), number(index) {}
     Now now() const {
       const Duration wall = cluster.time.time_since_epoch() + 500'000h + clock_error;
