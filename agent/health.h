@@ -49,10 +49,10 @@ class Health {
   std::string_view startup_error(Instant now) const;
   // Returns whether the member list is complete. `stale` covers only other cells.
   ViewStatus table(Instant now) const;
-
- private:
+  // Returns true if the agent has started its cluster, and so has no state to load.
   bool is_first_member(Instant now) const;
 
+ private:
   PeerSource source_ = PeerSource::none;
   member::JoinState join_ = member::JoinState::alone;
   bool was_first_member_ = false;

@@ -94,6 +94,8 @@ class KvReplica {
   std::expected<void, Error> prepare_read(Instant now);
   const LwwMap& map() const { return map_; }
   bool ready() const { return ready_; }
+  // Returns true while peers may hold entries that this replica has yet to load.
+  bool loading() const { return !ready_ && members_ > 1; }
 
   // Whether the file should be rewritten: after a change, and periodically, so that its age shows
   // how long the replica was offline.

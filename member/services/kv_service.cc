@@ -92,9 +92,19 @@ std::expected<void, kv::Error> KvService::prepare_read() {
   return replica_.prepare_read(context_.host.now());
 }
 
+// Hosted members have no replica.
+void KvService::on_member(const events::Member& event) {
+  const bool hosted = is_live_status(event.status) && event.change != MemberEventKind::reap &&
+                      event.name != member_.name() && context_.host.hosts(event.name);
+  if (event.number >= is_hosted_.size()) is_hosted_.resize(event.number + 1);
+  hosted_ = hosted_ + hosted - is_hosted_[event.number];
+  is_hosted_[event.number] = hosted;
+  count_members();
+}
+
 void KvService::count_members() {
   const bool remote = context_.fleet != nullptr && context_.fleet->has_remote_peers();
-  replica_.set_members(member_.mirror().living() + (remote ? 1 : 0), context_.host.now());
+  replica_.set_members(member_.mirror().living() - hosted_ + (remote ? 1 : 0), context_.host.now());
   after_input();
 }
 

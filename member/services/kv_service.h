@@ -38,7 +38,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   kv::KvReplica::Time time() const;
 
  private:
-  void on_member(const events::Member&) override { count_members(); }
+  void on_member(const events::Member& event) override;
   void on_remote_peers() override { count_members(); }
   void count_members();
   bool take(const events::User& event) override;
@@ -54,6 +54,8 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   const Callbacks callbacks_;
   kv::KvReplica replica_;
   const std::shared_ptr<Outbox> outbox_;
+  std::vector<bool> is_hosted_;  // by member number: live, and hosted by this member
+  std::size_t hosted_ = 0;
   std::uint64_t timestamps_logged_ = 0;
   std::uint64_t refused_logged_ = 0;
   Timers::Id tick_timer_ = 0;

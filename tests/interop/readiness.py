@@ -224,3 +224,20 @@ def process_exits_do_not_make_discovery_stale(stage):
     while servers:
         servers.pop().kill()
         stage.wait("DNS omits the server", lambda: ((seen := resolve(agent, "web.service")) == (0, len(servers), False), seen), 5)
+
+
+@check(40)
+def ready_agent_has_loaded_the_kv_store(stage):
+    old = serving(stage, "old")
+    for number in range(150):
+        old.do("kv", "set", f"key-{number}", "v" * 900)
+    new = serving(stage, "new", f"-join={old.address}")
+    expect_readyz(stage, new, "ready")
+    old.kill()
+    expect_equal(len(new.do("kv", "list").splitlines()), 150, "the keys of the new agent")
+
+
+@check(40)
+def hosted_members_are_no_kv_peers(stage):
+    agent = serving(stage, "gateway", f"-retry-join={stage.addresses.take()}", "-host-members=device:1")
+    stage.hold("the replica is not ready", lambda: ((seen := get(agent, "/v1/kv/key")[0]) == 503, seen), 7)
