@@ -159,10 +159,10 @@ void NameConflictResolver::give_up(const std::string& name, const VoteCount& vot
 
 void NameConflictResolver::cast_vote(const SeenQuery& query,
                                      const QueryManager::Responder& respond) {
-  // Every member on this node votes, except the one whose name is contested.
+  // Hosted members would all vote for their host, and outnumber its rival's peers.
+  if (query.payload == options_.own_name) return;
   const std::string vote = encode_conflict_vote(members_, query.payload);
   respond.for_hosted(vote, query.payload);
-  if (query.payload == options_.own_name) return;
   context_.log.routine("vote-query")
       .debug("serf: Got conflict resolution query for '{}'", query.payload);
   respond(vote, [this](const std::string& error) {

@@ -161,6 +161,7 @@ void AutoRejoin::dial(const Endpoint& endpoint) {
 std::vector<Endpoint> AutoRejoin::without_live_members(std::vector<Endpoint> endpoints) const {
   for (Endpoint& endpoint : endpoints) endpoint = unmapped_endpoint(endpoint);
   std::ranges::sort(endpoints);
+  endpoints.erase(std::ranges::unique(endpoints).begin(), endpoints.end());
   std::vector<bool> living(endpoints.size());
   MembersMirror::Walk walk;
   static_cast<void>(

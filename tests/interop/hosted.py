@@ -235,3 +235,14 @@ def hosted_member_moves_to_another_gateway(stage):
                    lambda: ((seen := viewer.members().get("lamp", {})).get("status") == "alive"
                             and seen.get("addr") == f"{second.address}:7946", seen), 120)
     expect("lamp" in hosted_names(second), "the second gateway no longer hosts the lamp")
+
+
+@check(40)
+def hosted_members_do_not_vote_for_their_host(stage):
+    one, two = stage.pair("starling", "starling")
+    established = stage.started("starling", "db", join=[one])
+    stage.expect_all_alive([one, two, established])
+    newcomer = stage.agent("starling", "newcomer", args=["-node=db", "-host-members=device:5"])
+    newcomer.start([one], wait=False)
+    newcomer.expect_exit(1, 20)
+    expect_equal(established.process.poll(), None, "the exit status of the established agent")
