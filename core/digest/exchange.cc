@@ -256,6 +256,7 @@ void Exchange::send_refining(SyncOutbox& out) {
     out.send(header(),
              SyncDigest{.root = digest.root().sum,
                         .count = digest.root().count,
+                        .byte = byte_of_round(),
                         .fold_log2 = bucket_bits,
                         .first_bucket = static_cast<std::uint16_t>(part * fine_part_groups),
                         .sums = std::as_bytes(std::span(sums))});

@@ -26,7 +26,7 @@ void Doorbell::acknowledge() {
 
 bool Doorbell::wait(Duration at_most) const {
   pollfd watched{.fd = event_.descriptor(), .events = POLLIN, .revents = 0};
-  const Duration bounded = std::min<Duration>(at_most, std::chrono::hours(1));
+  const Duration bounded = std::clamp<Duration>(at_most, Duration::zero(), std::chrono::hours(1));
   const auto milliseconds = std::chrono::ceil<std::chrono::milliseconds>(bounded).count();
   return ::poll(&watched, 1, static_cast<int>(milliseconds)) > 0;
 }
