@@ -11,6 +11,7 @@ namespace {
 // Long enough for a standby bridge's copy. The protocols of auxiliary events repair other losses.
 constexpr Duration auxiliary_holdback_time = std::chrono::milliseconds(100);
 constexpr Duration event_rate_burst = std::chrono::milliseconds(50);
+constexpr Duration event_rate_debt_max = std::chrono::seconds(1);
 // Counts an event's CPU time towards the rate limit.
 constexpr std::size_t event_overhead_bytes = 200;
 
@@ -153,8 +154,9 @@ bool EventRelay::may_send(const std::shared_ptr<member::EventSender>& sender) {
 void EventRelay::spend(std::size_t bytes) {
   const std::uint64_t nanoseconds = (bytes + event_overhead_bytes) * std::uint64_t{1'000'000'000} /
                                     topology_.options().event_rate;
-  // The bound keeps a sender with a higher limit from delaying this agent for long.
-  spent_until_ = std::clamp(spent_until_, now(), now() + holdback_time_max) + Duration(nanoseconds);
+  // The bound keeps the backlog of a partition from delaying this agent's events for long.
+  spent_until_ =
+      std::clamp(spent_until_, now(), now() + event_rate_debt_max) + Duration(nanoseconds);
 }
 
 void EventRelay::receive(const events::User& copy, std::optional<Cluster> from) {
@@ -205,6 +207,7 @@ void EventRelay::release(std::uint64_t id) {
     run.delivered = event->stamp.number;
     // A restarted bridge copies the events from before its start, but does not deliver them again.
     if (event->sent() >= run.horizon) {
+      run.horizon = Instant::min();  // sent() is an estimate, and can decrease within a run
       deliver(*event);
     } else if (event->sent() >= started_) {  // it may be a duplicate of a forgotten run
       deliver_gap(*event, 1);
