@@ -236,6 +236,26 @@ TEST(Exchange, ConvergesAfterConcurrentRowChanges) {
   expect_equal(ours, theirs);
 }
 
+TEST(Exchange, RefiningDigestsNameTheByteOfTheirRound) {
+  test::MemberBag ours({.coded_symbols = 16'384}), theirs({.coded_symbols = 16'384});
+  differ(ours, theirs, 100'000, {25, 25, 25, 25}, true);
+  test::SyncLink link(ours, theirs, {.coded_symbols_max = 16'384});
+  std::vector<int> bytes;
+  link.intercept([&](const SyncMessage& message) {
+    const auto* digest = std::get_if<SyncDigest>(&message.body);
+    if (digest == nullptr) return false;
+    if (digest->fold_log2 == bucket_bits) {
+      bytes.push_back(digest->byte);
+    } else if (digest->byte == 1) {  // the second round finds a large difference
+      for (std::uint32_t number = 0; number < 3000; ++number) change(theirs, 50'000 + number, 7);
+    }
+    return false;
+  });
+  EXPECT_TRUE(link.run().converged());
+  ASSERT_FALSE(bytes.empty());
+  EXPECT_EQ(bytes.front(), 1);
+}
+
 TEST(Exchange, GivesUpOnUnresponsivePeer) {
   test::MemberBag ours({}), theirs({});
   fill(ours, 0, 100);
