@@ -243,10 +243,8 @@ TEST(Exchange, RefiningDigestsNameTheByteOfTheirRound) {
   std::vector<int> bytes;
   link.intercept([&](const SyncMessage& message) {
     const auto* digest = std::get_if<SyncDigest>(&message.body);
-    if (digest == nullptr) return false;
-    if (digest->fold_log2 == bucket_bits) {
-      bytes.push_back(digest->byte);
-    } else if (digest->byte == 1) {  // the second round finds a large difference
+    if (digest != nullptr && digest->fold_log2 == bucket_bits) bytes.push_back(digest->byte);
+    if (digest == nullptr) {  // the second round finds a large difference
       for (std::uint32_t number = 0; number < 3000; ++number) change(theirs, 50'000 + number, 7);
     }
     return false;
