@@ -159,7 +159,9 @@ std::vector<Directory::Failed> Directory::failed(const TopicList& topics, Instan
   for (const auto& [name, entry] : all_) {
     if (entry.alive || entry.reported || entry.forget <= now) continue;
     if (!share_topics(topics, entry.topics)) continue;
-    failed.push_back({.name = name, .topics = list_text(entry.topics), .since = entry.since});
+    failed.push_back({.name = name,
+                      .topics = list_text(entry.topics),
+                      .since = entry.failed() ? entry.since : Failed::restarted});
   }
   return failed;
 }

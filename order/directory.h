@@ -81,6 +81,8 @@ class Directory {
     std::string name;
     std::string topics;  // the value of its tag
     std::uint64_t since = 0;
+    // The value of `since` for a sequencer that has restarted, and so deposes no active one.
+    static constexpr std::uint64_t restarted = UINT64_MAX;
   };
   // Failed sequencers that this member has observed itself and that share a prefix with `topics`.
   std::vector<Failed> failed(const TopicList& topics, Instant now) const;
@@ -96,7 +98,9 @@ class Directory {
     bool alive = false;
     bool reported = false;
     Instant forget = Instant::max();
-    bool failed() const { return !alive && (reported || forget == Instant::max()); }
+    bool failed() const {
+      return !alive && (reported ? since != Failed::restarted : forget == Instant::max());
+    }
   };
   const SequencerEntry* first_for(std::string_view topic, Instant now) const;
   std::map<std::string, SequencerEntry, std::less<>> all_;

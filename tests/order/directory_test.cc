@@ -91,6 +91,15 @@ TEST_F(KnownSequencers, OldestCompetitorWins) {
 }
 
 // New members do not learn of failed members through gossip.
+TEST_F(KnownSequencers, ReportOfARestartStopsOnlyAWaitingSequencer) {
+  learn("a", "all", 4);
+  all.learn({.status = MemberStatus::alive, .name = "a"}, now);
+  Directory other;
+  other.add_failure_report(all.failed({}, now).at(0), now);
+  EXPECT_TRUE(other.competitor({.topics = {}, .name = "b"}, now));
+  EXPECT_FALSE(other.competitor({.topics = {}, .name = "b", .since = 9}, now));
+}
+
 TEST_F(KnownSequencers, PeersReportFailedSequencers) {
   learn("a", "bi,db", 4, MemberStatus::failed);
   learn("b", "all", 0, MemberStatus::failed);
