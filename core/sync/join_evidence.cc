@@ -31,8 +31,9 @@ void note_state_header(SyncState& sync, Instant now, Session& session) {
 }
 
 void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
-  if (shard.join_evidence.listed && shard.join_evidence.table_received) return;
   const Endpoint at{IpAddress(row.address), row.port != 0 ? row.port : shard.options.bind_port()};
+  if (session.nodes_merged == 1) session.evidence.first_at = at;
+  if (shard.join_evidence.listed && shard.join_evidence.table_received) return;
   const Hosted* const self = shard.hosted.find(row.name);
   if (self == nullptr) {
     session.evidence.has_peer = true;

@@ -39,6 +39,7 @@ struct StateEvidence {
   bool has_responder = false;  // such a member at the address that this node dialed
   bool has_self = false;       // a hosted member, live and at its own address
   Slot first = no_slot;        // the first row, which is the sender if it is new or sends a sample
+  Endpoint first_at;           // the gossip address of that row, whichever shard owns it
 };
 
 struct Session {

@@ -241,3 +241,12 @@ def ready_agent_has_loaded_the_kv_store(stage):
 def hosted_members_are_no_kv_peers(stage):
     agent = serving(stage, "gateway", f"-retry-join={stage.addresses.take()}", "-host-members=device:1")
     stage.hold("the replica is not ready", lambda: ((seen := get(agent, "/v1/kv/key")[0]) == 503, seen), 7)
+
+
+@check(40)
+def seed_loads_the_members_of_a_large_gateway_at_once(stage):
+    seed = serving(stage, "seed", profile="wan")
+    serving(stage, "gateway", f"-join={seed.address}", "-host-members=device:1200", profile="wan")
+    stage.wait("the seed lists all members", lambda: ((seen := len(seed.members())) == 1202, seen), 20)
+    with stage.exact_timeouts():  # the periodic exchange would take a minute or more
+        expect_readyz(stage, seed, "ready", 15)
