@@ -333,6 +333,7 @@ bool Agent::start_rpc() {
 }
 
 bool Agent::start_servers() {
+  health_.set_kv_loading([this] { return ordered_broadcast_->map().replica().loading(); });
   auto servers =
       Servers::open({.config = config_,
                      .loop = loop_,

@@ -36,7 +36,7 @@ ViewStatus Health::table(Instant now) const {
 std::string_view Health::startup_error(Instant now) const {
   if (leaving_) return "leaving the cluster";
   if (!started_) return "starting";
-  const bool joining = !joins_tried_ || join_ == JoinState::loading;
+  const bool joining = !joins_tried_ || join_ == JoinState::loading || is_loading_kv(now);
   if (joining && now - *started_ < join_time_max) return "joining the cluster";
   return liveness_error(now);
 }
@@ -47,6 +47,7 @@ std::string_view Health::readiness_error(Instant now) const {
   if (join_ == JoinState::refused) return refusal_;
   if (join_ == JoinState::unconfirmed && !is_first_member(now))
     return "waiting for a peer to acknowledge this member";
+  if (is_loading_kv(now)) return "loading the KV store";
   return startup_error(now);
 }
 

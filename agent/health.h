@@ -36,6 +36,7 @@ class Health {
   void set_join(Instant now, member::JoinState state, std::string_view refusal);
   // Adds the state of the members of other cells to table().
   void set_remote_view(ViewSource view) { remote_view_ = std::move(view); }
+  void set_kv_loading(std::function<bool()> loading) { kv_loading_ = std::move(loading); }
   void leaving() { leaving_ = true; }
   // Records that a limit keeps members out of the table, which makes the agent unready with
   // `error` as the reason. An empty string clears the condition.
@@ -49,10 +50,13 @@ class Health {
   std::string_view startup_error(Instant now) const;
   // Returns whether the member list is complete. `stale` covers only other cells.
   ViewStatus table(Instant now) const;
-  // Returns true if the agent has started its cluster, and so has no state to load.
-  bool is_first_member(Instant now) const;
 
  private:
+  bool is_first_member(Instant now) const;
+  // A rolling replacement stops the next agent once this one is ready.
+  bool is_loading_kv(Instant now) const { return kv_loading_() && !is_first_member(now); }
+
+  std::function<bool()> kv_loading_ = [] { return false; };
   PeerSource source_ = PeerSource::none;
   member::JoinState join_ = member::JoinState::alone;
   bool was_first_member_ = false;

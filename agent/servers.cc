@@ -189,11 +189,7 @@ void Servers::add_metrics() {
 
 std::string Servers::readiness_error() const {
   const std::string_view error = parts_.health.readiness_error(EventLoop::now());
-  if (!error.empty()) return std::string(error);
-  // A rolling replacement stops the next agent once this one is ready.
-  if (parts_.kv.replica().loading() && !parts_.health.is_first_member(EventLoop::now()))
-    return "loading the KV store";
-  return journal_error(parts_.backend.ordering());
+  return error.empty() ? journal_error(parts_.backend.ordering()) : std::string(error);
 }
 
 void Servers::add_stats(Tags& stats) const {
