@@ -31,8 +31,10 @@ void Call::attempt() {
     return channels_.context().host.now() < deadline_ ? attempt_.at(deadline_) : end("timed out");
   if (options_.request.size() > 64u << 10) return end("the request exceeds 64 KiB");
   if (options_.servers.empty()) return end("none is alive");
-  if (channels_.context().host.now() >= deadline_)
-    return end(refused_ ? "not ready, or busy" : "no response");
+  if (channels_.context().host.now() >= deadline_) {
+    server_ = failed_server_;
+    return end(server_ ? std::string(failure_) : refused_ ? "not ready, or busy" : "no response");
+  }
   attempt_.after(attempt_interval);
   const std::size_t server = attempts_++ % options_.servers.size();
   std::shared_ptr<Channel>& channel = open_[server];
@@ -58,7 +60,10 @@ void Call::on_message(std::size_t server, Bytes message) {
     return send_part(*open_[server], CallPart::request,
                      std::string(as_text(body)) + options_.request);
   }
-  if (part == CallPart::end) return end(as_text(body).substr(0, 1024));
+  if (part == CallPart::end) {
+    const std::string error(as_text(body).substr(0, 1024));
+    return options_.failover && !error.empty() && unconsumed_ == 0 ? fail_over(error) : end(error);
+  }
   unconsumed_ += message.size();
   if (unconsumed_ > options_.response_bytes_max) return end("the response is too large");
   if (part == CallPart::response) options_.on_response(body);
@@ -68,6 +73,17 @@ void Call::resume() {
   if (open_.empty() || unconsumed_ < Reply::window_bytes / 4) return;
   send_part(*open_.begin()->second, CallPart::consumed,
             encode_fields(std::exchange(unconsumed_, 0)));
+}
+
+void Call::fail_over(std::string error) {
+  std::erase(options_.servers, *server_);
+  if (options_.servers.empty()) return end(error);
+  failure_ = std::move(error);
+  failed_server_ = std::exchange(server_, std::nullopt);
+  open_.clear();
+  attempts_ = 0;
+  deadline_ = channels_.context().host.now() + options_.accept_timeout;
+  attempt_.after({});
 }
 
 void Call::end(std::string_view error) {

@@ -21,6 +21,7 @@ class Call {
     ChannelKind kind{};
     std::vector<Endpoint> servers;  // gossip addresses, in order of preference
     std::string request = {};
+    bool failover = false;  // if a server returns only an error, the call tries the others
     Duration accept_timeout = std::chrono::seconds(6);
     Duration response_timeout = std::chrono::minutes(1);  // between two responses
     // Bounds the responses, or with resume() those that the client has not consumed.
@@ -40,13 +41,15 @@ class Call {
  private:
   void attempt();
   void on_message(std::size_t server, Bytes message);
+  void fail_over(std::string error);
   void end(std::string_view error);
 
   Channels& channels_;
   Options options_;
   Instant deadline_;
   std::map<std::size_t, std::shared_ptr<Channel>> open_;  // by server
-  std::optional<Endpoint> server_;
+  std::optional<Endpoint> server_, failed_server_;
+  std::string failure_;  // the error of failed_server_
   std::size_t attempts_ = 0;
   std::uint64_t unconsumed_ = 0;
   bool refused_ = false;

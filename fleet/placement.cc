@@ -49,6 +49,7 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
       Call::Options{.kind = ChannelKind::placement,
                     .servers = std::move(seeds),
                     .request = encode_fields(request),
+                    .failover = true,
                     .accept_timeout = timeout + std::min(attempts, timeout),
                     .on_response =
                         [placement](Bytes response) {

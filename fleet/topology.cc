@@ -382,11 +382,13 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   const Contact first = contacts.front();
   const bool has_other_cells = std::ranges::any_of(
       contacts, [this](const Contact& contact) { return contact.cell != options_.cell; });
-  expects_other_cells_ = has_other_cells || (expects_other_cells_ && backbone_ != nullptr);
+  // A new agent trusts its seed more than the bridges of its cell, which may be new as well.
+  const bool keeps_earlier = backbone_ != nullptr || (expects_other_cells_ && !contacts_.empty() &&
+                                                      now() < started_ + 2 * start_delay);
+  expects_other_cells_ = has_other_cells || (expects_other_cells_ && keeps_earlier);
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
   // sender's contacts if the sender's backbone port is blocked.
-  if (backbone_ == nullptr || (has_other_cells && !sees_other_cells_))
-    contacts_ = std::move(contacts);
+  if (has_other_cells ? !sees_other_cells_ : !keeps_earlier) contacts_ = std::move(contacts);
   // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
   const bool outside = first.cell != options_.cell;
   if (backbone_ == nullptr ||

@@ -74,6 +74,8 @@ class Topology final : member::Service {
   std::optional<unsigned> bridge_rank() const;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
+  // Asks the agent at this gossip address for members of the backbone.
+  void request_contacts(const Endpoint& to);
   // Returns true if this member of the cell has a fleet::Node.
   bool can_bridge(const member::MemberView& row) const;
   // On the backbone, returns true if the cell has live members without a fleet::Node.
@@ -116,7 +118,6 @@ class Topology final : member::Service {
   void start_backbone();
   void stop_backbone();
   void repair_backbone();
-  void request_contacts(const Endpoint& to);
   void on_contacts(std::vector<Contact> contacts);
   std::optional<member::MemberView> random_backbone_row();
 

@@ -126,6 +126,7 @@ void Cells::on_placement(const fleet::Placement& placement, const Endpoint& seed
   if (placement.seed_cell != config.cell) node_.topology.expect_other_cells();
   if (parts_.engine.member().mirror().living() > 1) return;
   if (placement.alive == 0) {
+    node_.topology.request_contacts(seed);  // the seed may fail before this cell has a bridge
     parts_.log.routine("cell").info("fleet: Starting a new cell: cell={} zone={}", config.cell,
                                     config.zone);
   } else if (std::cmp_greater_equal(placement.alive, config.cell_size) && !config.cell_serf) {

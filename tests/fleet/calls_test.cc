@@ -24,6 +24,26 @@ TEST_F(FleetTest, CallSkipsASilentServerAndRunsOnlyOnce) {
   }
 }
 
+TEST_F(FleetTest, CallFailsOverAndKeepsTheErrorIfNoOtherServerAccepts) {
+  const CallServer failing(cluster.fleet_node(25).channels,
+                           {.kind = ChannelKind{99}, .handler = [](Bytes, const auto& reply) {
+                              reply->finish("isolated");
+                            }});
+  const CallServer healthy(
+      cluster.fleet_node(15).channels,
+      {.kind = ChannelKind{99}, .handler = [](Bytes, const auto& reply) { reply->finish(); }});
+  for (const auto& [second, expected] : {std::pair(15u, ""), std::pair(35u, "isolated")}) {
+    std::string error = "running";
+    const Call running(cluster.fleet_node(5).channels,
+                       {.kind = ChannelKind{99},
+                        .servers = {address_of(25), address_of(second)},
+                        .failover = true,
+                        .on_end = [&](std::string_view text) { error = text; }});
+    run_for(7s);
+    EXPECT_EQ(error, expected);
+  }
+}
+
 TEST_F(FleetTest, ReplayedRequestIsNotExecuted) {
   int executions = 0;
   const CallServer server(
