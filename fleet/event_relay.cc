@@ -12,6 +12,7 @@ namespace {
 constexpr Duration auxiliary_holdback_time = std::chrono::milliseconds(100);
 constexpr Duration event_rate_burst = std::chrono::milliseconds(50);
 constexpr Duration event_rate_debt_max = std::chrono::seconds(1);
+constexpr Duration sender_window = std::chrono::seconds(5);
 // Counts an event's CPU time towards the rate limit.
 constexpr std::size_t event_overhead_bytes = 200;
 
@@ -138,8 +139,9 @@ bool EventRelay::submit(const commands::UserEvent& event,
     return true;
   ++run.sent;
   run.last_sent = now();
-  spend(bytes);
-  next_turn_ = spent_until_;
+  // Each sender may use an equal share of the rate, even while the others exhaust the rest.
+  const Duration pause = spend(bytes) * std::max({senders_, senders_before_, 1u});
+  next_turn_ = std::min(spent_until_, std::max(next_turn_, now() - event_rate_burst) + pause);
   return true;
 }
 
@@ -151,12 +153,13 @@ bool EventRelay::may_send(const std::shared_ptr<member::EventSender>& sender) {
   return false;
 }
 
-void EventRelay::spend(std::size_t bytes) {
+Duration EventRelay::spend(std::size_t bytes) {
   const std::uint64_t nanoseconds = (bytes + event_overhead_bytes) * std::uint64_t{1'000'000'000} /
                                     topology_.options().event_rate;
   // The bound keeps the backlog of a partition from delaying this agent's events for long.
   spent_until_ =
       std::clamp(spent_until_, now(), now() + event_rate_debt_max) + Duration(nanoseconds);
+  return Duration(nanoseconds);
 }
 
 void EventRelay::receive(const events::User& copy, std::optional<Cluster> from) {
@@ -170,7 +173,11 @@ void EventRelay::receive(const events::User& copy, std::optional<Cluster> from) 
     stamp.flags |= fleet_flag_resent;
   if (runs_.size() >= runs_max) forget_runs();
   Run& run = runs_.try_emplace(stamp.run, Run{.horizon = horizon_}).first->second;
-  run.active = now();
+  if (now() >= senders_since_ + sender_window) {
+    senders_before_ = std::exchange(senders_, 0);
+    senders_since_ = now();
+  }
+  senders_ += std::exchange(run.active, now()) < senders_since_;
   const auto& waiting = stamp.number <= run.delivered ? run.uncopied : run.held;
   const auto known = waiting.find(stamp.number);
   if (known != waiting.end() && from) known->second->seen[*from] = true;

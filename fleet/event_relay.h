@@ -86,7 +86,7 @@ class EventRelay {
 
   Instant now() const { return context_.host.now(); }
   bool may_send(const std::shared_ptr<member::EventSender>& sender);
-  void spend(std::size_t bytes);
+  Duration spend(std::size_t bytes);  // returns the time that the rate limit charges
   void receive(const events::User& copy, std::optional<Cluster> from);
   void deliver(const Stored& event);
   void deliver_gap(const Stored& next, std::uint64_t count);
@@ -117,6 +117,9 @@ class EventRelay {
   std::array<OwnRun, 2> own_runs_;  // of user events and of auxiliary events
   Instant spent_until_{};           // when the rate limit has covered the events of all senders
   Instant next_turn_{};             // from then on, this agent may send one event in any case
+  // The runs that have sent an event in the current window, and in the one before.
+  unsigned senders_ = 0, senders_before_ = 0;
+  Instant senders_since_ = started_;
   std::list<std::shared_ptr<member::EventSender>> waiting_;
 
   std::map<std::uint64_t, Run> runs_;

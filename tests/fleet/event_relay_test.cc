@@ -97,6 +97,16 @@ TEST_F(EventRelayTest, SendersShareTheRateLimit) {
   EXPECT_TRUE(within(5s, [&] { return delivered[35] == std::string(2'000'000, 'x'); }));
 }
 
+TEST_F(EventRelayTest, SaturatingSenderDoesNotStarveAnother) {
+  record(35);
+  for (int i = 0; i < 60; ++i)
+    sim::send_fleet_event(cluster.host(5).member(), "e", std::string(100'000, 'x'));
+  run_for(200ms);
+  for (int i = 0; i < 200; ++i) sim::send_fleet_event(cluster.host(15).member(), "e", "y");
+  run_for(400ms);
+  EXPECT_EQ(std::ranges::count(delivered[35], 'y'), 200);
+}
+
 TEST_F(EventRelayTest, LargeEventArrivesAndARejectedOneLeavesNoGap) {
   record(35);
   const std::string payload(200'000, 'x');
