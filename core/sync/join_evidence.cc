@@ -57,6 +57,14 @@ void note_state_end(ShardState& shard, const Session& session) {
   shard.join_evidence.listed |= session.evidence.has_self && session.evidence.has_responder;
 }
 
+bool load_from_requester(SyncState& sync, const Session& session) {
+  if (!sync.shard.join_evidence.table_loading || sync.table_load.source != session.peer ||
+      session.nodes_merged == 0)
+    return false;
+  sync.table_load.source = session.evidence.first_at;
+  return true;
+}
+
 void note_summary(SyncState& sync, Instant now, const Endpoint& peer, const DigestSummary& theirs) {
   if (peer == sync.table_load.source) sync.table_load.rows = theirs.count;
   if (sync.shard.view->root() == Root{theirs.root, theirs.count}) note_tables_reconciled(sync, now);

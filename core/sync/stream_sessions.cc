@@ -218,12 +218,8 @@ void serve(SyncState& sync, Instant now, Session& session) {
     shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
     ++shard.counters.push_pulls_served;
     note_state_end(shard, session);
-    // Only an exchange that this node initiates ends the load that the request has started.
-    if (shard.join_evidence.table_loading && sync.table_load.source == session.peer &&
-        session.nodes_merged > 0) {
-      sync.table_load.source = session.evidence.first_at;
+    if (load_from_requester(sync, session))
       continue_with_digests(sync, now, sync.table_load.source);
-    }
     shard.report.trace(now, TraceKind::push_pull_served,
                        {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
     return request_local_state(sync, now, session);
