@@ -192,8 +192,7 @@ def af_packet_carries_bursts_and_large_events(stage, io):
     clients = {agent: client_in(agent) for agent in (star, peer)}
     received = {agent: [] for agent in clients}
     for agent, client in clients.items():
-        client.send("stream", {"Type": "user"}, received[agent].append)
-        client.ask("tags", {"Tags": {}})  # returns after the stream has been opened
+        client.stream("user", received[agent].append)
     sent = []
     for sender in (peer, star):
         for payload in [*(secrets.token_hex(200) for _ in range(3000)), secrets.token_hex(1 << 19)]:

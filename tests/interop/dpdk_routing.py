@@ -71,8 +71,7 @@ def exchange_events(stage, agents):
     received = [[] for _ in agents]
     for client, records in zip(clients, received):
         stage.at_end(client.close)
-        client.send("stream", {"Type": "user"}, records.append)
-        client.ask("tags", {"Tags": {}})  # returns after the stream has been opened
+        client.stream("user", records.append)
     sent = [secrets.token_hex(20_000) for _ in agents]
     for client, payload in zip(clients, sent):
         client.event("large", payload)

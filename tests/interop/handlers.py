@@ -38,7 +38,7 @@ def delivery_preserves_send_order(stage, first, last):
     streamed = []
     listener = Rpc(two.rpc)
     for kind in ("user", "query"):
-        listener.send("stream", {"Type": kind}, lambda record: streamed.append(record["Name"]))
+        listener.stream(kind, lambda record: streamed.append(record["Name"]))
     for sender in (one, three):
         rpc = Rpc(sender.rpc)
         # Vary the payload length, because Serf's broadcast queue sends longer messages first.

@@ -169,7 +169,7 @@ class Rolling:
 
     def listen(self, agent):
         """Records the user events that the agent streams over RPC, until the agent exits."""
-        Rpc(agent.rpc).send("stream", {"Type": "user"}, lambda body: self.received[agent.name].append(int(body["Payload"])))
+        Rpc(agent.rpc).stream("user", lambda body: self.received[agent.name].append(int(body["Payload"])))
 
     def numbers(self, name, file):
         path = self.stage.directory / name / file

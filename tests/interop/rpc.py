@@ -87,12 +87,16 @@ class Rpc:
             self._socket.sendall(packed({"Command": command, "Seq": sequence}) + packed(body))
             return sequence
 
-    def ask(self, command, body, seconds=60):
+    def ask(self, command, body, seconds=60, on_record=None):
         """Sends a request and waits for its response."""
-        sequence = self.send(command, body)
+        sequence = self.send(command, body, on_record)
         with self._answered:
             if not self._answered.wait_for(lambda: sequence in self._done, seconds):
                 raise TimeoutError(f"no response to {command} within {seconds} s")
+
+    def stream(self, kinds, on_record):
+        """Subscribes to events. Returns once the agent has confirmed, so `on_record` receives every later event."""
+        self.ask("stream", {"Type": kinds}, on_record=on_record)
 
     def event(self, name, payload):
         self.send("event", {"Name": name, "Payload": payload, "Coalesce": False})

@@ -34,7 +34,7 @@ class Traffic:
 
     def attach(self, agent):
         client = Rpc(agent.rpc)
-        client.send("stream", {"Type": "user:deploy"}, lambda record: self.delivered[agent.name].append(record["Payload"]))
+        client.stream("user:deploy", lambda record: self.delivered[agent.name].append(record["Payload"]))
         with self._lock:
             self._clients[agent.name] = client
 
