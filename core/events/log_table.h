@@ -49,6 +49,7 @@ struct LogRepair {
   bool sender_lacks = false;  // the sender has responded that it cannot supply the first hole
   SyncCookie cookie{};        // sent in the pending request
   Instant asked_at{}, due = Instant::min(), stuck_since = Instant::max();
+  Instant age_valid_until{};  // the time to which LogRequest::since_ms refers
 };
 
 // Flow control reports to the log's sender. Used by reports.

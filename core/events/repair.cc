@@ -80,6 +80,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   repair.progressed = repair.cookie_retry = false;
   repair.due = now + repair_timeout(state, repair);
   // The peer applies the age when it reads the request, which may be as late as the timeout.
+  repair.age_valid_until = repair.due;
   const std::uint32_t since_ms = age_ms_of(repair.due, state.since()) + 1;
   state.send(*peer, LogRequest{.log = log.id,
                                .request = repair.request,
@@ -226,6 +227,11 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   peer.cookie = status.cookie;
   state.extend(log, status.head, now);
   const std::uint64_t hole = log.complete;
+  if (!log.started && status.start.packet > log.mark.packet && now > repair.age_valid_until) {
+    // The peer may have read the request late, and taken packets from after the join for old ones.
+    repair.due = now;
+    return;
+  }
   state.skip_old(log, status.start, state.since());
 
   if (status.cookie != repair.cookie) {

@@ -105,6 +105,32 @@ TEST(Repair, PauseIsNotTakenAsARoundTrip) {
   EXPECT_TRUE(cluster.run_until_delivered(3, 20ms));
 }
 
+TEST(Repair, DelayedRequestOfANewMemberSkipsNoEvent) {
+  LogCluster cluster({.nodes = 2});
+  cluster.burst(0, 1);
+  cluster.run(2s);
+  std::optional<LogRequest> delayed;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const request = std::get_if<LogRequest>(&message)) delayed = *request;
+    return std::holds_alternative<LogData>(message);
+  };
+  cluster.start(1);
+  cluster.run(50ms);
+  cluster.burst(0, 1);
+  ASSERT_TRUE(cluster.run_until([&] { return delayed.has_value(); }, 1s));
+
+  // The response reaches the new member before that can repeat its request.
+  const std::array wanted{std::byte{1}};
+  delayed->wanted = wanted;
+  cluster.on_log_message = {};
+  cluster.pause(1, 500ms);
+  cluster.receive(0, *delayed, 1);
+  cluster.pause(1, 1ms);
+  cluster.run(2s);
+  ASSERT_EQ(cluster.delivered(1).size(), 1u);
+  EXPECT_TRUE(cluster.is_in_order(1, 1));
+}
+
 TEST(Repair, HeadBeyondThatOfTheSenderIsNotSkippedTo) {
   LogCluster cluster;
   LogId log;
