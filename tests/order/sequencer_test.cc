@@ -32,6 +32,19 @@ TEST_F(Sequencing, AppendThatFailsAfterItsWriteIsDeliveredOnce) {
   EXPECT_EQ(a.got.names, (Texts{"a", "b"}));
 }
 
+TEST_F(Sequencing, RetransmittedFirstAttemptIsNotSequencedAgainAfterRetention) {
+  Node &a = add(), &leader = add_sequencer({.journal_retention_bytes = 1});
+  leader.journal->fails_after_write = true;
+  const auto outcome = a.total("a");
+  run(2ms);  // the leader has responded to the empty opening frame
+  a.drops_messages = a.drops_broadcasts = true;
+  run(2s);
+  a.drops_messages = false;
+  run(1s);
+  EXPECT_EQ(leader.got.names, Texts{"a"});
+  EXPECT_TRUE(outcome->uncertain) << outcome->error;
+}
+
 TEST_F(Sequencing, RetriesAndClientIdsAreDeduplicatedAcrossAFailover) {
   Node &a = add(), &b = add(), &old = add_sequencer(), &standby = add_sequencer();
   const auto keyed = a.publish({.order = Order::total, .name = "keyed", .client_id = "k"});
