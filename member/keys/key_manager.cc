@@ -277,31 +277,56 @@ void KeyManager::list(Done done, const std::string& base64_proof) {
 void KeyManager::ask(const ClusterRequest& cluster_request) {
   outcome_ = {};
   if (cluster_request.lists) outcome_.keys.emplace();
+  send_query({});
+}
+
+void KeyManager::send_query(std::vector<std::string> missing) {
+  const bool is_retry = !missing.empty();
+  const ClusterRequest& request = requests_.current();
   ticket_ = 0;
   const QueryTicket ticket = query_manager_.send_query(
-      {.name = cluster_request.name, .payload = cluster_request.payload},
+      {.name = request.name, .payload = request.payload, .nodes = std::move(missing)},
       {.on_ack = {},
        .on_response = [this](std::string_view from,
                              std::string_view payload) { on_response(from, payload); },
        .on_done =
-           [this] {
+           [this, is_retry] {
              ticket_ = 0;
-             const std::uint64_t answered = outcome_.num_resp, nodes = outcome_.num_nodes;
-             end_request(outcome_.num_err != 0
-                             ? format_text("{}/{} nodes reported failure", outcome_.num_err, nodes)
-                         : answered != nodes
-                             ? format_text("{}/{} nodes reported success", answered, nodes)
-                             : std::string());
+             is_retry ? end_request(outcome_error()) : retry_missing();
            }},
-      [this](const std::string& error) {
-        if (!error.empty()) return end_request(error);
+      [this, is_retry](const std::string& error) {
+        if (!error.empty()) return end_request(is_retry ? outcome_error() : error);
         // Count live members as memberlist does, including those that are leaving.
-        outcome_.num_nodes = members_.living();
+        if (!is_retry) outcome_.num_nodes = members_.living();
       });
-  if (requests_.busy()) ticket_ = ticket;  // otherwise the query was rejected synchronously
+  if (ticket != 0) ticket_ = ticket;  // otherwise the query was rejected synchronously
+}
+
+// Gossip does not repair a query. The retry names its receivers, because the other members would
+// deny a signed request as a replay.
+void KeyManager::retry_missing() {
+  std::vector<std::string> missing;
+  MembersMirror::Walk walk;
+  members_.visit_more(walk, SIZE_MAX, [&](const MemberView& row) {
+    if (missing.size() <= retried_members_max && is_live_status(row.status) &&
+        !responders_.contains(to_number(hash_name(row.name))))
+      missing.emplace_back(row.name);
+  });
+  if (missing.empty() || missing.size() > retried_members_max ||
+      outcome_.num_resp + missing.size() != outcome_.num_nodes)
+    return end_request(outcome_error());
+  send_query(std::move(missing));
+}
+
+std::string KeyManager::outcome_error() const {
+  if (outcome_.num_err != 0)
+    return format_text("{}/{} nodes reported failure", outcome_.num_err, outcome_.num_nodes);
+  if (outcome_.num_resp == outcome_.num_nodes) return {};
+  return format_text("{}/{} nodes reported success", outcome_.num_resp, outcome_.num_nodes);
 }
 
 void KeyManager::on_response(std::string_view from, std::string_view payload) {
+  if (!responders_.insert(to_number(hash_name(from))).second) return;
   ++outcome_.num_resp;
   const std::string member(from);
   const auto record_error = [&](std::string message) {
@@ -324,9 +349,7 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
   }
   if (outcome_.num_resp != outcome_.num_nodes) return;
   if (ticket_ != 0) query_manager_.forget(std::exchange(ticket_, 0));
-  end_request(outcome_.num_err == 0 ? std::string()
-                                    : format_text("{}/{} nodes reported failure", outcome_.num_err,
-                                                  outcome_.num_nodes));
+  end_request(outcome_error());
 }
 
 void KeyManager::end_request(const std::string& error) {
@@ -336,6 +359,7 @@ void KeyManager::end_request(const std::string& error) {
       if (withheld) (*outcome_.keys)[base64_encode(as_text(key.bytes()))] += withheld.mapped();
     }
   }
+  responders_.clear();
   const KeyOutcome outcome = std::exchange(outcome_, {});
   requests_.end(
       [&](const ClusterRequest& cluster_request) { cluster_request.done(outcome, error); });

@@ -17,6 +17,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -32,6 +33,8 @@ namespace starling::member {
 class KeyManager {
  public:
   static constexpr std::size_t changes_max = 64;
+  // If at most this many members do not respond to a request, they receive it once more.
+  static constexpr std::size_t retried_members_max = 8;
   struct Options {
     Keyring keyring;                                // the engine's initial keyring
     std::function<void(const Keyring&)> on_change;  // called before Host::on_keyring()
@@ -98,6 +101,10 @@ class KeyManager {
   void respond_with_keys(const SeenQuery& query, const QueryManager::Responder& respond);
 
   void ask(const ClusterRequest& cluster_request);
+  // Sends the current request to the `missing` members, or to all members if that is empty.
+  void send_query(std::vector<std::string> missing);
+  void retry_missing();
+  std::string outcome_error() const;
   void on_response(std::string_view from, std::string_view payload);
   void end_request(const std::string& error);
 
@@ -110,8 +117,9 @@ class KeyManager {
   SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};
   SerialQueue<ClusterRequest> requests_{
       [this](const ClusterRequest& cluster_request) { ask(cluster_request); }};
-  KeyOutcome outcome_;      // outcome of the current request
-  QueryTicket ticket_ = 0;  // 0 if the current request has no open query
+  KeyOutcome outcome_;                  // outcome of the current request
+  QueryTicket ticket_ = 0;              // 0 if the current request has no open query
+  std::set<std::uint64_t> responders_;  // name hashes of the members in `outcome_`
 };
 
 }  // namespace starling::member

@@ -216,6 +216,27 @@ TEST(KeyManager, DisabledQueriesAreRefusedAndNotSent) {
   EXPECT_EQ(peer.member().keys().queries_refused(), 2U);
 }
 
+TEST(KeyManager, RequestIsRepeatedOnlyForMembersThatMissedIt) {
+  const Keyring keyring = ring_of({base64_key('a')});
+  Cluster asker(keyring);
+  MemberFixture peer("peer", with_keyring(keyring));
+  ASSERT_EQ(peer.join(asker), "");
+  asker.run_for(5s);
+  const auto installed = asker.wait([&](KeyManager::Done done) {
+    asker.world.links().close(asker.node, peer.node);
+    asker.manager->change(KeyChange::install, base64_key('b'), std::move(done));
+    asker.run_for(600ms);
+    asker.world.links().open_again(asker.node, peer.node);
+  });
+  EXPECT_EQ(installed.error, "");
+  EXPECT_EQ(installed.outcome.num_resp, 2U);
+  EXPECT_EQ(peer.member().keys().keyring().keys().size(), 2U);
+  EXPECT_EQ(asker.logged("Received install-key"), 1U);
+
+  asker.world.links().close(asker.node, peer.node);
+  EXPECT_EQ(asker.list().error, "1/2 nodes reported success");
+}
+
 TEST(KeyManager, EmptyReplacementIsRefused) {
   Cluster cluster(ring_of({base64_key('a')}));
   std::string result;
