@@ -9,6 +9,8 @@ namespace {
 
 // A Serf message is sent as a memberlist user message, which adds one type byte to each part.
 constexpr std::size_t user_part_overhead_bytes = compound_part_overhead_bytes + 1;
+// No anti-entropy repairs a query. Doubling its transmissions squares the probability of a miss.
+constexpr std::uint32_t query_transmit_factor = 2;
 
 Dissemination& queue_of(ShardState& shard, SerfQueue queue) {
   return queue == SerfQueue::intents ? shard.intent_queue : shard.query_queue;
@@ -26,9 +28,10 @@ void add_serf(ShardState& shard, CompoundBuilder& builder, Bytes message) {
 
 std::size_t fill_serf(ShardState& shard, Dissemination& queue, CompoundBuilder& builder,
                       std::size_t bytes_max) {
+  const std::uint32_t factor = &queue == &shard.query_queue ? query_transmit_factor : 1;
   const FetchLimits limits{.overhead = user_part_overhead_bytes,
                            .bytes_max = bytes_max,
-                           .transmits_max = serf_transmits(shard)};
+                           .transmits_max = factor * serf_transmits(shard)};
   return queue.fetch(limits, [&](Bytes message) { add_serf(shard, builder, message); });
 }
 

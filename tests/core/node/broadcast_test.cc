@@ -50,6 +50,8 @@ TEST(Broadcasts, TransmitLimitsFollowTheMemberCount) {
   node.command({.request_id = 2, .what = commands::UserEvent{.name = "y"}});
   EXPECT_EQ(gossiped(node, SerfType::user_event, 5s).size(), 8u)
       << "13 members: ceil(log10 14) = 2";
+  node.command({.request_id = 3, .what = commands::Query{.name = "z"}});
+  EXPECT_EQ(gossiped(node, SerfType::query, 5s).size(), 16u);
 }
 
 TEST(Broadcasts, WaitTimesOutIfMessageIsNeverSent) {
