@@ -118,7 +118,9 @@ struct EventGossipState {
   EventTracing tracing;
   EventRepair repair;
   EventOrder order;
-  LamportTime joined_at{};      // the cluster's event clock at this node's first join
+  LamportTime joined_at{};  // the cluster's event clock at this node's first join
+  // Whether Serf copies from before that join are delivered: on request, or after a snapshot.
+  bool replays_copies = true;
   Instant provisional_since{};  // since when events from a push/pull have waited for their parts
 };
 

@@ -39,8 +39,8 @@ bool is_provisional(EventGossipState& event_gossip, Instant now, const UserEvent
   return true;
 }
 
-// No log delivers a Serf copy from before this node's first join. It is replayed like any other
-// event.
+// No log delivers a Serf copy from before this node's first join. Such copies arrive in any
+// order and with holes, so only a node that wants a replay delivers them.
 bool precedes_first_join(const ShardState& shard, Instant now, const UserEvent& copy) {
   const std::optional<LogHead> position =
       read_log_head(find_event_part(copy.parts, EventPart::log));
@@ -119,7 +119,8 @@ bool apply_user_event(EventGossipState& event_gossip, Instant now, const UserEve
     marked.parts = std::as_bytes(std::span(mark));
     return accept_user_event(event_gossip, now, marked, {.source = source});
   }
-  const bool silent = is_copy && !precedes_first_join(event_gossip.shard, now, event);
+  const bool silent = is_copy && !(event_gossip.replays_copies &&
+                                   precedes_first_join(event_gossip.shard, now, event));
   return accept_user_event(event_gossip, now, event, {.source = source, .silent = silent});
 }
 

@@ -107,7 +107,7 @@ TEST(Repair, PauseIsNotTakenAsARoundTrip) {
 
 TEST(Repair, DelayedRequestOfANewMemberSkipsNoEvent) {
   LogCluster cluster({.nodes = 2});
-  cluster.burst(0, 1);
+  cluster.burst(0, 1, 600);  // too large for a Serf copy, which would be replayed
   cluster.run(2s);
   std::optional<LogRequest> delayed;
   cluster.on_log_message = [&](int, int, const LogMessage& message) {

@@ -7,7 +7,7 @@
 namespace starling {
 namespace {
 
-using namespace std::chrono_literals;
+using namespace std::literals;
 using test::LogCluster;
 
 // Records the user events that are gossiped to node 9.
@@ -47,6 +47,30 @@ TEST(SerfCopies, AuxiliaryEventHasACopyOnlyOnRequestAndWithoutItsStamp) {
   EXPECT_LT(copies[1].size(), 100u);
   EXPECT_EQ(cluster.auxiliary(1).size(), 2u);
   EXPECT_EQ(cluster.accounted(1), 0u);
+}
+
+TEST(SerfCopies, CopyFromBeforeTheJoinIsDeliveredOnlyForAReplay) {
+  for (const bool replay : {false, true}) {
+    LogCluster cluster;
+    cluster.burst(0, 1);
+    cluster.run(2s);
+    cluster.start(2);
+    cluster.command(2, commands::Join{.at = LogCluster::endpoint(9), .ignore_old = !replay});
+    cluster.run(1ms);
+    std::array<std::byte, 256> head_buffer, parts_buffer, buffer;
+    Writer head(head_buffer), parts(parts_buffer), copy(buffer);
+    put_log_head({.log = {LogCluster::sender_of(8), 1}, .head = {1, 1}, .age_ms = 500}, head);
+    put_event_part(EventPart::log, head.written(), parts);
+    copy.u8(std::to_underlying(MessageType::user));
+    encode(UserEvent{.time = LamportTime{9},
+                     .name = "e",
+                     .payload = as_bytes("old"sv),
+                     .parts = parts.written()},
+           copy);
+    cluster.receive(2, copy.written(), 9);
+    cluster.run(5s);
+    EXPECT_EQ(std::ranges::count(cluster.delivered(2), "old", &test::Delivered::payload), replay);
+  }
 }
 
 TEST(SerfCopies, CopyThatOvertakesTheLogIsNotDeliveredButStartsARepair) {
