@@ -333,7 +333,13 @@ bool Agent::start_rpc() {
 }
 
 bool Agent::start_servers() {
-  health_.set_kv_loading([this] { return ordered_broadcast_->map().replica().loading(); });
+  health_.set_progress([this] {
+    const kv::KvReplica& replica = ordered_broadcast_->map().replica();
+    return Health::Progress{.kv_ready = replica.ready(),
+                            .kv_loading = replica.loading(),
+                            .expects_fleet = cells_ && cells_->expects_fleet(),
+                            .joined_fleet = cells_ && cells_->joined_fleet()};
+  });
   auto servers =
       Servers::open({.config = config_,
                      .loop = loop_,

@@ -18,9 +18,18 @@ void Health::set_join(Instant now, JoinState state, std::string_view refusal) {
 // The first member of a cluster has no peer to wait for, and stays ready while the second joins.
 bool Health::is_first_member(Instant now) const {
   if (was_first_member_ || source_ == PeerSource::none) return true;
-  if (source_ == PeerSource::targets) return join_ == JoinState::own_seed;
   const bool alone = join_ == JoinState::alone || join_ == JoinState::own_seed;
+  if (alone && progress_().joined_fleet) return true;  // the only member of its cell
+  if (source_ == PeerSource::targets) return join_ == JoinState::own_seed;
   return source_ == PeerSource::mdns && alone && started_ && now - *started_ >= join_time_max;
+}
+
+// A rolling replacement stops the next agent once this one is ready. The first member of a cell
+// loads the store from other cells.
+bool Health::is_loading_kv(Instant now) const {
+  const Progress progress = progress_();
+  if (progress.expects_fleet || progress.joined_fleet) return !progress.kv_ready;
+  return progress.kv_loading && !is_first_member(now);
 }
 
 ViewStatus Health::table(Instant now) const {

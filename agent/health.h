@@ -36,7 +36,14 @@ class Health {
   void set_join(Instant now, member::JoinState state, std::string_view refusal);
   // Adds the state of the members of other cells to table().
   void set_remote_view(ViewSource view) { remote_view_ = std::move(view); }
-  void set_kv_loading(std::function<bool()> loading) { kv_loading_ = std::move(loading); }
+  // What readiness depends on besides the join.
+  struct Progress {
+    bool kv_ready = true;
+    bool kv_loading = false;     // see KvReplica::loading()
+    bool expects_fleet = false;  // the agent knows of another cell
+    bool joined_fleet = false;   // it has reached one; must not become false again
+  };
+  void set_progress(std::function<Progress()> progress) { progress_ = std::move(progress); }
   void leaving() { leaving_ = true; }
   // Records that a limit keeps members out of the table, which makes the agent unready with
   // `error` as the reason. An empty string clears the condition.
@@ -53,10 +60,9 @@ class Health {
 
  private:
   bool is_first_member(Instant now) const;
-  // A rolling replacement stops the next agent once this one is ready.
-  bool is_loading_kv(Instant now) const { return kv_loading_() && !is_first_member(now); }
+  bool is_loading_kv(Instant now) const;
 
-  std::function<bool()> kv_loading_ = [] { return false; };
+  std::function<Progress()> progress_ = [] { return Progress{}; };
   PeerSource source_ = PeerSource::none;
   member::JoinState join_ = member::JoinState::alone;
   bool was_first_member_ = false;

@@ -61,6 +61,7 @@ Cells::Cells(Parts parts)
   for (const std::string& address : split(parts_.snapshot->recovered().contacts, ' ')) {
     if (const auto contact = snapshot_endpoint(address)) node_.topology.add_seed(*contact);
   }
+  expects_fleet_ = !parts_.snapshot->recovered().contacts.empty();
   save_contacts_.after({});
 }
 
@@ -123,7 +124,10 @@ void Cells::redirect(JoinTarget target, const Lookup& lookup) {
 void Cells::on_placement(const fleet::Placement& placement, const Endpoint& seed) {
   const Config& config = parts_.config;
   node_.topology.add_seed(seed);
-  if (placement.seed_cell != config.cell) node_.topology.expect_other_cells();
+  if (placement.seed_cell != config.cell) {
+    node_.topology.expect_other_cells();
+    expects_fleet_ = true;
+  }
   if (parts_.engine.member().mirror().living() > 1) return;
   if (placement.alive == 0) {
     node_.topology.request_contacts(seed);  // the seed may fail before this cell has a bridge
@@ -174,6 +178,11 @@ ViewStatus Cells::view() {
             .loading = node_.view.loading(),
             .stale = true};
   return {.stale = node_.view.stale()};
+}
+
+bool Cells::joined_fleet() {
+  joined_fleet_ |= node_.topology.connected() && node_.channels.context().fleet->has_remote_peers();
+  return joined_fleet_;
 }
 
 void Cells::add_stats(Tags& numbers) {

@@ -50,6 +50,10 @@ class Cells {
   bool removes_locally(std::string_view name);
   // Returns the state of the remote members that the agent stores.
   ViewStatus view();
+  // Returns true if a seed or the snapshot has named another cell.
+  bool expects_fleet() const { return expects_fleet_; }
+  // Returns true from the first call at which the agent reaches a peer on the backbone.
+  bool joined_fleet();
   void add_stats(Tags& numbers);
 
  private:
@@ -66,6 +70,7 @@ class Cells {
   fleet::Timer save_contacts_{node_.channels.context(), [this] { save_contacts(); }};
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};
+  bool expects_fleet_ = false, joined_fleet_ = false;
 };
 
 }  // namespace starling::agent

@@ -63,6 +63,20 @@ def cells_share_queries_keys_and_the_kv_store(stage):
         fleet.expect(f"{agent.name} has the key", lambda: agent.cli("kv", "get", "color").stdout.strip(), "blue")
 
 
+@check(60)
+def cells_first_member_is_ready_once_it_has_the_kv_store(stage):
+    """The only member of a cell loads the store from another cell, also if one of its seeds is down."""
+    seed = stage.started("starling", "seed", args=["-cell=east", "-view=all"])
+    seed.do("kv", "set", "color", "blue")
+    for cell, down in (("west", []), ("north", [stage.addresses.take()])):
+        joins = [f"-retry-join={each}" for each in (seed.address, *down)]
+        first = stage.agent("starling", cell, args=[f"-cell={cell}", *joins])
+        first.start(wait=False)
+        stage.wait(f"{cell} responds to RPC", lambda: (first.cli("info").returncode == 0, first.log_tail()), 20)
+        stage.wait(f"{cell} is ready", lambda: ("not_ready" not in (seen := info(first)), seen), 20)
+        expect_equal(first.do("kv", "get", "color").strip(), "blue", f"the value at {cell}")
+
+
 @check(90)
 def cells_keep_one_total_order_when_the_sequencer_fails(stage):
     etcd = Etcd(stage, [(stage.addresses.take(), [])])
