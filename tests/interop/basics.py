@@ -4,6 +4,7 @@ import threading
 import time
 
 from answers import acks_and_responses, expect_responses
+from event_load import Connection, request
 from harness import BOTH_WAYS, EACH_KIND, OTHER, Failure, check, expect, expect_equal, new_key
 from rpc import Rpc
 
@@ -58,11 +59,11 @@ def join_event_has_tags_set_right_after_join(stage, kind):
     """A member that changes a tag right after joining produces a member-join event with the new tag."""
     viewer = stage.started("starling", "viewer")
     late = stage.started(kind, "late", tags={"role": "old"})
-    client = Rpc(late.rpc)  # connect now: starting a client could outlast the viewer's one-second coalescing period
-    late.do("join", viewer.address)
-    client.ask("tags", {"Tags": {"role": "new"}, "DeleteTags": []})
-    client.close()
-    expect_equal(client.errors, [], "RPC errors from setting tags")
+    client = Connection(stage, late)  # waiting for a command could outlast the viewer's one-second coalescing period
+    client.socket.sendall(request("join", {"Existing": [viewer.address], "Replay": False}))
+    expect_equal(client.record(), {"Num": 1}, "the response to join")
+    client.socket.sendall(request("tags", {"Tags": {"role": "new"}, "DeleteTags": []}))
+    expect_equal(client.value()["Error"], "", "the RPC error from setting tags")
 
     def probe():
         rows = [(event, text) for event, _, _, text in viewer.events() if "late" in text]

@@ -193,6 +193,8 @@ def cells_fill_by_zone_and_keep_their_members(stage):
     restarted = next(agent for agent in burst if info(agent)["cell"] == "west-1")
     restarted.signal(signal.SIGHUP)
     restarted.expect_logged("Configuration unchanged")
+    snapshot = stage.directory / restarted.name.replace("-host-", "")
+    fleet.expect("the cell is saved", lambda: "cell: west-1" in snapshot.read_text(), True)
     restarted.kill()
     expect_equal(info(fleet.start(restarted))["cell"], "west-1", "the cell after a restart")
     expect_error(restarted.cli("tags", "-delete=cell"), "cannot change")

@@ -42,7 +42,13 @@ def hung_discovery_command_ends_with_agent(stage):
     expect(status.exists(), "the agent responded only after the command had ended")
     agent.signal(signal.SIGINT)
     agent.expect_exit(0, 10)
-    stage.wait("the command ends", lambda: (not status.exists() or "zombie" in status.read_text(), status), 5)
+
+    def ended():
+        try:
+            return "zombie" in status.read_text(), status
+        except (FileNotFoundError, ProcessLookupError):  # the process was reaped before or during the read
+            return True, None
+    stage.wait("the command ends", ended, 5)
 
 
 @check(30)

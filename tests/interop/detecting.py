@@ -137,6 +137,18 @@ def expect_pause_detected(agents, victim):
     return f"then {victim.name} was paused and detected after {time_to_fail(agents, [victim], victim.pause):.1f} s"
 
 
+def brief_fault(stage, begin, seconds, end, prefix=()):
+    """Runs the shell commands `begin` and `end`, `seconds` apart. Returns the duration of the fault.
+
+    The shell keeps the time, because a stall of the harness would prolong the fault until it is rightly detected. With
+    setsid, the shell does not share the harness's scheduling group.
+    """
+    script = f"TIMEFORMAT=%R; time {{ {begin}; sleep {seconds:g}; {end}; }}"
+    done = stage.run([*prefix, "env", "LC_ALL=C", "bash", "-ec", script], start_new_session=True)
+    expect(done.returncode == 0, f"{script}: {done.stderr}")
+    return float(done.stderr.split()[-1])
+
+
 @check(60, EACH_KIND)
 def detect_paused_process_and_its_recovery(stage, kind):
     """All members mark a paused process as failed within its detection time, and as alive soon after it resumes."""
@@ -168,16 +180,10 @@ def detect_tolerates_short_pauses(stage):
     """Twenty pauses, each shorter than half the detection time, cause no failure."""
     agents = cluster(stage, ["starling", "serf"] * 3)
     all_logs = Logs(agents)
-    sleepers = agents[-2:]
+    sleepers = " ".join(str(agent.process.pid) for agent in agents[-2:])
     longest = 0.0
     for _ in range(20):
-        start = time.monotonic()
-        for sleeper in sleepers:
-            sleeper.pause()
-        time.sleep(0.35 * WITHIN)
-        for sleeper in sleepers:
-            sleeper.resume()
-        longest = max(longest, time.monotonic() - start)
+        longest = max(longest, brief_fault(stage, f"kill -STOP {sleepers}", 0.35 * WITHIN, f"kill -CONT {sleepers}"))
         time.sleep(0.2)
     time.sleep(WITHIN)
     all_logs.expect_failed_only(why=f"the longest pause was {longest:.2f} s")
@@ -387,6 +393,8 @@ def detect_tag_takes_effect_at_run_time(stage, kind):
     victim, untagged = [agent for agent in agents if agent.kind == kind][-2:]
     logs = Logs(others(agents, victim))
     victim.do("tags", "-set", f"detect={WITHIN:g}s")
+    # Gossip can miss a member, and the next periodic push/pull is up to a minute away.
+    victim.do("join", *[peer.address for peer in others(agents, victim)])
     logs.wait("EventMemberUpdate", [victim.name], 10)
     await_heartbeats(stage, others(agents, victim))
     untagged.pause()

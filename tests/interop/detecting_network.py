@@ -4,8 +4,8 @@ Needs root. See detecting.py for the setup.
 """
 import time
 
-from detecting import (SLOW_SECONDS, WITHIN, Logs, cluster, counter, expect_pause_detected, names_of, others, time_to_fail,
-                       time_to_return)
+from detecting import (SLOW_SECONDS, WITHIN, Logs, brief_fault, cluster, counter, expect_pause_detected, names_of, others,
+                       time_to_fail, time_to_return)
 from failures import PartitionedNetwork
 from harness import EACH_KIND, KINDS, check, expect, expect_equal
 from lost_path import Switch
@@ -66,11 +66,7 @@ def detect_tolerates_brief_uneven_split(stage):
     """A partition that is shorter than half the detection time causes no failure, although one side has a majority."""
     network, agents, _ = two_sided_cluster(stage, 8, 4)
     all_logs = Logs(agents)
-    start = time.monotonic()
-    network.cut()
-    time.sleep(0.2 * WITHIN)
-    network.heal()
-    gap = time.monotonic() - start
+    gap = brief_fault(stage, f"ip {network.CUT}", 0.2 * WITHIN, f"ip {network.HEAL}", network.middle.prefix)
     time.sleep(WITHIN)
     all_logs.expect_failed_only(why=f"the partition lasted {gap:.2f} s")
     return expect_late_detection(agents, agents[-1])

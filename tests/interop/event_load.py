@@ -5,6 +5,7 @@ import json
 import signal
 import socket
 import threading
+import types
 
 from harness import check, expect, expect_equal
 from rpc import Unpacker, packed
@@ -31,6 +32,28 @@ class Connection:
         self.value()
         return self.value()
 
+    def spool(self, stage):
+        """Lets another process drain the idle connection into a file, from which record() then reads.
+
+        A thread of the harness can stall for the 250 ms after which the agent treats a client as slow.
+        """
+        self.socket.setblocking(True)
+        stage.spawn(["bash", "-c", f"exec cat <&{self.socket.fileno()}"], "spool", pass_fds=[self.socket.fileno()])
+        path = stage.directory / "spool"
+        file = path.open("rb")
+        stage.at_end(file.close)
+        stage.at_end(path.unlink)
+        available = 0
+
+        def read(count):
+            nonlocal available
+            if available < count:
+                stage.wait("the stream continues", lambda: (path.stat().st_size >= file.tell() + count, file.tell()), 20)
+                available = path.stat().st_size - file.tell()
+            available -= count
+            return file.read(count)
+        self.value = Unpacker(types.SimpleNamespace(read=read)).value
+
     def send_events(self, payloads, name="load"):
         """Pipelines the events and returns their response headers."""
         requests = b"".join(event(name, payload) for payload in payloads)
@@ -42,8 +65,8 @@ class Connection:
         return responses
 
 
-def request(command, body):
-    return packed({"Command": command, "Seq": 1}) + packed(body)
+def request(command, body, sequence=1):
+    return packed({"Command": command, "Seq": sequence}) + packed(body)
 
 
 def event(name, payload):
@@ -163,12 +186,11 @@ def stalled_stream_gets_exact_gap_and_other_stream_loses_nothing(stage):
     sender, receiver = starlings(stage, 2)
     stalled, reading = (Connection(stage, receiver, "user") for _ in range(2))
     payloads = [f"{number:08}" * 1000 for number in range(BURST)]
-    received = []
-    reader = threading.Thread(target=lambda: received.extend(reading.record().get("Payload") for _ in payloads), daemon=True)
-    reader.start()
+    reading.spool(stage)
     Connection(stage, sender).send_events(payloads)
-    reader.join(60)
-    expect(received == payloads, f"the reading client received {len(received)} records, {received.count(None)} of them gaps")
+    for number, payload in enumerate(payloads):
+        record = reading.record()
+        expect(record.get("Payload") == payload, f"record {number} of the reading client is {str(record)[:200]}")
     delivered = 0
     while (record := stalled.record())["Event"] == "user":
         expect(record["Payload"] == payloads[delivered], f"event {delivered} of the stalled client differs")

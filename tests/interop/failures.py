@@ -300,6 +300,8 @@ class PartitionedNetwork:
     The agents' addresses exist only inside the namespaces.
     """
 
+    CUT, HEAL = "link set cut-a down", "link set cut-a up"
+
     def __init__(self, stage):
         self.stage = stage
         self.spaces = {side: Space(stage, side) for side in "ab"}
@@ -319,10 +321,10 @@ class PartitionedNetwork:
                                 prefix=self.spaces[side].prefix, profile=profile, **options)
 
     def cut(self):
-        self.middle.ip("link set cut-a down")
+        self.middle.ip(self.CUT)
 
     def heal(self):
-        self.middle.ip("link set cut-a up")
+        self.middle.ip(self.HEAL)
 
 
 @check(230)

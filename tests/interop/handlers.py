@@ -5,6 +5,7 @@ import signal
 import time
 
 from answers import acks_and_responses, expect_responses
+from event_load import Connection, request
 from harness import BINARIES, BOTH_WAYS, EACH_KIND, Skip, check, expect, expect_equal, new_key
 from rpc import Rpc
 
@@ -57,8 +58,10 @@ def delivery_preserves_send_order(stage, first, last):
         stage.wait("the coalescable events arrive",
                    lambda: (set(coalesced) <= set(event_names(two, "user")), event_names(two, "user")), 35)
         expect_equal([name for name in event_names(two, "user") if name in coalesced], coalesced, "order of coalesced events")
-        for number in range(3):
-            rpc.query(f"{sender.name}-query-{number}", "", 60, lambda record: None)
+        # Queries are never held back, so their order holds only within a gossip round. One write keeps them together.
+        Connection(stage, sender).socket.sendall(b"".join(
+            request("query", {"Name": f"{sender.name}-query-{number}", "RequestAck": True, "Timeout": 60 * 10**9}, 2 + number)
+            for number in range(3)))
         queries = [f"{sender.name}-query-{number}" for number in range(3)]
         stage.wait("the queries arrive",
                    lambda: (set(queries) <= set(event_names(two, "query")), event_names(two, "query")), 10)
