@@ -159,8 +159,9 @@ def run_demo(agents):
             wait_for(lambda: first.members(), 10, "the first agent to respond")
     began = time.monotonic()
     all_names = {agent.name for agent in agents}
+    # If gossip of a join misses a member, only a push/pull repairs that, and it runs every 30 s.
     wait_for(lambda: all(set(name for name, member in agent.members().items() if member["status"] == "alive") == all_names
-                         for agent in agents), 20, "the cluster to converge")
+                         for agent in agents), 90, "the cluster to converge")
     converged = time.monotonic() - began
     print(f"   All {len(agents)} agents see each other {converged:.1f} s after the last one started.")
 

@@ -131,6 +131,8 @@ def runbook_removes_a_key_holder(stage):
                 reload(agent, "key_fingerprints", fingerprints(*keys))
                 traffic.expect_flow()
         stage.expect_status(agents, "thief", "failed", 40)
+        # Member events are coalesced, so the prune could replace a failure that no handler has received yet.
+        stage.wait("a handler receives the failure", lambda: ("thief" in (seen := failed_names(agents)), seen), 10)
         agents[0].do("force-leave", "-prune", "thief")
         expect(thief.cli("join", *(agent.address for agent in agents)).returncode != 0, "the thief joined again")
         stage.expect_all_alive(agents)

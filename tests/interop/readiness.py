@@ -13,6 +13,7 @@ import time
 import consumers
 from balancers import EXAMPLES, Load, WebServer, relocated, start_haproxy, start_nginx
 from harness import BINARIES, EACH_KIND, Space, check, expect, expect_equal, needs
+from key_runbooks import inbound_connections
 from packed import pack
 
 SERVFAIL, NXDOMAIN = 2, 3
@@ -220,7 +221,12 @@ def process_exits_do_not_make_discovery_stale(stage):
     agent = serving(stage, "balancer", "-detect=1s")
     servers = [stage.started("starling", join=[agent], args=["-service=web:8080", "-detect=1s"], handle="") for _ in range(2)]
     stage.expect_all_alive([agent, *servers])
-    time.sleep(3)  # for the liveness connections
+    for server in servers:
+        def observed():  # a push/pull is also a connection, but a brief one
+            before = inbound_connections(server)
+            time.sleep(1)
+            return len(lasting := before & inbound_connections(server)) == 2, lasting
+        stage.wait(f"both peers hold a liveness connection to {server.name}", observed, 10)
     while servers:
         servers.pop().kill()
         stage.wait("DNS omits the server", lambda: ((seen := resolve(agent, "web.service")) == (0, len(servers), False), seen), 5)

@@ -30,6 +30,10 @@ MAPS = re.compile(r"(^|\.)(Tags|Messages|Keys|runtime|serf|agent|tags|event_hand
 
 EXCHANGES = json.loads((ROOT / "tests/vectors/serf-rpc.json").read_text())["exchanges"]
 USED = set()
+# The recorded clients allowed queries as little as 0.5 s, so an agent that pauses briefly would lose its ack. Explicit
+# timeouts are replaced with this one, the default of a small cluster.
+QUERY_NANOSECONDS = 3_200_000_000
+RECORDED_TIMEOUT = re.compile(rb"(?<=\xa7Timeout)[\xce\xd2].{4}", re.DOTALL)
 
 
 def label(exchange):
@@ -79,7 +83,7 @@ class Connection:
 
     def send(self, data):
         self.socket.settimeout(60)
-        self.socket.sendall(data)
+        self.socket.sendall(RECORDED_TIMEOUT.sub(lambda _: pack(QUERY_NANOSECONDS), data))
 
     def read(self, enough, seconds):
         """Reads until enough(values) is true, the connection closes or `seconds` pass. Returns the buffered values."""
@@ -257,12 +261,12 @@ def cluster(stage, addresses, members, **options):
 
 def replay_streams(prefix, suffix, agent, address_map):
     """One connection streams the events and the query that another sends. The last response follows the query's deadline."""
-    driver = {}
+    driver, events_streamed = {}, threading.Event()
 
     def drive():
         try:
             # In the recording, the query follows the coalesced event, which was emitted a second after the other event.
-            replay(f"{prefix}__driver_connection{suffix}", agent, address_map, before={6: lambda: time.sleep(2)})
+            replay(f"{prefix}__driver_connection{suffix}", agent, address_map, before={6: lambda: events_streamed.wait(60)})
         except Exception as error:  # re-raised in the check's thread
             driver["error"] = error
     thread = threading.Thread(target=drive)
@@ -271,7 +275,9 @@ def replay_streams(prefix, suffix, agent, address_map):
         thread.join(timeout=120)
     steps = named(prefix + suffix)["steps"]
     request_steps = [i for i, step in enumerate(steps) if step["dir"] == "client->server"]
-    replay(prefix + suffix, agent, address_map, before={request_steps[1] + 2: thread.start, request_steps[-1]: finish})
+    events_step = request_steps[1] + 2
+    replay(prefix + suffix, agent, address_map,
+           before={events_step: thread.start, events_step + 1: events_streamed.set, request_steps[-1]: finish})
     if "error" in driver:
         raise driver["error"]
     return [prefix + suffix, f"{prefix}__driver_connection{suffix}"]
@@ -332,8 +338,9 @@ def replay_members(stage):
     done = []
 
     def join():
-        two.start(join=[one], wait=False)
-        three.start(join=[one], wait=False)
+        two.start()
+        three.start()
+        one.do("join", two.address, three.address)  # only joins within one second are coalesced, as in the recording
 
     def leave_two():
         stage.expect_all_alive([one, two, three])
@@ -390,7 +397,7 @@ DONE_ELSEWHERE = {*KEYS, *AUTH, *MEMBERS}
 
 @check(150)
 def rpc_replay(stage):
-    """Replays all recorded exchanges in five clusters configured like the recorded ones. Depends on the recorded timing."""
+    """Replays all recorded exchanges in five clusters configured like the recorded ones."""
     done = []
     for part in (replay_plain, replay_head, replay_members, replay_keys, replay_auth):
         done += part(stage)
