@@ -151,6 +151,17 @@ class Run {
     world_.checkers().violations().add(rule, world_.now(), NodeId{0}, std::move(text));
   }
 
+  // settled() visits every pair of nodes, so a larger cluster checks it less often.
+  bool wait_until_settled(Duration bound) {
+    const auto pairs = static_cast<std::int64_t>(members() * members());
+    Instant next_check{};
+    return wait(bound, [&] {
+      if (world_.now() < next_check) return false;
+      next_check = world_.now() + pairs * std::chrono::nanoseconds(100);
+      return settled(world_);
+    });
+  }
+
   // Runs until `holds` is true, testing it whenever a view may have changed. Returns false if
   // `bound` elapses first.
   bool wait(Duration bound, const std::function<bool()>& holds) {
@@ -172,7 +183,7 @@ class Run {
     if (!settle_first) return;
     const Duration bound = seconds(2) + 2 * swim().stream_timeout + delivery(swim(), members());
     world_.run_until(world_.now() + seconds(2));
-    if (!wait(bound, [&] { return settled(world_); })) {
+    if (!wait_until_settled(bound)) {
       fail(Rule::not_converged,
            "after boot: " + disagreement(world_).value_or("a member is still suspected"));
     }
@@ -206,7 +217,7 @@ class Run {
     if (world_.report()[Count::moves] > 0) {
       result_.convergence_bound += world_.options().partition_check_interval;
     }
-    if (!wait(result_.convergence_bound, [&] { return settled(world_); })) {
+    if (!wait_until_settled(result_.convergence_bound)) {
       fail(Rule::not_converged,
            "after the faults: " + disagreement(world_).value_or("a member is still suspected"));
     }
@@ -223,7 +234,7 @@ class Run {
   // intent of a member that left and rejoined, that state shows the member as leaving again.
   void wait_for_stale_state() {
     world_.run_until(world_.now() + 2 * swim().stream_timeout);
-    if (!wait(stale_leaving_max(world_.options().serf), [&] { return settled(world_); })) {
+    if (!wait_until_settled(stale_leaving_max(world_.options().serf))) {
       fail(Rule::not_converged, "after late push/pulls: " +
                                     disagreement(world_).value_or("a member is still suspected"));
     }
