@@ -317,8 +317,7 @@ void set_past_known(EventGossipState& event_gossip) {
 
 void on_join_started(EventGossipState& event_gossip, bool ignore_old) {
   event_gossip.lists.without_past = ignore_old && !event_gossip.lists.past_known;
-  event_gossip.replays_copies =
-      !ignore_old || event_gossip.shard.options.serf.event_minimum > LamportTime{1};
+  event_gossip.replay_requested |= !ignore_old;
 }
 
 bool is_ignoring_old_events(const EventGossipState& event_gossip) {

@@ -118,10 +118,9 @@ struct EventGossipState {
   EventTracing tracing;
   EventRepair repair;
   EventOrder order;
-  LamportTime joined_at{};  // the cluster's event clock at this node's first join
-  // Whether Serf copies from before that join are delivered: on request, or after a snapshot.
-  bool replays_copies = true;
-  Instant provisional_since{};  // since when events from a push/pull have waited for their parts
+  LamportTime joined_at{};        // the cluster's event clock at this node's first join
+  bool replay_requested = false;  // by a join without ignore_old
+  Instant provisional_since{};    // since when events from a push/pull have waited for their parts
 };
 
 }  // namespace starling

@@ -40,8 +40,11 @@ bool is_provisional(EventGossipState& event_gossip, Instant now, const UserEvent
 }
 
 // No log delivers a Serf copy from before this node's first join. Such copies arrive in any
-// order and with holes, so only a node that wants a replay delivers them.
-bool precedes_first_join(const ShardState& shard, Instant now, const UserEvent& copy) {
+// order and with holes, so only a node that wants a replay or has a snapshot delivers them.
+bool is_replayed(const EventGossipState& event_gossip, Instant now, const UserEvent& copy) {
+  const ShardState& shard = event_gossip.shard;
+  const bool restored = shard.options.serf.event_clock > LamportTime{};
+  if (!event_gossip.replay_requested && !restored) return false;
   const std::optional<LogHead> position =
       read_log_head(find_event_part(copy.parts, EventPart::log));
   // Pairs with the store in SenderLogs::on_join().
@@ -119,8 +122,7 @@ bool apply_user_event(EventGossipState& event_gossip, Instant now, const UserEve
     marked.parts = std::as_bytes(std::span(mark));
     return accept_user_event(event_gossip, now, marked, {.source = source});
   }
-  const bool silent = is_copy && !(event_gossip.replays_copies &&
-                                   precedes_first_join(event_gossip.shard, now, event));
+  const bool silent = is_copy && !is_replayed(event_gossip, now, event);
   return accept_user_event(event_gossip, now, event, {.source = source, .silent = silent});
 }
 
