@@ -11,6 +11,8 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr Duration repair_timeout_min = milliseconds(2), repair_timeout_max = milliseconds(1'000);
+// The limit instead, while responses arrive after their requests have timed out.
+constexpr Duration slow_repair_timeout_max = std::chrono::seconds(8);
 // Packets after the last one received are probably on their way along the tree. They are requested
 // only if the parent has been silent for this long. A busy log may be waiting in a queue.
 constexpr Duration repair_tail_delay = milliseconds(100),
@@ -23,7 +25,8 @@ constexpr std::uint16_t repair_batch_min = 4, repair_batch_max = 256;
 // Limit on the packet numbers that one request, or one search for a stored packet, examines.
 constexpr std::uint64_t repair_span = LogRequest::wanted_bytes_max * 8;
 
-Duration repair_timeout(const LogState& state, const LogRepair& repair) {
+Duration repair_timeout(const LogState& state, const LogRepair& repair,
+                        Duration limit = repair_timeout_max) {
   const LogPeer* const peer = state.find_peer(repair.asked);
   const bool measured = peer != nullptr && peer->round_trips.smoothed > Duration::zero();
   const std::span<const BranchId> branches = state.tree.occupied();
@@ -32,7 +35,7 @@ Duration repair_timeout(const LogState& state, const LogRepair& repair) {
       measured ? peer->round_trips.smoothed : state.typical_round_trip[other_zones];
   const Duration first = std::max(repair_timeout_min, 3 * round_trip);
   const std::uint32_t doublings = std::max(repair.attempts, 2u) - 2;
-  return std::max(first, Backoff{first, repair_timeout_max}.delay(doublings));
+  return std::max(first, Backoff{first, limit}.delay(doublings));
 }
 
 void reset_attempts(LogRepair& repair) {
@@ -218,7 +221,13 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
 
 void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogStatus& status) {
   LogRepair& repair = log.repair;
-  if (!repair.pending || status.request != repair.request) return;
+  if (!repair.pending) return;
+  if (status.request != repair.request) {
+    // Without a longer wait, a slow link would never yield a response in time, or a round trip.
+    repair.due = std::max(repair.due,
+                          repair.asked_at + repair_timeout(state, repair, slow_repair_timeout_max));
+    return;
+  }
   repair.pending = false;
   state.mark_ready(log);
   LogPeer& peer = state.peer(repair.asked);

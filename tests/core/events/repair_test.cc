@@ -107,7 +107,7 @@ TEST(Repair, PauseIsNotTakenAsARoundTrip) {
 
 TEST(Repair, DelayedRequestOfANewMemberSkipsNoEvent) {
   LogCluster cluster({.nodes = 2});
-  cluster.burst(0, 1, 600);  // too large for a Serf copy, which would be replayed
+  cluster.burst(0, 1);
   cluster.run(2s);
   std::optional<LogRequest> delayed;
   cluster.on_log_message = [&](int, int, const LogMessage& message) {
@@ -129,6 +129,20 @@ TEST(Repair, DelayedRequestOfANewMemberSkipsNoEvent) {
   cluster.run(2s);
   ASSERT_EQ(cluster.delivered(1).size(), 1u);
   EXPECT_TRUE(cluster.is_in_order(1, 1));
+}
+
+TEST(Repair, CompletesOnASlowLink) {
+  LogCluster cluster({.nodes = 2, .latency = 700ms, .configure = [](int, EngineOptions& options) {
+                        options.swim.probe_interval = 5s;
+                        options.swim.probe_timeout = 3s;
+                      }});
+  cluster.on_log_message = [](int, int, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    return data == nullptr || data->repair || data->position.packet != 0;
+  };
+  cluster.burst(0, 3, 1'200);
+  EXPECT_TRUE(cluster.run_until_delivered(3, 15s));
+  EXPECT_EQ(cluster.missed(1), 0u);
 }
 
 TEST(Repair, HeadBeyondThatOfTheSenderIsNotSkippedTo) {
