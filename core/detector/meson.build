@@ -3,8 +3,6 @@ core_sources += files(
   'detector.cc',
   'heartbeat.cc',
   'host_failure.cc',
-  'liveness_accept.cc',
-  'liveness_dial.cc',
   'messages.cc',
   'path.cc',
   'probe.cc',
@@ -12,9 +10,9 @@ core_sources += files(
   'quorum_probe.cc',
   'quorum_round.cc',
   'state.cc',
-  'successors.cc',
   'suspicion_timeout.cc',
   'urgent.cc',
   'voter_table.cc',
   'voters.cc',
 )
+core_control_sources += files('liveness_accept.cc', 'liveness_dial.cc', 'successors.cc')
