@@ -325,9 +325,9 @@ class Run {
     // Hosted members leave together with their node.
     const std::vector<NodeId> hosted_members = hosted_members_of(node);
     if (!world_.leave(node)) return fail(Rule::over_bound, "command ring full: leave");
-    const Duration bound = 2 * world_.options().serf.broadcast_timeout +
-                           world_.options().serf.leave_propagate_delay +
-                           delivery(swim(), members());
+    const Duration leave_time =
+        2 * world_.options().serf.broadcast_timeout + world_.options().serf.leave_propagate_delay;
+    const Duration bound = leave_time + delivery(swim(), members());
     // A node that missed the intent learns of the leave by push/pull. If its peers have already
     // reaped the member, the node keeps it as failed, as Serf does.
     const bool reaped_early = world_.options().serf.tombstone_timeout < bound;
@@ -339,10 +339,13 @@ class Run {
       }
       return reaped_early ? all_gone(world_, node) : all_show(world_, node, MemberStatus::left);
     };
-    if (!wait(bound, seen)) {
+    // The process exits after its leave, as the agent does. If it kept acking probes, a node that
+    // has missed the leave could add it again at peers that have reaped it, as in memberlist.
+    static_cast<void>(wait(leave_time, seen));
+    world_.stop(node, false);
+    if (!wait(bound - leave_time, seen)) {
       fail(Rule::not_converged, name_of(node) + " left, but not all nodes report it");
     }
-    world_.stop(node, false);
     left_ = node;
   }
 
