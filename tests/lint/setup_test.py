@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / "scripts"
-REAL_PROGRAMS = "awk bash cat dirname env grep head mkdir mktemp nice nproc rm sed tail true".split()
+REAL_PROGRAMS = "awk bash cat dirname env grep head mkdir mktemp nice nproc rm sed setsid sh tail true".split()
 # $MISSING lists the packages and pkg-config modules that are not installed. apt lacks the package $UNAVAILABLE.
 FAKE_PROGRAMS = {
     "id": "echo 1000",

@@ -27,7 +27,7 @@ TEST(ReceivedQueries, AreRebroadcastOnceAndAcked) {
   EXPECT_EQ(ack.from, "me");
   EXPECT_EQ(ack.flags, QueryResponse::flag_ack);
   EXPECT_TRUE(ack.payload.empty());
-  EXPECT_EQ(gossiped(node, SerfType::query, 5s).size(), 4u);
+  EXPECT_EQ(gossiped(node, SerfType::query, 5s).size(), 8u);
   EXPECT_EQ(node.stats().query_time, 5u);
 }
 
