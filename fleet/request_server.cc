@@ -92,8 +92,7 @@ template <class Request>
 CallServer::Options RequestServer::options_for(ChannelKind kind) {
   return {.kind = kind,
           .calls_max = 128,
-          // A restarted agent may not have its cell's table yet.
-          .available = [this] { return topology_.connected(); },
+          .available = [this] { return topology_.connected() && topology_.has_cell_table(); },
           .handler =
               [this](Bytes message, const std::shared_ptr<Reply>& reply) {
                 auto request = decode_fields<Request>(message);

@@ -265,6 +265,14 @@ void Topology::update_loaded() {
             (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
 }
 
+bool Topology::has_cell_table() {
+  using enum member::JoinState;
+  const member::JoinState state = cell_.join_monitor().state();
+  const bool only_member = loaded_ && siblings_.size() == siblings_.count(cell_.name());
+  has_cell_table_ |= state == alone || state == own_seed ? only_member : state != loading;
+  return has_cell_table_;
+}
+
 member::Tags Topology::backbone_tags() {
   member::Tags tags{{cell_tag, options_.cell},
                     {std::string(zone_tag), options_.zone},

@@ -82,6 +82,9 @@ class Topology final : member::Service {
   bool is_mixed() const { return mixed_; }
   // Returns true if the agent is on the backbone, has its table and reaches its members.
   bool connected() const { return loaded_ && !isolated_; }
+  // Returns true once the agent has loaded its cell's member table, or has found on the backbone
+  // that the cell has no other member. A restarted agent can reach the backbone before its cell.
+  bool has_cell_table();
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
   // Returns true if the backbone has members of this cell that the cell itself does not reach.
@@ -147,7 +150,7 @@ class Topology final : member::Service {
   bool synchronized_ = false;      // it has joined a peer in another cell
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
-  bool leaving_ = false, left_ = false;
+  bool leaving_ = false, left_ = false, has_cell_table_ = false;
 };
 
 }  // namespace starling::fleet

@@ -49,8 +49,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
       apply_(context_, [this] { apply_received(); }) {
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
-    // A restarted agent may not have its cell's table yet.
-    if (topology_.backbone() != nullptr) cell_server_.accept(std::move(channel), directories_max);
+    if (topology_.backbone() != nullptr && topology_.has_cell_table())
+      cell_server_.accept(std::move(channel), directories_max);
   });
   if (!options.directory && options.subscriptions.empty()) return;
 
@@ -80,7 +80,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
 
 void View::update_status() {
   const bool directory = topology_.options().directory;
-  bool loaded = !directory || topology_.connected(), usable = loaded;
+  bool loaded = !directory || (topology_.connected() && topology_.has_cell_table()),
+       usable = loaded;
   stale_ = false;
   for (const auto& [cell, feed] : feeds_) {
     loaded &= feed.loaded || (directory && feed.live_bridges().empty());

@@ -181,7 +181,8 @@ ViewStatus Cells::view() {
 }
 
 bool Cells::joined_fleet() {
-  joined_fleet_ |= node_.topology.connected() && node_.channels.context().fleet->has_remote_peers();
+  joined_fleet_ |= node_.topology.connected() && node_.topology.has_cell_table() &&
+                   node_.channels.context().fleet->has_remote_peers();
   return joined_fleet_;
 }
 

@@ -52,7 +52,8 @@ class Cells {
   ViewStatus view();
   // Returns true if a seed or the snapshot has named another cell.
   bool expects_fleet() const { return expects_fleet_; }
-  // Returns true from the first call at which the agent reaches a peer on the backbone.
+  // Returns true from the first call at which the agent has its cell's table and reaches a peer on
+  // the backbone.
   bool joined_fleet();
   void add_stats(Tags& numbers);
 

@@ -193,6 +193,25 @@ def cells_bypass_a_bridge_whose_backbone_port_is_blocked(stage, joins_later):
 
 
 @check(60)
+def cells_directory_serves_nothing_until_it_has_joined_its_cell(stage):
+    space = Router(stage).space
+    with inside(space):
+        fleet = Fleet(stage)
+        seed = fleet.add("seed", "hub", "-view=all")
+        web = fleet.add("web", "east")
+        fleet.expect_formed()
+        space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c tcp dport 7946 drop")
+        directory = fleet.agent("directory", "east", "-view=all", f"-retry-join={seed.address}", "-retry-interval=1s")
+        directory.start(wait=False)
+        stage.wait("the directory responds to RPC", lambda: (directory.cli("info").returncode == 0, directory.log_tail()), 20)
+        fleet.expect("the directory is on the backbone", lambda: info(directory)["backbone_members"], "3")
+        stage.hold("no list is partial", lambda: (not (seen := directory.members()) or web.name in seen, sorted(seen)), 4)
+        space.run("nft", "delete table ip t")
+        fleet.agents.append(directory)
+        fleet.expect_formed()
+
+
+@check(60)
 def cells_fill_by_zone_and_keep_their_members(stage):
     fleet = Fleet(stage)
     seed = fleet.add("seed", "auto", "-view=all", "-cell-size=4", handle=None)
