@@ -15,6 +15,8 @@ namespace starling::fleet {
 namespace {
 
 constexpr Duration topology_tick = std::chrono::seconds(1);
+// After this time, a new agent in a cell that stays split serves the part that it knows.
+constexpr Duration cell_merge_time_max = std::chrono::seconds(30);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
 // The first request is only the kind.
 constexpr std::array repeated_contacts_request{
@@ -268,9 +270,15 @@ void Topology::update_loaded() {
 bool Topology::has_cell_table() {
   using enum member::JoinState;
   const member::JoinState state = cell_.join_monitor().state();
-  const bool only_member = loaded_ && siblings_.size() == siblings_.count(cell_.name());
-  has_cell_table_ |= state == alone || state == own_seed ? only_member : state != loading;
-  return has_cell_table_;
+  if (has_cell_table_ || state == loading) return has_cell_table_;
+  if (state == alone || state == own_seed)
+    return has_cell_table_ = loaded_ && siblings_.size() == siblings_.count(cell_.name());
+  // The table may come from a peer that has just restarted too.
+  const auto listed = [this](const auto& sibling) {
+    return cell_.mirror().row_of(sibling.first).has_value();
+  };
+  return has_cell_table_ = (loaded_ && std::ranges::all_of(siblings_, listed)) ||
+                           now() >= started_ + cell_merge_time_max;
 }
 
 member::Tags Topology::backbone_tags() {

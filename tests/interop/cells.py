@@ -192,22 +192,25 @@ def cells_bypass_a_bridge_whose_backbone_port_is_blocked(stage, joins_later):
         expect_equal(keys_of(blocked), {fleet.key: 4}, "the members that a key request reaches")
 
 
-@check(60)
-def cells_directory_serves_nothing_until_it_has_joined_its_cell(stage):
+@check(60, {"alone": (False,), "with-a-new-peer": (True,)})
+def cells_directory_serves_nothing_until_it_has_joined_its_cell(stage, has_peer):
     space = Router(stage).space
     with inside(space):
         fleet = Fleet(stage)
         seed = fleet.add("seed", "hub", "-view=all")
         web = fleet.add("web", "east")
         fleet.expect_formed()
-        space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c tcp dport 7946 drop")
-        directory = fleet.agent("directory", "east", "-view=all", f"-retry-join={seed.address}", "-retry-interval=1s")
-        directory.start(wait=False)
+        space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
+                  f"add rule ip t c ip daddr {web.address} tcp dport 7946 drop; add rule ip t c ip saddr {web.address} tcp dport 7946 drop")
+        new = [fleet.agent(f"directory-{number}", "east", "-view=all", f"-retry-join={seed.address}", "-retry-interval=1s")
+               for number in range(1 + has_peer)]
+        for directory in new:
+            directory.start(wait=False)
         stage.wait("the directory responds to RPC", lambda: (directory.cli("info").returncode == 0, directory.log_tail()), 20)
-        fleet.expect("the directory is on the backbone", lambda: info(directory)["backbone_members"], "3")
-        stage.hold("no list is partial", lambda: (not (seen := directory.members()) or web.name in seen, sorted(seen)), 4)
+        fleet.expect("the directories are on the backbone", lambda: int(info(directory)["backbone_members"]), 2 + len(new))
+        stage.hold("no list is partial", lambda: (not (seen := directory.members()) or web.name in seen, sorted(seen)), 8)
         space.run("nft", "delete table ip t")
-        fleet.agents.append(directory)
+        fleet.agents += new
         fleet.expect_formed()
 
 
