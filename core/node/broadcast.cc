@@ -2,6 +2,7 @@
 
 #include "core/node/member_announce.h"
 #include "core/swim/scaling.h"
+#include "wire/log_messages.h"
 
 namespace starling {
 
@@ -16,12 +17,38 @@ Dissemination& queue_of(ShardState& shard, SerfQueue queue) {
   return queue == SerfQueue::intents ? shard.intent_queue : shard.query_queue;
 }
 
-void add_serf(ShardState& shard, CompoundBuilder& builder, Bytes message) {
+// A Serf copy ends with its age, from which a new member decides whether a log will deliver the
+// event. To keep it current, the queue stores the age minus the time of queuing, modulo 2^32 ms.
+// This bit of the Recipients byte marks such an entry.
+constexpr std::uint8_t relative_age_flag = 0x80;
+
+bool ends_with_log_position(Bytes message) {
+  constexpr std::size_t part_bytes = 2 + log_head_bytes;
+  return message.size() >= part_bytes &&
+         find_event_part(message.last(part_bytes), EventPart::log).size() == log_head_bytes;
+}
+
+// Copies `message` to the shard's scratch buffer after `prefix`, and adds `age_change` to its age.
+// Returns an empty span if it does not fit.
+Bytes prefixed_message(ShardState& shard, std::uint8_t prefix, Bytes message, Duration age_change) {
   Writer out(shard.user_scratch);
-  out.u8(static_cast<std::uint8_t>(MessageType::user));
+  out.u8(prefix);
   out.put(message);
-  if (!out.ok()) return;
-  builder.add(out.written());
+  if (!out.ok()) return {};
+  if (age_change != Duration::zero()) {
+    out.rewind(out.size() - sizeof(std::uint32_t));
+    out.u32(Reader(message.last(sizeof(std::uint32_t))).u32() +
+            static_cast<std::uint32_t>(age_change / std::chrono::milliseconds(1)));
+  }
+  return out.written();
+}
+
+void add_serf(ShardState& shard, CompoundBuilder& builder, Bytes message,
+              Duration age_change = {}) {
+  const Bytes part =
+      prefixed_message(shard, std::to_underlying(MessageType::user), message, age_change);
+  if (part.empty()) return;
+  builder.add(part);
   ++shard.counters.serf_messages_out;
   shard.counters.serf_message_bytes_out += message.size();
 }
@@ -58,9 +85,12 @@ std::size_t fill_events(ShardState& shard, CompoundBuilder& builder, std::size_t
                            .bytes_max = bytes_max,
                            .transmits_max = serf_transmits(shard)};
   return shard.event_queue.fetch(limits, [&](Bytes queued) {
-    const auto recipients = Recipients{std::to_integer<std::uint8_t>(queued.front())};
+    const auto prefix = std::to_integer<std::uint8_t>(queued.front());
+    const auto recipients = static_cast<Recipients>(prefix & ~relative_age_flag);
     if (starling_peers && recipients == Recipients::serf_peers) return;
-    add_serf(shard, builder, queued.subspan(1));
+    const bool has_age = (prefix & relative_age_flag) != 0;
+    add_serf(shard, builder, queued.subspan(1),
+             has_age ? shard.overload.poll_start.time_since_epoch() : Duration());
     ++shard.counters.user_events_out;
   });
 }
@@ -76,10 +106,8 @@ void broadcast_serf(ShardState& shard, SerfQueue queue, Bytes message, Ticket ti
 }
 
 void broadcast_event(ShardState& shard, Bytes message, Recipients recipients) {
-  Writer out(shard.user_scratch);
-  out.u8(static_cast<std::uint8_t>(recipients));
-  out.put(message);
-  if (out.ok()) shard.event_queue.enqueue(no_subject, out.written(), 0);
+  const Bytes entry = prefixed_message(shard, std::to_underlying(recipients), message, {});
+  if (!entry.empty()) shard.event_queue.enqueue(no_subject, entry, 0);
 }
 
 void broadcast_serf_copy(ShardState& shard, Bytes message) {
@@ -87,8 +115,12 @@ void broadcast_serf_copy(ShardState& shard, Bytes message) {
   if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
   const std::uint32_t starling_peers =
       shard.alone() ? shard.live_starling_peers : shard.view->live_starling_peers();
-  broadcast_event(shard, message,
-                  starling_peers > shard.log_peers() ? Recipients::all : Recipients::serf_peers);
+  const Recipients recipients =
+      starling_peers > shard.log_peers() ? Recipients::all : Recipients::serf_peers;
+  if (!ends_with_log_position(message)) return broadcast_event(shard, message, recipients);
+  const Bytes entry = prefixed_message(shard, std::to_underlying(recipients) | relative_age_flag,
+                                       message, -shard.overload.poll_start.time_since_epoch());
+  if (!entry.empty()) shard.event_queue.enqueue(no_subject, entry, 0);
 }
 
 std::uint32_t membership_transmits(const ShardState& shard) {

@@ -32,6 +32,17 @@ TEST(SerfCopies, EveryMemberGossipsTheCopyToSerfPeers) {
   EXPECT_EQ(cluster.accounted(1), 1u);
 }
 
+TEST(SerfCopies, AgeIncludesTheTimeInTheGossipQueue) {
+  LogCluster cluster({.nodes = 1});
+  std::map<int, test::ByteVector> copies;
+  record_copies(cluster, copies);
+  cluster.burst(0, 1);
+  cluster.run(3s);
+  cluster.add_serf_peer(0, 9);
+  ASSERT_TRUE(cluster.run_until([&] { return copies.contains(0); }, 500ms));
+  EXPECT_NEAR(read_log_head(Bytes(copies[0]).last(log_head_bytes))->age_ms, 3'250, 255);
+}
+
 TEST(SerfCopies, AuxiliaryEventHasACopyOnlyOnRequestAndWithoutItsStamp) {
   LogCluster cluster({.shards = 2});
   std::map<int, test::ByteVector> copies;
