@@ -1,8 +1,6 @@
 core_sources += files(
-  'deaths.cc',
   'detector.cc',
   'heartbeat.cc',
-  'host_failure.cc',
   'messages.cc',
   'path.cc',
   'probe.cc',
@@ -12,7 +10,13 @@ core_sources += files(
   'state.cc',
   'suspicion_timeout.cc',
   'urgent.cc',
+)
+core_control_sources += files(
+  'deaths.cc',
+  'host_failure.cc',
+  'liveness_accept.cc',
+  'liveness_dial.cc',
+  'successors.cc',
   'voter_table.cc',
   'voters.cc',
 )
-core_control_sources += files('liveness_accept.cc', 'liveness_dial.cc', 'successors.cc')

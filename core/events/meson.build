@@ -13,6 +13,8 @@ core_sources += files(
   'sender_logs.cc',
   'serf_copies.cc',
   'state.cc',
-  'tree_rows.cc',
   'tree_table.cc',
+)
+core_control_sources += files(
+  'tree_rows.cc',
 )

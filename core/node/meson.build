@@ -12,7 +12,9 @@ core_sources += files(
   'row_digest.cc',
   'send.cc',
   'shard_queues.cc',
-  'shard_requests.cc',
   'shard_state.cc',
   'urgent_queue.cc',
+)
+core_control_sources += files(
+  'shard_requests.cc',
 )

@@ -1,10 +1,12 @@
 core_sources += files(
-  'commands_in.cc',
-  'components.cc',
   'packets_in.cc',
   'shard_impl.cc',
   'shard_messages_in.cc',
   'user_event_queue.cc',
   'user_messages.cc',
 )
-core_control_sources += files('explain.cc')
+core_control_sources += files(
+  'commands_in.cc',
+  'components.cc',
+  'explain.cc',
+)
