@@ -43,6 +43,29 @@ TEST(SerfCopies, AgeIncludesTheTimeInTheGossipQueue) {
   EXPECT_NEAR(read_log_head(Bytes(copies[0]).last(log_head_bytes))->age_ms, 3'250, 255);
 }
 
+TEST(SerfCopies, CopyIsRelayedOnlyIfItEndsWithItsParts) {
+  LogCluster sender({.nodes = 1});
+  std::map<int, test::ByteVector> sent;
+  record_copies(sender, sent);
+  sender.add_serf_peer(0, 9);
+  sender.burst(0, 1);
+  sender.run(500ms);
+  for (const bool forged : {false, true}) {
+    test::ByteVector copy = sent.at(0);
+    const auto key = [&](std::string_view name) {
+      return std::ranges::search(copy, as_bytes(name)).begin();
+    };
+    if (forged) std::rotate(key("\xa7Payload"), key("\xa1~"), copy.end());
+    LogCluster cluster({.nodes = 2});
+    std::map<int, test::ByteVector> relayed;
+    record_copies(cluster, relayed);
+    cluster.add_serf_peer(1, 9);
+    cluster.receive(1, copy, 9);
+    cluster.run(1s);
+    EXPECT_EQ(relayed.contains(1), !forged);
+  }
+}
+
 TEST(SerfCopies, AuxiliaryEventHasACopyOnlyOnRequestAndWithoutItsStamp) {
   LogCluster cluster({.shards = 2});
   std::map<int, test::ByteVector> copies;
