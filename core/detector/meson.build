@@ -6,9 +6,7 @@ core_sources += files(
   'probe.cc',
   'probe_index.cc',
   'quorum_probe.cc',
-  'quorum_round.cc',
   'state.cc',
-  'suspicion_timeout.cc',
   'urgent.cc',
 )
 core_control_sources += files(
@@ -16,7 +14,9 @@ core_control_sources += files(
   'host_failure.cc',
   'liveness_accept.cc',
   'liveness_dial.cc',
+  'quorum_round.cc',
   'successors.cc',
+  'suspicion_timeout.cc',
   'voter_table.cc',
   'voters.cc',
 )

@@ -2,7 +2,6 @@ core_sources += files(
   'append.cc',
   'deliver.cc',
   'flow_control.cc',
-  'heads.cc',
   'log_table.cc',
   'messages.cc',
   'packet_store.cc',
@@ -16,5 +15,6 @@ core_sources += files(
   'tree_table.cc',
 )
 core_control_sources += files(
+  'heads.cc',
   'tree_rows.cc',
 )
