@@ -168,10 +168,11 @@ def long_pause_fails_and_recovers(stage, kind):
 @check(60, EACH_KIND)
 def short_pause_is_refuted(stage, kind):
     """A pause shorter than the probe plus the suspicion timeout is refuted, so the member is never marked failed."""
-    agents = cluster(stage, [kind, OTHER[kind], OTHER[kind]], profile="local")
+    # Not the local profile: both of its transmissions of the refutation can go to the same peer, in acks to old pings.
+    agents = cluster(stage, [kind, OTHER[kind], OTHER[kind]], profile="lan")
     sleeper, viewers = agents[0], agents[1:]
     sleeper.pause()
-    time.sleep(3.0)
+    time.sleep(4.0)
     sleeper.resume()
 
     def alive():
