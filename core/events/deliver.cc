@@ -11,10 +11,11 @@ using std::chrono::milliseconds;
 // Packets per log and poll, so that one log does not keep the others from the ring.
 constexpr std::uint64_t delivered_packets_max = 128;
 constexpr Duration quiet_after_gap = std::chrono::seconds(30);
-constexpr Duration late_log_patience = std::chrono::seconds(5);
 constexpr Duration new_run_delay = milliseconds(50);
 constexpr int comparison_peer_draws = 16;
 constexpr Duration late_notice_interval = milliseconds(100);
+// A count instead of a timeout, because a paused member cannot receive the sender's new epoch.
+constexpr std::uint8_t late_notices_max = 50;
 // Nothing wakes the shard when the application drains the ring, or when an earlier run completes.
 constexpr Duration delivery_recheck_min = milliseconds(1), delivery_recheck_max = milliseconds(20);
 
@@ -59,15 +60,14 @@ struct RunOrder {
 
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   RunOrder order;
-  const StoredPacket* const next =
-      log.started || log.ordering.waited ? nullptr : state.packet(log, log.delivered);
+  const StoredPacket* const next = log.started ? nullptr : state.packet(log, log.delivered);
   state.logs.for_each_run(log.id.sender, [&](const SenderLog& other) {
     if (&other == &log) return;
     // A run that had not heard of this one may have too low an epoch. The ages then show the order.
     const bool appended_earlier = next != nullptr && next->appended_at < other.started_at;
     if (other.epoch < log.epoch && !appended_earlier) {
       order.has_earlier = true;
-      order.earlier_pending |= !log.started && other.ordering.late_since == Instant::max() &&
+      order.earlier_pending |= !log.started && other.ordering.notices == 0 &&
                                (other.skipped || other.delivered < other.head.packet);
     } else if (other.started &&
                (order.superseded_by == nullptr || other.epoch > order.superseded_by->epoch)) {
@@ -94,15 +94,14 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
 
 Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const SenderLog& newer) {
   LogOrdering& ordering = log.ordering;
-  ordering.late_since = std::min(ordering.late_since, now);
-  if (now - ordering.late_since >= late_log_patience) {
+  if (now < ordering.next_notice) return ordering.next_notice;
+  if (ordering.notices == late_notices_max) {
     state.discard_before(log, log.head.packet);
     return write_gap(state, now, log, log.head.event) ? Instant::max() : now + delivery_recheck_max;
   }
-  if (now < ordering.next_notice) return ordering.next_notice;
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   if (sender && state.draw_sample(ordering.notices)) send_log_head(state, now, *sender, newer);
-  count_up(ordering.notices);
+  ++ordering.notices;
   return ordering.next_notice = now + late_notice_interval;
 }
 
@@ -115,7 +114,6 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
     const RunOrder order = order_among_runs(state, log);
     if (order.superseded_by != nullptr)
       return handle_late_log(state, now, log, *order.superseded_by);
-    log.ordering.waited |= order.earlier_pending;
     if (order.has_earlier && !log.started && waits_for_comparison(state, now, log)) {
       return log.ordering.compared_until;
     }

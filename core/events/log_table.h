@@ -66,10 +66,9 @@ struct LogReporting {
 // The log's place among the runs of its sender. Used by deliver.
 struct LogOrdering {
   std::uint32_t checked_version = 0;  // LogState::runs_version when the log was found to be next
-  std::uint8_t notices = 0;
-  bool waited = false;                      // for a run with a lower epoch
+  std::uint8_t notices = 0;  // attempts to tell the sender that another run supersedes this one
   Instant compared_until = Instant::max();  // the wait for news of the earlier run
-  Instant late_since = Instant::max(), next_notice{};
+  Instant next_notice{};
 };
 
 // Packet numbers satisfy oldest <= delivered <= complete <= received_end <= head.packet.

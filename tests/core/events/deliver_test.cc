@@ -33,7 +33,9 @@ TEST(Deliver, NewRunWaitsForTheHoleOfTheEarlierRun) {
   cluster.receive(0, test::one_event_packet({7, 2}, 2, 0, "2 ", record), 9);
   cluster.run(100ms);
   EXPECT_EQ(cluster.accounted(0), 0u);
-  cluster.receive(0, test::one_event_packet({7, 1}, 1, 0, "0 ", record), 9);
+  LogData repair = test::one_event_packet({7, 1}, 1, 0, "0 ", record);
+  repair.age_ms = 101;
+  cluster.receive(0, repair, 9);
   ASSERT_TRUE(cluster.run_until_delivered(3, 100ms));
   EXPECT_TRUE(cluster.is_in_order(0));
 }
@@ -46,6 +48,33 @@ TEST(Deliver, EventOfAnEarlierRunBecomesAGapAfterTheNewRunHasStarted) {
   cluster.receive(0, test::one_event_packet({7, 1}, 1, 0, "old", record), 9);
   ASSERT_TRUE(cluster.run_until_delivered(2, 6s));
   EXPECT_EQ(cluster.delivered(0).back().gap, 1u);
+}
+
+TEST(Deliver, EarlierRunThatWaitedForALowerEpochBecomesAGap) {
+  LogCluster cluster({.nodes = 1});
+  std::string record;
+  cluster.receive(0, test::one_event_packet({7, 2}, 1, 1, "new", record), 9);
+  LogData old = test::one_event_packet({7, 1}, 9, 0, "old", record);
+  old.age_ms = 5;
+  cluster.receive(0, old, 9);
+  cluster.run(1ms);
+  cluster.receive(0, test::one_event_packet({7, 2}, 1, 0, "new", record), 9);
+  ASSERT_TRUE(cluster.run_until_delivered(3, 6s));
+  EXPECT_EQ(cluster.delivered(0).back().gap, 1u);
+}
+
+TEST(Deliver, PauseDoesNotEndTheWaitForAHigherEpoch) {
+  LogCluster cluster({.nodes = 1});
+  std::string record;
+  cluster.receive(0, test::one_event_packet({7, 1}, 1, 0, "0 ", record), 9);
+  cluster.run(1ms);
+  cluster.receive(0, test::one_event_packet({7, 2}, 1, 0, "1 ", record), 9);
+  cluster.run(1ms);
+  cluster.pause(0, 6s);
+  cluster.run(1s);
+  cluster.receive(0, test::one_event_packet({7, 2}, 2, 1, "2 ", record), 9);
+  ASSERT_TRUE(cluster.run_until_delivered(3, 1s));
+  EXPECT_EQ(cluster.missed(0), 0u);
 }
 
 TEST(Deliver, MemberThatMissedTheEndOfARunFetchesItBeforeTheNextRun) {
