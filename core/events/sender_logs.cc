@@ -97,7 +97,8 @@ Instant SenderLogs::continue_finish(Instant now) {
 }
 
 void SenderLogs::on_join(Instant now) {
-  // A member that knows of other members, even failed ones, is rejoining and must miss nothing.
+  // A member that has had peers, even if it has reaped them, is rejoining and must miss nothing.
+  if (state_.shard.join_evidence.table_received) return;
   if (state_.shard.serf_total() > std::max(state_.shard.hosted.size(), 1u)) return;
   // Pairs with the load in LogState::since().
   state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);

@@ -45,7 +45,7 @@ class SenderLogs final : private LogListener {
   // true. Shard 0 only.
   void finish(Instant now, std::uint64_t request_id);
   bool finishing() const { return finishing_; }
-  // Call before a join. If the node has no peers, it will not deliver events that precede `now`.
+  // Call before a join. A node that has never had a peer will not deliver events before `now`.
   void on_join(Instant now);
 
   // Handles a message of wire/log_messages.h, including its type byte, or forwards it to its shard.

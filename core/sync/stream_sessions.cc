@@ -259,27 +259,27 @@ void conclude(SyncState& sync, Instant now, Session& session) {
     return fail(sync, now, session, {.result = CommandResult::peer_error, .text = text},
                 StreamOp::Kind::close);
   }
+  const auto reject = [&](std::string_view text) {
+    fail(sync, now, session, {.result = CommandResult::bad_response, .text = text},
+         StreamOp::Kind::close);
+  };
   if (session.kind == Session::Kind::message) {
     if (session.message == Session::Message::ack) return message_delivered(sync, now, session);
-    return fail(sync, now, session,
-                {.result = CommandResult::bad_response, .text = "response is not an ack"},
-                StreamOp::Kind::close);
+    return reject("response is not an ack");
   }
-  if (session.message != Session::Message::push_pull) {
-    return fail(
-        sync, now, session,
-        {.result = CommandResult::bad_response, .text = "response is not a push/pull message"},
-        StreamOp::Kind::close);
-  }
+  if (session.message != Session::Message::push_pull)
+    return reject("response is not a push/pull message");
+  // memberlist accepts streams before it adds its own member.
+  if (session.dial.join && session.header.nodes == 0 && !session.header.digests)
+    return reject("peer is still starting and lists no members");
   if (session.merge_refused) {
     report_refused_merge(shard, now, session);
     const Failure failure{.result = CommandResult::versions,
                           .text = session.versions.mismatch(shard.options.versions)};
     return fail(sync, now, session, failure, StreamOp::Kind::close);
   }
-  if (session.all_rejected()) {
+  if (session.all_rejected())
     return fail(sync, now, session, {.result = CommandResult::not_admitted}, StreamOp::Kind::close);
-  }
   shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
   ++shard.counters.push_pulls_succeeded;
   note_state_end(shard, session);

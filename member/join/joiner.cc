@@ -9,14 +9,16 @@
 namespace starling::member {
 namespace {
 
-// Describes an undecodable response, using memberlist's message where one exists.
-std::string bad_response_text(const std::string& remote, const WireError& error) {
+// Describes a rejected response, using memberlist's message where one exists.
+std::string bad_response_text(const std::string& remote, const WireError& error,
+                              std::string_view text) {
   if (const std::string_view known = encryption_error_text(error); !known.empty()) {
     return std::string(known);
   }
   const bool ended =
       std::string_view(error.layer) == "stream" && error.fault == WireFault::truncated;
   if (ended) return "EOF";
+  if (!text.empty()) return std::string(text);
   return format_text("invalid response from {}: {}, {}", remote, error.layer, to_text(error.fault));
 }
 
@@ -36,7 +38,7 @@ std::string failure_text(const Endpoint& endpoint, const events::Done& answer) {
       why = "remote error: " + std::string(answer.text);
       break;
     case CommandResult::bad_response:
-      why = bad_response_text(remote, answer.error);
+      why = bad_response_text(remote, answer.error, answer.text);
       break;
     case CommandResult::versions:
       why = format_text("{}: {}; to view the cluster without joining, run 'starling inspect {}'",

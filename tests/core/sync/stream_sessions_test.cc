@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/stream/inbound.h"
+#include "tests/core/events/log_packets.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/message_json.h"
 #include "tests/support/node_helpers.h"
@@ -226,6 +227,41 @@ TEST(Join, SkipsOlderEventsFromFirstStateOfAnyPeer) {
   b.command({.what = commands::Join{.at = a.options().advertise}});
   exchange(b, a);
   EXPECT_EQ(a.stats().counters.user_events, 1u) << "later events must be delivered";
+}
+
+TEST(Join, AfterAllPeersWereReapedSkipsNoEvent) {
+  LoneNode a(silent("a", 2));
+  LoneNode b(silent("b", 3));
+  a.command({.what = commands::Join{.at = b.options().advertise}});
+  exchange(a, b);
+  a.receive_message(Dead{.incarnation = Incarnation{1}, .node = "b", .from = "a"});
+  a.command({.what = commands::ForceLeave{.name = "b", .prune = true}});
+  a.advance(10s);
+  ASSERT_EQ(a.stats().members, 1u);
+  a.command({.what = commands::Join{.at = b.options().advertise}});
+  std::string record;
+  LogData packet = one_event_packet({7, 1}, 1, 0, "sent while a was alone", record);
+  packet.age_ms = 500;
+  std::array<std::byte, 256> buffer;
+  Writer message(buffer);
+  encode_log_message(packet, message);
+  a.receive(message.written());
+  EXPECT_EQ(a.stats().counters.log_events_delivered, 1u);
+}
+
+TEST(Join, FailsIfThePeerListsNoMembers) {
+  LoneNode node(silent("a", 2));
+  node.command({.request_id = 1, .what = commands::Join{.at = dialer}});
+  const StreamId stream = node.take_stream_ops().at(0).stream;
+  std::array<std::byte, 64> buffer;
+  Writer response(buffer);
+  encode(PushPullHeader{.join = true}, response, SignedStyle::unsigned_form);
+  using enum StreamEvent::Kind;
+  for (const auto kind : {connected, written})
+    node.stream_event({.kind = kind, .stream = stream, .peer = dialer, .bytes = {}});
+  node.stream_event(
+      {.kind = readable, .stream = stream, .peer = dialer, .bytes = response.written()});
+  EXPECT_EQ(result_of(node, 1), CommandResult::bad_response);
 }
 
 TEST(Join, ReportsFailureReason) {
