@@ -187,6 +187,7 @@ Instant repair_log(LogState& state, Instant now, SenderLog& log) {
     state.discard_before(log, *resume);
     reset_attempts(repair);
     repair.pending = false;
+    repair.source = {};  // if it is unreachable, each further hole would wait for its timeouts
     return now;
   }
   request_packets(state, now, log, end);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/core/events/log_packets.h"
 #include "tests/support/log_cluster.h"
 
 namespace starling {
@@ -183,6 +184,22 @@ TEST(Repair, RestartedSenderThatKnowsLessOfItsEarlierRunDoesNotHideAGap) {
   cluster.receive(1, LogHeads{.raw = entry}, 99);
   cluster.run(7s);
   EXPECT_EQ(cluster.missed(1), 2u);
+}
+
+TEST(Repair, SourceIsNotAskedAgainAfterAHoleWasGivenUp) {
+  LogCluster cluster({.nodes = 2});
+  std::size_t for_first_hole = 0, for_later_holes = 0;
+  cluster.on_log_message = [&](int, int to, const LogMessage& message) {
+    const auto* const request = std::get_if<LogRequest>(&message);
+    if (request != nullptr && to == 9) ++(request->first == 0 ? for_first_hole : for_later_holes);
+    return true;
+  };
+  std::string record;
+  for (const std::uint64_t number : {1u, 3u, 5u})
+    cluster.receive(0, test::one_event_packet({7, 1}, 1, number, "e", record), 9);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(0) == 6; }, 20s));
+  EXPECT_GT(for_first_hole, 0u);
+  EXPECT_EQ(for_later_holes, 0u);
 }
 
 }  // namespace
