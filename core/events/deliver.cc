@@ -49,7 +49,8 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
   state.ring_written = true;
   state.shard.counters.log_events_delivered += stored.starts;
   log.events_accounted = stored.end().event;
-  if (log.started_at == Instant::min()) log.started_at = stored.appended_at;
+  // An age omits the time in transit, so a delayed packet can appear younger than the head.
+  if (log.started_at == Instant::min()) log.started_at = std::min(stored.appended_at, log.head_at);
   return true;
 }
 
@@ -60,11 +61,11 @@ struct RunOrder {
 
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   RunOrder order;
-  const StoredPacket* const next = log.started ? nullptr : state.packet(log, log.delivered);
+  const StoredPacket* const last = log.started ? nullptr : state.packet(log, log.received_end - 1);
   state.logs.for_each_run(log.id.sender, [&](const SenderLog& other) {
     if (&other == &log) return;
     // A run that had not heard of this one may have too low an epoch. The ages then show the order.
-    const bool appended_earlier = next != nullptr && next->appended_at < other.started_at;
+    const bool appended_earlier = last != nullptr && last->appended_at < other.started_at;
     if (other.epoch < log.epoch && !appended_earlier) {
       order.has_earlier = true;
       order.earlier_pending |= !log.started && other.ordering.notices == 0 &&

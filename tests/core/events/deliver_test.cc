@@ -33,9 +33,7 @@ TEST(Deliver, NewRunWaitsForTheHoleOfTheEarlierRun) {
   cluster.receive(0, test::one_event_packet({7, 2}, 2, 0, "2 ", record), 9);
   cluster.run(100ms);
   EXPECT_EQ(cluster.accounted(0), 0u);
-  LogData repair = test::one_event_packet({7, 1}, 1, 0, "0 ", record);
-  repair.age_ms = 101;
-  cluster.receive(0, repair, 9);
+  cluster.receive(0, test::one_event_packet({7, 1}, 1, 0, "0 ", record), 9);
   ASSERT_TRUE(cluster.run_until_delivered(3, 100ms));
   EXPECT_TRUE(cluster.is_in_order(0));
 }

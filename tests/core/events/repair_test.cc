@@ -202,5 +202,22 @@ TEST(Repair, SourceIsNotAskedAgainAfterAHoleWasGivenUp) {
   EXPECT_EQ(for_later_holes, 0u);
 }
 
+TEST(Repair, RestartedSenderAloneDoesNotCauseAGap) {
+  LogCluster cluster;
+  cluster.on_log_message = [](int, int to, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    return to != 2 || (data != nullptr && data->position.packet > 0);
+  };
+  cluster.burst(0, 2, 1'000);
+  cluster.run(10ms);
+  cluster.start(0);
+  cluster.run(2s);
+  cluster.on_log_message = [](int from, int to, const LogMessage&) { return from != 1 || to != 2; };
+  cluster.run(2s);
+  cluster.on_log_message = {};
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.accounted(2) == 2; }, 5s));
+  EXPECT_EQ(cluster.missed(2), 0u);
+}
+
 }  // namespace
 }  // namespace starling
