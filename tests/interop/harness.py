@@ -285,7 +285,11 @@ class Agent:
     def cli(self, command, *arguments, by=None, seconds=15, environment=None):
         """Runs a client command against this agent. `by` selects the kind of client; the default is the agent's kind."""
         full = [*self.prefix, BINARIES[by or self.kind], command, f"-rpc-addr={self.rpc}", *arguments]
-        return self.stage.run(full, seconds, env=os.environ | (environment or {}))
+        done = self.stage.run(full, seconds, env=os.environ | (environment or {}))
+        # A Serf agent can send empty records at the end of a query, and Serf's client then panics after printing its result.
+        if (self.kind, by or self.kind, command) == ("serf", "serf", "query") and "panic: send on closed channel" in done.stderr:
+            done.returncode = 0
+        return done
 
     def do(self, command, *arguments, by=None, seconds=15):
         """Like cli(), but the command must succeed. Returns its standard output."""
