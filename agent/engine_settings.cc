@@ -71,6 +71,7 @@ std::optional<std::string> limit_packet_size(const Config& config, EngineOptions
         config.packet_size, space, message_bytes);
   }
   options.swim.udp_buffer_bytes = static_cast<std::size_t>(config.packet_size - uncounted_bytes);
+  options.swim.udp_excess_bytes = 0;
   return std::nullopt;
 }
 

@@ -48,7 +48,7 @@ void derive_polled_capacity(EngineOptions& engine) {
   if (!engine.swim.streams) {
     // Leaving the stream buffers untouched is not enough: with huge pages, they would be resident.
     capacity.stream_frame_bytes_max = engine.state_limits.bytes_max = 1u << 16;
-    engine.messages.bytes_max = std::min(engine.messages.bytes_max, engine.swim.udp_buffer_bytes);
+    engine.messages.bytes_max = std::min(engine.messages.bytes_max, engine.swim.udp_bytes_max());
   }
   capacity.stream_frames_bytes_max = 2 * capacity.stream_frame_bytes_max;
 }

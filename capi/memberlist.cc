@@ -33,7 +33,7 @@ starling_request starling_set_meta(starling_node* node, const void* meta, size_t
 starling_request starling_queue_broadcast(starling_node* node, const char* key, const void* payload,
                                           size_t bytes) {
   return request(node, ClusterProtocol::memberlist, [&](starling_request id) {
-    const std::size_t bytes_max = node->settings().engine.swim.udp_buffer_bytes;
+    const std::size_t bytes_max = node->settings().engine.swim.udp_bytes_max();
     if (const int code = check_payload(payload, bytes, bytes_max)) return code;
     return node->send(
         id, commands::Broadcast{.key = text_or_empty(key), .payload = bytes_at(payload, bytes)});

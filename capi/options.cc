@@ -165,7 +165,11 @@ constexpr Option table[] = {
     {"dead_node_reclaim_time",
      [](auto& s, auto v) { return set(s.engine.swim.dead_node_reclaim_time, v); }},
     {"tcp_timeout", [](auto& s, auto v) { return set(s.engine.swim.stream_timeout, v); }},
-    {"udp_buffer_size", [](auto& s, auto v) { return set(s.engine.swim.udp_buffer_bytes, v); }},
+    {"udp_buffer_size",
+     [](auto& s, auto v) {
+       s.engine.swim.udp_excess_bytes = 0;
+       return set(s.engine.swim.udp_buffer_bytes, v);
+     }},
     {"query_size_limit", [](auto& s, auto v) { return set(s.engine.serf.query_bytes_max, v); }},
     {"query_response_size_limit",
      [](auto& s, auto v) { return set(s.engine.serf.query_response_bytes_max, v); }},

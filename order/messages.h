@@ -46,7 +46,9 @@ struct Frame {
   std::uint64_t packet = 0;      // the number of `data`
   Bytes data;                    // empty in a pure ack
 };
-inline constexpr std::size_t frame_data_bytes_max = direct_message_bytes_max - 42;
+// A full frame fits in one datagram of the default size, with encryption and 40 bytes of labels.
+inline constexpr std::size_t frame_data_bytes_max = 1'100;
+static_assert(frame_data_bytes_max + 42 <= direct_message_bytes_max);
 void encode_frame(const Frame& frame, Writer& out);
 Decoded<Frame> decode_frame(Bytes message);
 

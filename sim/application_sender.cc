@@ -40,6 +40,11 @@ void ApplicationSender::on_timer() {
   on_wake_();
 }
 
+std::optional<std::string> ApplicationSender::reassemble(const events::DirectMessage& message) {
+  if (member::DirectReassembly::is_fragment(message.content)) return reassembly_.add(message);
+  return std::string(as_text(message.content));
+}
+
 void ApplicationSender::send_message(const commands::DirectMessage& message) {
   if (running()) world_.command(node_, message);
 }

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "core/api/direct_sender.h"
+#include "member/direct/reassembly.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -30,6 +31,9 @@ class ApplicationSender final : public DirectSender {
   // again.
   void wake_at(Instant when);
 
+  // Returns the content of a received message, or nullopt while one of its fragments is missing.
+  std::optional<std::string> reassemble(const events::DirectMessage& message);
+
   void send(std::string_view member, Bytes message) override;
   void send_to_random_peer(Bytes message) override;
   void reply(const ReplyTo& requester, Bytes message) override;
@@ -42,6 +46,7 @@ class ApplicationSender final : public DirectSender {
   const NodeId node_;
   const std::uint32_t generation_;
   std::function<void()> on_wake_;
+  member::DirectReassembly reassembly_;
   // The time of the next callback. The world cannot cancel scheduled actions, so each action holds
   // a weak pointer to this value and does nothing if the value has changed or been destroyed.
   std::shared_ptr<Instant> wake_time_ = std::make_shared<Instant>(Instant::max());

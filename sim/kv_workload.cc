@@ -18,10 +18,15 @@ constexpr Duration kv_convergence_timeout = std::chrono::minutes(3);
 constexpr Duration kv_ttl_max = std::chrono::seconds(20);
 constexpr Duration kv_check_interval = std::chrono::milliseconds(500);
 
+// Also true for a fragment, whose kind is known only after reassembly.
+bool is_kv_message(Bytes content) {
+  return !content.empty() &&
+         static_cast<DirectMessageKind>(content[0]) >= DirectMessageKind::kv_checksums;
+}
+
 bool concerns_kv(const Event& event) {
   if (const auto* const message = event.as<events::DirectMessage>()) {
-    return !message->content.empty() &&
-           static_cast<DirectMessageKind>(message->content[0]) >= DirectMessageKind::kv_checksums;
+    return is_kv_message(message->content);
   }
   if (const auto* const user = event.as<events::User>()) {
     return !user->stamp.empty() && stamp_kind(user->stamp) == StampKind::kv;
@@ -68,7 +73,9 @@ class KvWorkload::Replica final : private kv::KvReplica::Delegate {
   void take(const Event& event) {
     const std::uint64_t before = sync.counters().entries_in;
     if (const auto* const message = event.as<events::DirectMessage>()) {
-      sync.take(reply_to_of(*message), message->content, time());
+      const auto content = sender.reassemble(*message);
+      if (!content || !is_kv_message(as_bytes(*content))) return;
+      sync.take(reply_to_of(*message), as_bytes(*content), time());
     } else if (const auto* const user = event.as<events::User>()) {
       sync.take_broadcast(user->payload, time());
     } else if (const auto* const done = event.as<events::Done>()) {

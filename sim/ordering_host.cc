@@ -43,7 +43,8 @@ void OrderingHost::on_event(const Event& event) {
   } else if (const auto* const gap = event.as<events::Gap>()) {
     ordering_.on_gap(at, *gap);
   } else if (const auto* const message = event.as<events::DirectMessage>()) {
-    ordering_.on_direct_message(at, reply_to_of(*message), message->content);
+    if (const auto content = process_.reassemble(*message))
+      ordering_.on_direct_message(at, reply_to_of(*message), as_bytes(*content));
   } else if (const auto* const done = event.as<events::Done>()) {
     if (submitted_ == 0 || done->request_id != broadcasts_.front().request_id) return;
     broadcasts_.pop_front();

@@ -40,7 +40,7 @@ enum class DirectMessageKind : std::uint8_t {
   backbone_ack = 68,
 };
 
-// Maximum size of a direct message. Leaves space in a packet for a label and encryption.
+// Maximum size of a direct message. One that exceeds a datagram is sent in two fragments.
 inline constexpr std::size_t direct_message_bytes_max = 1'200;
 
 }  // namespace starling

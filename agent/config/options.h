@@ -103,7 +103,7 @@ struct Config {
   int query_size_limit = 1024;
   int query_response_size_limit = 1024;
   int user_event_size_limit = 512;
-  int packet_size = 0;  // bytes; 0: as in Serf
+  int packet_size = 0;  // bytes; 0: the engine's default
   bool disable_name_resolution = false;
   bool validate_node_names = false;
   int members_max = 131'072;
@@ -648,7 +648,8 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"packet-size", "bytes",
       "Maximum UDP payload, 1200 to 1452: the path MTU minus 28\n"
       "for IPv4, or minus 48 for IPv6. Set it on every member.\n"
-      "Default: about 1400, as in Serf."}},
+      "Default: 1232, or up to Serf's 1400 while a query or an\n"
+      "event for Serf members needs more."}},
     {"disable_name_resolution",
      &Config::disable_name_resolution,
      {"", "",

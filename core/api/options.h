@@ -60,9 +60,14 @@ struct SwimOptions {
   unsigned retransmit_mult = 4;
   // How long a dead member still receives gossip, so that it can refute.
   Duration gossip_to_the_dead_time = std::chrono::seconds(30);
-  // Target datagram size. Sender logs require that it differs by at most 256 between starling
-  // peers.
-  std::size_t udp_buffer_bytes = 1400;  // 512 to 60000
+  // Datagram size without the checksum and the length of a ping, which add 7 bytes as in
+  // memberlist. The default gives 1,232 bytes, which fit the minimum MTU of IPv6 (RFC 8200 section
+  // 5). Sender logs require that it differs by at most 256 between starling peers.
+  std::size_t udp_buffer_bytes = 1225;  // 512 to 60000
+  // The messages of Serf and memberlist cannot be split. For one that does not fit in a datagram,
+  // the engine exceeds udp_buffer_bytes by up to this much. The default reaches Serf's 1,400 bytes.
+  std::uint8_t udp_excess_bytes = 175;
+  std::size_t udp_bytes_max() const { return udp_buffer_bytes + udp_excess_bytes; }
 
   // Time between anti-entropy exchanges. The engine scales it up in large clusters.
   Duration push_pull_interval = std::chrono::seconds(30);
@@ -372,9 +377,9 @@ struct EngineOptions {
     return std::min(capacity.members_max, 16'384u);
   }
 
-  // Returns the minimum size of TxPacket::buffer: udp_buffer_bytes, plus a margin for packet
+  // Returns the minimum size of TxPacket::buffer: udp_bytes_max(), plus a margin for packet
   // overhead that is not counted against udp_buffer_bytes.
-  std::size_t tx_buffer_bytes() const { return swim.udp_buffer_bytes + 512; }
+  std::size_t tx_buffer_bytes() const { return swim.udp_bytes_max() + 512; }
 };
 
 // Returns the options with which an engine runs. ClusterProtocol::memberlist disables digests,

@@ -73,7 +73,7 @@ void MessageSender::send(Instant now, std::uint64_t request_id,
   }
   std::size_t limit = options.messages.bytes_max;
   if (!command.reliable) {
-    const std::size_t space = packet_payload_bytes(shard_);
+    const std::size_t space = packet_payload_bytes(shard_) + options.swim.udp_excess_bytes;
     limit = std::min(limit, space - std::min(space, 1 + header_bytes()));
   }
   if (command.content().size() > limit) {

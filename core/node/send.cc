@@ -29,6 +29,20 @@ std::size_t gossip_budget(const ShardState& shard, std::size_t taken, bool piggy
   return overhead < limit ? limit - overhead : 0;
 }
 
+// Returns the budget of a gossip packet. It includes the excess only while a queued message would
+// otherwise never be sent.
+std::size_t gossip_packet_budget(const ShardState& shard, std::size_t taken) {
+  const std::size_t excess = shard.options.swim.udp_excess_bytes;
+  std::size_t budget = packet_payload_bytes(shard);
+  for (const Dissemination* queue :
+       {&shard.broadcasts, &shard.intent_queue, &shard.query_queue, &shard.event_queue}) {
+    if (!queue->has_longer_than(queue->message_bytes_max() - excess)) continue;
+    budget += excess;
+    break;
+  }
+  return budget - std::min(budget, taken);
+}
+
 // Adds each message of a datagram body. Drops extension messages unless `starling_peers` is true.
 void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
   const auto add = [&](Bytes message) {
@@ -163,7 +177,7 @@ std::size_t packet_payload_bytes(const ShardState& shard) {
 
 Bytes gossip_body(ShardState& shard, bool starling_peers) {
   CompoundBuilder builder(shard.packet_scratch);
-  fill_broadcasts(shard, builder, packet_payload_bytes(shard), starling_peers);
+  fill_broadcasts(shard, builder, gossip_packet_budget(shard, 0), starling_peers);
   return builder.finish();
 }
 
@@ -171,7 +185,7 @@ bool send_gossip(ShardState& shard, Slot to, Bytes from_another_shard) {
   CompoundBuilder builder(shard.packet_scratch);
   const bool starling_peers = speaks_extensions(shard.members.versions(to));
   add_parts(builder, from_another_shard, starling_peers);
-  fill_broadcasts(shard, builder, gossip_budget(shard, builder.size(), false), starling_peers);
+  fill_broadcasts(shard, builder, gossip_packet_budget(shard, builder.size()), starling_peers);
   if (builder.parts() == 0) return false;
   const bool with_crc = shard.members.versions(to).protocol_max >= 5;
   const Endpoint& at = shard.members.endpoint(to);

@@ -45,7 +45,7 @@ std::uint32_t queued_bytes_max(const EngineOptions& options, std::size_t part_ov
   const std::size_t overhead =
       compound_header_bytes + label_overhead(options.label) + encryption_bytes + part_overhead;
   CHECK(overhead < options.swim.udp_buffer_bytes);
-  return static_cast<std::uint32_t>(options.swim.udp_buffer_bytes - overhead);
+  return static_cast<std::uint32_t>(options.swim.udp_bytes_max() - overhead);
 }
 
 DisseminationLimits membership_limits(const EngineOptions& options) {

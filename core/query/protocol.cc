@@ -457,7 +457,7 @@ void end_query(QueryState& queries, Instant now, std::uint64_t request_id,
 void apply_relay(ShardState& shard, Instant now, const Relay& relay) {
   const Endpoint to{IpAddress(relay.address), static_cast<std::uint16_t>(relay.port)};
   const bool sendable = relay.port > 0 && relay.port <= 65535 && !relay.inner.empty() &&
-                        relay.inner.size() <= shard.options.swim.udp_buffer_bytes;
+                        relay.inner.size() <= shard.options.swim.udp_bytes_max();
   if (to.address.empty() || !sendable) {
     ++shard.counters.messages_dropped;
     return shard.report.trace(

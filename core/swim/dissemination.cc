@@ -140,6 +140,18 @@ Duration Dissemination::oldest_age() const {
   return std::chrono::milliseconds(now_ms_ - update_at(oldest).queued_ms);
 }
 
+bool Dissemination::has_longer_than(std::size_t bytes) const {
+  const std::size_t words = words_per_tier(message_bytes_max_);
+  for (std::uint32_t tier = 0; tier < tiers_used_end_; ++tier) {
+    for (std::size_t word = bytes / 64; word < words; ++word) {
+      const std::uint64_t bits = lengths_[tier * words + word];
+      if (bits != 0 && word * 64 + static_cast<std::size_t>(std::bit_width(bits)) - 1 > bytes)
+        return true;
+    }
+  }
+  return false;
+}
+
 void Dissemination::prune(std::uint32_t keep) {
   CHECK(!fetching_);
   while (size_ > keep) {

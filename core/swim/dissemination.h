@@ -101,6 +101,9 @@ class Dissemination {
   // Returns the age of the oldest update, or zero if the queue is empty. The resolution is 1 ms and
   // the range is 49 days. Takes one step per non-empty list.
   Duration oldest_age() const;
+  // Returns whether a queued message has more than `bytes`. Takes one step per transmission count
+  // and 64 bytes up to message_bytes_max().
+  bool has_longer_than(std::size_t bytes) const;
 
   // Prefetches the memory that enqueue reads first. For batch processing.
   void prefetch(Subject subject) const {

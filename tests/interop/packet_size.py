@@ -1,4 +1,4 @@
-"""-packet-size on a network with an MTU of 1280 that drops fragments."""
+"""Packet sizes on a network with an MTU of 1280 that drops fragments."""
 import base64
 import os
 import re
@@ -15,13 +15,13 @@ def noise(length):
     return base64.b64encode(os.urandom(length)).decode()[:length]
 
 
-def narrow_cluster(stage, router, key):
+def narrow_cluster(stage, router, key, arguments):
     router.apply(["ip frag-off & 0x3fff != 0 counter drop", f"udp length > {PACKET_SIZE + 8} counter drop"])
     agents = []
     for number in range(3):
         sequencer = [] if agents else ["-sequencer=all", f"-journal={stage.directory}/journal"]
         agent = router.agent("starling", f"ip-10-79-{number}-2.eu-west-1.compute.internal", key=key, handle="user", tags={"build": noise(300)},
-                             args=[f"-packet-size={PACKET_SIZE}", *sequencer], config={"user_event_size_limit": 9216, "label": "production"})
+                             args=[*arguments, *sequencer], config={"user_event_size_limit": 9216, "label": "production"})
         # The router must see each datagram, not a batch that the kernel segments later.
         done = stage.run([*agent.prefix, "ip", "link", "set", "eth0", "mtu", "1280", "gso_max_segs", "1"])
         expect_equal(done.stderr, "", "ip link set")
@@ -31,11 +31,11 @@ def narrow_cluster(stage, router, key):
     return agents
 
 
-@check(60, {"plain": (None,), "encrypted": (new_key(),)})
-def packet_size_bounds_every_datagram(stage, key):
+@check(60, {"plain": (None, []), "encrypted": (new_key(), []), "explicit": (new_key(), [f"-packet-size={PACKET_SIZE}"])})
+def packet_size_bounds_every_datagram(stage, key, arguments):
     """Large events, bursts, tags, the KV store, total order and queries all work, and the router drops nothing."""
     router = Router(stage)
-    _, sender, receiver = narrow_cluster(stage, router, key)
+    _, sender, receiver = narrow_cluster(stage, router, key, arguments)
     events = [(rule, size) for rule in ("auto", "count") for size in [1000, 1100, 1240, 4000, 9000] + [300] * 15]
     for number, (rule, size) in enumerate(events):
         sender.do("event", "-coalesce=false", f"-gossip={rule}", f"deploy-{number}", noise(size))

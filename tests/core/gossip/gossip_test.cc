@@ -82,6 +82,31 @@ TEST(SwimGossip, OversizedMessageDoesNotStayQueued) {
   }
 }
 
+TEST(SwimGossip, PacketsExceedTheDefaultSizeOnlyForALargerMessage) {
+  LoneNode node = quiet_node();
+  node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
+  std::uint64_t time = 0;
+  const auto largest_packet = [&](int events, std::size_t payload_bytes) {
+    const std::string payload(payload_bytes, 'x');
+    for (int i = 0; i < events; ++i) {
+      node.receive(user_datagram(
+          UserEvent{.time = LamportTime{++time}, .name = "e", .payload = as_bytes(payload)}));
+    }
+    node.advance(20s);
+    std::size_t largest = 0;
+    for (const SentPacket& packet : node.take_packets()) {
+      std::size_t bytes = 0;
+      for (const ByteVector& message : packet.messages) bytes += message.size() + 2;
+      largest = std::max(largest, bytes);
+    }
+    return largest;
+  };
+  EXPECT_GT(largest_packet(1, 1'300), 1'300u);
+  const std::size_t full = largest_packet(50, 20);
+  EXPECT_GT(full, 1'100u);
+  EXPECT_LE(full, 1'225u);
+}
+
 TEST(SwimGossip, EventsAndIntentsHaveSameMaximumSize) {
   LoneNode node = quiet_node();
   node.receive_message(Peer{.name = "a", .host = 2}.alive(1));
