@@ -31,10 +31,6 @@ uring = dependency('liburing')
 hwloc = dependency('hwloc')
 
 io_sources = files(
-  'memory/datagrams.cc',
-  'memory/network.cc',
-  'memory/transport.cc',
-  'memory/streams.cc',
   'open.cc',
   'thread/core_map.cc',
   'thread/shard_group.cc',

@@ -6,7 +6,6 @@
 #ifdef STARLING_DPDK
 #include "io/dpdk/open.h"
 #endif
-#include "io/memory/network.h"
 #include "io/sockets/transport.h"
 #include "io/uring/transport.h"
 
@@ -97,12 +96,6 @@ std::expected<std::vector<Opened>, std::string> open_shard_transport(TransportOp
     all.push_back(std::move(*opened));
   }
   return all;
-}
-
-TransportFactory open_memory_network() {
-  return [network = std::make_shared<MemoryNetwork>()](const TransportOptions& options) {
-    return network->open(options);
-  };
 }
 
 }  // namespace starling::io

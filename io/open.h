@@ -6,7 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "io/transport_factory.h"
+#include "io/transport.h"
+#include "io/transport_options.h"
 
 namespace starling::io {
 
@@ -34,9 +35,5 @@ std::expected<Opened, std::string> open_transport(const TransportOptions& option
 // of one kind and share one address and port. Only shard 0 accepts streams. `options.shard` is
 // ignored. Threading and errors are as for open_transport(); on error, no transport stays open.
 std::expected<std::vector<Opened>, std::string> open_shard_transport(TransportOptions options);
-
-// Creates an in-process network (memory/network.h) and returns a factory for its transports. The
-// transports reach only each other and may outlive the factory. Any thread may call the factory.
-TransportFactory open_memory_network();
 
 }  // namespace starling::io

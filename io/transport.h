@@ -1,4 +1,4 @@
-// Transport: the interface between a shard and an I/O backend (io_uring, sockets, DPDK or memory).
+// Transport: the interface between a shard and an I/O backend (io_uring, sockets or DPDK).
 // The backend is selected at run time; see open.h. run_shard() in thread/run_shard.h shows the
 // calling sequence.
 //
@@ -133,8 +133,8 @@ class Transport {
   // Returns the local address and port. If port 0 was requested, this is the port that was
   // assigned.
   virtual Endpoint bound() const = 0;
-  // Returns the name of the backend for logs and statistics: "io_uring", "sockets", "dpdk" or
-  // "memory". The string is static.
+  // Returns the name of the backend for logs and statistics: "io_uring", "sockets" or "dpdk".
+  // The string is static.
   virtual std::string_view name() const = 0;
   // Returns the live counters, valid as long as the transport. Thread-safe.
   virtual const TransportCounters& counters() const = 0;

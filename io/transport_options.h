@@ -21,7 +21,7 @@ enum class TransportChoice : std::uint8_t {
 // Parses "auto", "uring", "sockets" or "dpdk". Returns nullopt for any other text. Thread-safe.
 std::optional<TransportChoice> transport_choice_from(std::string_view text);
 
-// The argument of open_transport(), open_shard_transport() and a TransportFactory.
+// The argument of open_transport() and open_shard_transport().
 struct TransportOptions {
   // The local address and port, for both UDP and TCP. Port 0 selects a free port. "0.0.0.0" and
   // "::" each bind both families.

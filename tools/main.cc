@@ -4,12 +4,12 @@
 #include <iostream>
 
 #include "agent/cli/color.h"
-#include "tools/commands.h"
+#include "tools/lab_command.h"
 
 int main(int argc, char** argv) {
   using namespace starling::agent::cli;
   const std::string_view name = argc > 1 ? argv[1] : "";
-  const std::vector<Command> commands{lab_command(), swarm_command()};
+  const std::vector<Command> commands{lab_command()};
   if (name == "describe") {
     print_json(std::cout, describe_commands(commands));
     return 0;
@@ -19,7 +19,7 @@ int main(int argc, char** argv) {
     Console console{.out = std::cout, .err = std::cerr, .colored = supports_color(STDOUT_FILENO)};
     return command.run(std::vector<std::string>(argv + 2, argv + argc), console);
   }
-  std::cerr << "Usage: starling-lab lab|swarm [options]\n\n"
+  std::cerr << "Usage: starling-lab lab [options]\n\n"
                "Add -help after a command to list its options.\n";
   return name == "-h" || name == "-help" || name == "--help" ? 0 : 127;
 }

@@ -1,9 +1,8 @@
-# starling-lab, the program behind `starling lab` and `starling swarm`.
-subdir('swarm')
+# starling-lab, the program behind `starling lab`.
 subdir('lab')
-lab_commands_lib = static_library('starling_lab_commands', 'lab_command.cc', 'swarm_command.cc',
-  dependencies: [cli, lab, swarm])
-lab_commands = declare_dependency(link_with: lab_commands_lib, dependencies: [cli, lab, swarm])
+lab_commands_lib = static_library('starling_lab_commands', 'lab_command.cc',
+  dependencies: [cli, lab])
+lab_commands = declare_dependency(link_with: lab_commands_lib, dependencies: [cli, lab])
 lab_program = executable('starling-lab', 'main.cc', dependencies: lab_commands, install: true)
 
 # starling looks for starling-lab in its own directory.

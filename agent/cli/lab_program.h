@@ -1,6 +1,5 @@
-// Forwards `starling lab` and `starling swarm` to the program starling-lab (tools/), which keeps
-// the simulator out of the agent. The program is looked up in starling's own directory, then in
-// PATH.
+// Forwards `starling lab` to the program starling-lab, which keeps the simulator out of the agent.
+// The program is looked up in starling's own directory, then in PATH.
 #pragma once
 
 #include "agent/cli/command.h"
@@ -13,7 +12,6 @@ struct CommandSummary {
   std::string_view synopsis;
 };
 inline constexpr CommandSummary lab_summary{"lab", "Compare the stop rules of event gossip"};
-inline constexpr CommandSummary swarm_summary{"swarm", "Run a large cluster in this process"};
 
 // Returns a command that replaces this process with starling-lab. If that fails, the command prints
 // an error and returns exit status 127.

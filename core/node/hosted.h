@@ -1,4 +1,4 @@
-// The members that an engine hosts: usually one, but thousands in a gateway or a swarm.
+// The members that an engine hosts: usually one, but thousands in a gateway.
 //
 // On the wire each is an ordinary member. It has its own name, incarnation, health score and probe,
 // and it refutes and leaves independently. All hosted members share the engine's member table,

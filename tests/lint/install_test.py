@@ -78,9 +78,9 @@ class Installed(unittest.TestCase):
         self.assertIn("Agent Protocol", done.stdout)
 
     def test_installed_program_finds_starling_lab(self):
-        done = subprocess.run([self.one("bin/starling"), "swarm", "-h"], capture_output=True, text=True, timeout=60)
-        self.assertIn("-scenario", done.stderr)
-        self.assertIn("-scenario", self.one("starling-swarm.1").read_text())
+        done = subprocess.run([self.one("bin/starling"), "lab", "-h"], capture_output=True, text=True, timeout=60)
+        self.assertIn("-churn", done.stderr)
+        self.assertIn("-churn", self.one("starling-lab.1").read_text())
 
     def test_each_command_has_a_manual_page(self):
         commands = commands_of(self.one("bin/starling"))

@@ -8,4 +8,4 @@ endforeach
 test('headers', executable('headers', 'headers.cc', dependencies: dependency('starling-static'), cpp_args: '-std=c++23'))
 
 program = starling.get_variable('starling_program', disabler())
-test('swarm', program, args: ['swarm', '-members=20', '-engines=2', '-scenario=update 2'], timeout: 300)
+test('lab', program, args: ['lab', '-members=50', '-runs=2'], timeout: 300)

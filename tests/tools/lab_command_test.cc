@@ -1,6 +1,5 @@
-#include "agent/base/deprecated_names.h"
+#include "tools/lab_command.h"
 #include "tests/agent/cli/replay.h"
-#include "tools/commands.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -33,25 +32,6 @@ TEST(LabCommand, JsonFormatPrintsOnlyJson) {
   EXPECT_EQ(unwritable.status, 1);
   EXPECT_EQ(nlohmann::json::parse(unwritable.out)["error"],
             "Error: open /nowhere/at/all: no such file or directory");
-}
-
-bool command_defines_flag(const Command& command, std::string_view name) {
-  return std::ranges::any_of(command.help.flags,
-                             [&](const FlagDescription& flag) { return flag.text.name == name; });
-}
-
-TEST(DeprecatedNames, CommandsDefineOnlyTheNewFlags) {
-  const std::vector<Command> affected{agent_command(), event_command(), follow_command(),
-                                      lab_command(), swarm_command()};
-  for (const DeprecatedName& name : deprecated_flags) {
-    bool defined = false;
-    for (const Command& command : affected) {
-      if (!command_defines_flag(command, name.new_name)) continue;
-      defined = true;
-      EXPECT_FALSE(command_defines_flag(command, name.old_name)) << name.old_name;
-    }
-    EXPECT_TRUE(defined) << name.new_name;
-  }
 }
 
 }  // namespace

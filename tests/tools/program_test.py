@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that the simulator is only in starling-lab, and that starling forwards `lab` and `swarm` to that program.
+"""Tests that the simulator is only in starling-lab, and that starling forwards `lab` to that program.
 
     program_test.py STARLING STARLING-LAB
 """
@@ -25,19 +25,19 @@ class LabProgram(unittest.TestCase):
         for program in (STARLING, LAB):
             symbols = subprocess.check_output(["nm", "-C", "--defined-only", program], text=True)
             self.assertTrue("starling::Engine::" in symbols, program)
-            for namespace in ("sim::", "::swarm::", "::lab::"):
+            for namespace in ("sim::", "::lab::"):
                 self.assertEqual(namespace in symbols, program == LAB, f"{namespace} in {program}")
 
     def test_arguments_output_and_status_are_forwarded(self):
         self.assertEqual(json.loads(run(STARLING, *SMALL_RUN).stdout)["results"][0]["members"], 50)
-        done = run(STARLING, "swarm", "-engines=1")
-        self.assertEqual((done.returncode, done.stdout), (1, "Error: engines must be between 2 and 4096, got 1\n"))
+        done = run(STARLING, "lab", "-churn=1k")
+        self.assertEqual((done.returncode, done.stdout), (1, "Error: -churn: more than half of 1000 members would be down at the same time\n"))
 
     def test_help_manual_page_and_completion_list_the_flags(self):
-        self.assertIn("-scenario=", run(STARLING, "swarm", "-h").stderr)
+        self.assertIn("-churn=", run(STARLING, "lab", "-h").stderr)
         self.assertIn("-churn=", run(STARLING, "--help", "lab").stderr)
-        self.assertIn("-scenario", run(STARLING, "man", "swarm").stdout)
-        self.assertIn("-scenario", run(STARLING, "completion", "bash").stdout)
+        self.assertIn("-churn", run(STARLING, "man", "lab").stdout)
+        self.assertIn("-churn", run(STARLING, "completion", "bash").stdout)
 
     def test_program_elsewhere_is_found_in_path_or_reported(self):
         with tempfile.TemporaryDirectory() as directory:
@@ -46,7 +46,7 @@ class LabProgram(unittest.TestCase):
             done = run(alone, *SMALL_RUN)
             self.assertEqual(done.returncode, 127)
             self.assertIn("cannot run starling-lab: no such file or directory", done.stderr)
-            self.assertIn("needs the program", run(alone, "man", "swarm").stdout)
+            self.assertIn("needs the program", run(alone, "man", "lab").stdout)
 
 
 if __name__ == "__main__":

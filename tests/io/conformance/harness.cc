@@ -3,7 +3,6 @@
 #include <array>
 #include <cstring>
 
-#include "io/memory/network.h"
 #include "io/open.h"
 
 namespace starling::io {
@@ -31,15 +30,6 @@ TransportKind sockets_kind() {
 TransportKind uring_kind() {
   return {.name = "uring", .open = [](const TransportOptions& options) {
             return open_with(options, TransportChoice::uring);
-          }};
-}
-
-TransportKind memory_kind() {
-  return {.name = "memory",
-          .open = [network = std::make_shared<MemoryNetwork>()](const TransportOptions& options) {
-            auto opened = network->open(options);
-            EXPECT_TRUE(opened) << opened.error();
-            return TransportKind::Result{std::move(*opened), ""};
           }};
 }
 

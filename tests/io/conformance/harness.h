@@ -36,7 +36,6 @@ inline std::string name_of(const testing::TestParamInfo<TransportKind>& info) {
 
 TransportKind sockets_kind();
 TransportKind uring_kind();
-TransportKind memory_kind();  // all transports opened through one result share a network
 
 inline Endpoint loopback_v4() {
   return {test::own_address(), 0};
