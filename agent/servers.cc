@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "agent/base/random_seed.h"
 #include "agent/base/text_file.h"
 #include "agent/base/version.h"
 #include "agent/cells/member_lookup.h"
@@ -70,12 +69,7 @@ Servers::Servers(const Parts& parts)
                     .history = parts_.history,
                     .accusations = accusations_,
                     .readings = stats_history_}),
-      streams_(parts.loop, parts.backend.backpressure()),
-      propagation_(parts.loop, parts.backend,
-                   {.interval = parts.config.propagation_interval,
-                    .own_name = parts.config.node_name,
-                    .query_bytes_max = static_cast<std::size_t>(parts.config.query_size_limit),
-                    .seed = random_seed()}) {}
+      streams_(parts.loop, parts.backend.backpressure()) {}
 
 std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& parts) {
   std::unique_ptr<Servers> servers(new Servers(parts));
@@ -179,7 +173,7 @@ void Servers::add_metrics() {
                                            .http = http_ ? http_->closed() : ClosedConnections()}) +
                        order_metrics(parts_.backend.ordering().status(EventLoop::now()),
                                      handlers.lags) +
-                       propagation_.metrics() + discovery_->metrics() + kv_metrics(parts_.kv) +
+                       discovery_->metrics() + kv_metrics(parts_.kv) +
                        policy_metrics(parts_.backend.commands_denied()) +
                        transport_metrics(parts_.transport_stats()) + limits_.metrics() +
                        cell_metrics(parts_.cell_stats()) + process_metrics(),

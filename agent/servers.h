@@ -21,7 +21,6 @@
 #include "agent/http/event_stream.h"
 #include "agent/http/member_pages.h"
 #include "agent/http/metrics_page.h"
-#include "agent/http/propagation.h"
 #include "agent/http/routes.h"
 #include "agent/http/server.h"
 #include "agent/limits/limit_monitor.h"
@@ -100,7 +99,6 @@ class Servers {
   MemberPages member_pages_;
   AgentPages agent_pages_;
   EventStreams streams_;
-  Propagation propagation_;
   std::unique_ptr<Discovery> discovery_;  // set by open()
   HttpRoutes routes_;
   std::list<fleet::CallServer> lookup_servers_;  // only on a directory

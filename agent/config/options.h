@@ -56,7 +56,6 @@ struct Config {
   std::vector<std::string> http_hosts;
   int http_clients_max = 128;
   std::string http_tls_cert, http_tls_key;  // both or neither
-  Duration propagation_interval{};          // see Propagation; zero: off
   std::string dns_addr;                     // empty: no DNS server
   std::string dns_domain = "starling";
   Duration dns_ttl = std::chrono::seconds(1);
@@ -393,13 +392,6 @@ inline constexpr auto all_options = std::to_array<Option>({
       "PEM certificate file that enables HTTPS. Requires\n"
       "http_tls_key. Default: plain HTTP."}},
     {"http_tls_key", &Config::http_tls_key, {"", "path", "Private key file for http_tls_cert."}},
-    // Each measurement broadcasts a query, so only a few agents should enable this.
-    {"propagation_interval",
-     &Config::propagation_interval,
-     {"propagation-interval", "0s",
-      "Interval at which to measure gossip latency by querying\n"
-      "random members. Enable it on a few agents only. Default:\n"
-      "0s (disabled)."}},
     {"dns_addr",
      &Config::dns_addr,
      {"dns-addr", "127.0.0.1:8600",

@@ -13,7 +13,6 @@ http_sources = files(
   'metrics_page.cc',
   'order_metrics.cc',
   'order_routes.cc',
-  'propagation.cc',
   'routes.cc',
   'topics.cc',
   'member_cursor.cc',

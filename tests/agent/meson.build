@@ -148,7 +148,6 @@ if microhttpd.found()
     'http/metrics_page_test.cc',
     'http/order_metrics_test.cc',
     'http/order_routes_test.cc',
-    'http/propagation_test.cc',
     'http/kv_routes_test.cc',
     'http/routes_test.cc',
     'http/server_test.cc',

@@ -115,20 +115,6 @@ def http_streams_and_authenticates_writes(stage):
 
 
 @check(30)
-def propagation_metric_counts_serf_acks(stage):
-    """Serf members ack the query that measures the propagation time."""
-    agent, client = with_http(stage, {"propagation_interval": "1s"})
-    agent.start()
-    stage.expect_all_alive([agent, stage.started("serf", join=[agent])])
-
-    def measured():
-        text = client.request("/metrics")[1]  # 503 until the engine has reported its first statistics
-        seen = dict(line.rsplit(" ", 1) for line in text.splitlines() if line.startswith("starling_propagation"))
-        return float(seen.get("starling_propagation_seconds_count", 0)) >= 2, seen
-    stage.wait("acks are counted", measured, 15)
-
-
-@check(30)
 def http_rejects_foreign_host_header(stage):
     """Requests with a foreign Host header are rejected, which prevents DNS rebinding. CORS is not enabled."""
     agent, client = with_http(stage)
@@ -159,7 +145,7 @@ def prometheus_example_monitors_cluster(stage):
 
     agents, clients = [], []
     for _ in range(3):
-        agent, client = with_http(stage, {"propagation_interval": "1s"})
+        agent, client = with_http(stage)
         agent.start(join=agents[:1])
         agents.append(agent)
         clients.append(client)
