@@ -9,7 +9,6 @@ namespace starling::kv {
 namespace {
 
 constexpr std::string_view map_file_magic = "STARMAP2";
-constexpr std::string_view first_map_file_magic = "STARMAP1";
 constexpr std::size_t map_file_crc_bytes = sizeof(std::uint32_t);
 
 std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
@@ -42,19 +41,16 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
 
 std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
   const Bytes all = as_bytes(content);
-  const bool is_first = content.starts_with(first_map_file_magic);
-  if (!is_first && !content.starts_with(map_file_magic)) return damaged(0, "not a KV file");
-  const std::size_t start = map_file_magic.size() + (is_first ? 1 : 3) * sizeof(std::uint64_t);
+  if (!content.starts_with(map_file_magic)) return damaged(0, "not a KV file");
+  const std::size_t start = map_file_magic.size() + 3 * sizeof(std::uint64_t);
   if (all.size() < start + map_file_crc_bytes) return damaged(all.size(), "unexpected end of file");
   const std::size_t end = all.size() - map_file_crc_bytes;
   // Check the entries first, because they locate the damage.
   Reader in(all.first(end), "map file");
   in.skip(map_file_magic.size());
-  Header header{.written = Timestamp{in.u64()}};
-  if (!is_first) {
-    header.history = HistoryId{in.u64()};
-    header.confirmed = Timestamp{in.u64()};
-  }
+  const Header header{.written = Timestamp{in.u64()},
+                      .history = HistoryId{in.u64()},
+                      .confirmed = Timestamp{in.u64()}};
   while (in.ok() && in.left() > 0) take_map_entry(in);
   if (!in.ok()) {
     const WireError& error = in.error();

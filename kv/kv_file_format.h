@@ -3,7 +3,7 @@
 // The file is small and always rewritten in full. Integers are big-endian:
 //
 //   "STARMAP2"
-//   3 × u64     the fields of MapFile::Header. A "STARMAP1" file has only the first.
+//   3 × u64     the fields of MapFile::Header.
 //   entries     as in messages (kv/kv_messages.h), including tombstones
 //   u32         CRC-32 of all preceding bytes
 //

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 
-#include "agent/base/deprecated_names.h"
 #include "member/base/go_text.h"
 
 namespace starling::agent {
@@ -129,20 +128,6 @@ FlagSet::Flag* FlagSet::find(std::string_view name) {
   return at == flags_.end() ? nullptr : &*at;
 }
 
-FlagSet::Flag* FlagSet::find_by_deprecated_name(std::string_view name) {
-  for (const DeprecatedName& renamed : deprecated_flags) {
-    if (renamed.old_name != name) continue;
-    Flag* const flag = find(renamed.new_name);
-    if (flag == nullptr) continue;
-    std::string warning = deprecation_warning("Flag", renamed, "-");
-    if (std::ranges::find(warnings_, warning) == warnings_.end()) {
-      warnings_.push_back(std::move(warning));
-    }
-    return flag;
-  }
-  return nullptr;
-}
-
 bool FlagSet::given(std::string_view name) const {
   return std::ranges::any_of(flags_, [&](const Flag& f) { return f.text.name == name && f.given; });
 }
@@ -154,7 +139,6 @@ std::optional<std::string> FlagSet::value(std::string_view name) const {
 
 std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
     std::span<const std::string> arguments) {
-  warnings_.clear();
   for (Flag& flag : flags_) {
     flag.given = false;
     flag.value.clear();
@@ -178,7 +162,6 @@ std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
     }
     const std::string dashed = "-" + std::string(name);
     Flag* flag = find(name);
-    if (flag == nullptr) flag = find_by_deprecated_name(name);
     if (flag == nullptr) {
       if (name == "h" || name == "help") return std::unexpected(FlagError{"", true});
       return std::unexpected(FlagError{"flag provided but not defined: " + dashed});

@@ -54,12 +54,8 @@ class FlagSet {
   enum class Repeats : bool { no, yes };
   void custom(FlagText flag, Setter set, Repeats repeats = Repeats::no);
 
-  // Parses the flags and returns the positional arguments that follow them. A name from
-  // deprecated_names.h acts as its replacement and adds a warning.
+  // Parses the flags and returns the positional arguments that follow them.
   std::expected<std::vector<std::string>, FlagError> parse(std::span<const std::string> arguments);
-
-  // One warning for each deprecated flag name in the last parse(). The caller prints them.
-  const std::vector<std::string>& warnings() const { return warnings_; }
 
   // Returns true if the flag was on the command line in the last parse().
   bool given(std::string_view name) const;
@@ -84,10 +80,7 @@ class FlagSet {
     std::string value;
   };
   Flag* find(std::string_view name);
-  // Returns the flag that replaces the deprecated `name` and records a warning, or returns nullptr.
-  Flag* find_by_deprecated_name(std::string_view name);
   std::vector<Flag> flags_;
-  std::vector<std::string> warnings_;
 };
 
 }  // namespace starling::agent

@@ -53,8 +53,6 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
   auto loaded = load_config(arguments);
   const bool json = loaded ? loaded->config.log_json : loaded.error().log_json;
   Printer printer(console.out, json), errors(console.err, json);
-  const auto& flag_warnings = loaded ? loaded->flag_warnings : loaded.error().flag_warnings;
-  for (const std::string& warning : flag_warnings) errors.verbatim(LogLevel::warn, warning + "\n");
   if (!loaded) {
     const ConfigError& error = loaded.error();
     switch (error.kind) {

@@ -156,7 +156,6 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
                                                          std::span<const std::string> arguments,
                                                          std::string_view help, Console& console) {
   auto positional = flags.parse(arguments);
-  for (const std::string& warning : flags.warnings()) console.err << warning << "\n";
   // parse_flags_and_name() parses twice, so a mode set by the first pass must stay set.
   console.strict |= flags.value("strict") == "true";
   console.json |= flags.value("format") == "json";

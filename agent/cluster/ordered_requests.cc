@@ -53,9 +53,8 @@ PublishResult result_of(const order::Outcome& outcome) {
 }
 
 std::expected<order::Subscription, std::string> subscription_of(const FollowRequest& request) {
-  // Earlier versions wrote "oldest" as 1.
   order::Subscription subscription{.topic = request.topic,
-                                   .oldest = request.after == "oldest" || request.after == "1",
+                                   .oldest = request.after == "oldest",
                                    .name = request.consumer,
                                    .optimistic = request.optimistic,
                                    .total_only = request.total_only};

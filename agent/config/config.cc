@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cctype>
 
-#include "agent/base/deprecated_names.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
 #include "agent/config/journal_options.h"
@@ -26,41 +25,6 @@
 #include "member/base/go_text.h"
 
 namespace starling::agent {
-
-namespace {
-
-bool uses_deprecated_detect_mode(std::string_view text) {
-  const std::size_t comma = text.rfind(',');
-  return comma != std::string_view::npos &&
-         text.substr(comma + 1) == deprecated_detect_mode.old_name;
-}
-
-// `handler` is "FILTERS=COMMAND" or only a command.
-bool uses_deprecated_handler_filter(std::string_view handler) {
-  const std::size_t equals = handler.find('=');
-  if (equals == std::string_view::npos) return false;
-  for (const std::string& filter : split(handler.substr(0, equals), ',')) {
-    const std::string_view kind = std::string_view(filter).substr(0, filter.find(':'));
-    if (kind == deprecated_handler_filter.old_name) return true;
-  }
-  return false;
-}
-
-}  // namespace
-
-std::vector<std::string> deprecated_value_warnings(const Config& source) {
-  std::vector<std::string> warnings;
-  const auto tag = source.tags.find(std::string(detect_tag));
-  if (uses_deprecated_detect_mode(source.detect) ||
-      uses_deprecated_detect_mode(source.detect_others) ||
-      (tag != source.tags.end() && uses_deprecated_detect_mode(tag->second))) {
-    warnings.push_back(deprecation_warning("Detection mode", deprecated_detect_mode));
-  }
-  if (std::ranges::any_of(source.event_handlers, uses_deprecated_handler_filter)) {
-    warnings.push_back(deprecation_warning("Handler filter", deprecated_handler_filter));
-  }
-  return warnings;
-}
 
 void merge(Config& config, const PartialConfig& over) {
   for (const Option& option : all_options) merge(option, config, over.values);
@@ -284,10 +248,7 @@ std::expected<LoadedConfig, ConfigError> load(const std::vector<ConfigPath>& pat
   const auto files = read_config_files(paths);
   if (!files) return std::unexpected(ConfigError{.text = files.error()});
   LoadedConfig loaded;
-  for (const PartialConfig& file : *files) {
-    merge(loaded.config, file);
-    for (const std::string& warning : file.warnings) loaded.warnings.push_back(warning);
-  }
+  for (const PartialConfig& file : *files) merge(loaded.config, file);
   if (flags != nullptr) merge(loaded.config, *flags);
   if (const auto fault = check(loaded.config, loaded.warnings, purpose)) {
     return std::unexpected(ConfigError{.text = *fault,
@@ -306,12 +267,7 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   FlagSet flags;
   define_agent_flags(flags, target);
   const auto positional = flags.parse(arguments);
-  std::vector<std::string> deprecations = flags.warnings();
-  for (const std::string& warning : deprecated_value_warnings(target.config.values)) {
-    deprecations.push_back(warning);
-  }
   const auto fail = [&](ConfigError failure) {
-    failure.flag_warnings = deprecations;
     failure.log_json = failure.log_json || target.config.values.log_json;
     return std::unexpected(std::move(failure));
   };
@@ -326,7 +282,6 @@ std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string
   }
   auto loaded = load(target.files, &target.config, purpose);
   if (!loaded) return fail(loaded.error());
-  loaded->flag_warnings = deprecations;
   // Serf silently ignores positional arguments. The warning gives only the position, because the
   // argument may be a secret key.
   if (!positional->empty()) {

@@ -23,11 +23,7 @@ namespace starling::agent {
 // unset_config().
 struct PartialConfig {
   Config values = unset_config();
-  std::vector<std::string> warnings = {};  // about deprecated keys and values in a file
 };
-
-// Returns one warning for each kind of deprecated value that `source` uses.
-std::vector<std::string> deprecated_value_warnings(const Config& source);
 
 void merge(Config& config, const PartialConfig& over);
 
@@ -54,15 +50,12 @@ struct ConfigError {
   };
   Kind kind = Kind::config;
   std::string text;
-  std::vector<std::string> warnings = {};       // printed before `text`
-  std::vector<std::string> flag_warnings = {};  // see LoadedConfig
+  std::vector<std::string> warnings = {};  // printed before `text`
   bool log_json = false;  // the options that were read before the error select JSON output
 };
 struct LoadedConfig {
   Config config;
   std::vector<std::string> warnings;  // printed in the agent's output at start and reload
-  // Warnings about deprecated names on the command line. Printed on stderr, at start only.
-  std::vector<std::string> flag_warnings = {};
 };
 enum class LoadFor : std::uint8_t {
   start,

@@ -11,7 +11,6 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/deprecated_names.h"
 #include "agent/base/json_lines.h"
 #include "agent/base/text_file.h"
 #include "io/errno_text.h"
@@ -40,32 +39,6 @@ std::string invalid_keys(std::string_view group, const std::vector<std::string>&
   return fmt::format("'{}' has invalid keys: {}", group, fmt::join(keys, ", "));
 }
 
-// Reads each deprecated key among the top-level `items` as its replacement, adds a warning, and
-// removes the key from `unknown`. A file that has both the old and the new key is invalid.
-void read_deprecated_keys(const std::map<std::string, Json::const_iterator>& items,
-                          std::set<std::string>& unknown, PartialConfig& into, FileFaults& faults) {
-  for (const DeprecatedName& renamed : deprecated_keys) {
-    const auto item = items.find(std::string(renamed.old_name));
-    if (item == items.end()) continue;
-    unknown.erase(item->second.key());
-    if (items.contains(std::string(renamed.new_name))) {
-      const std::string error =
-          fmt::format("'{}' is a deprecated name for '{}', which is also set; remove '{}'",
-                      renamed.old_name, renamed.new_name, renamed.old_name);
-      faults.errors.push_back(error);
-      faults.locations.emplace_back(renamed.old_name, error);
-      continue;
-    }
-    into.warnings.push_back(deprecation_warning("Key", renamed));
-    const Json& value = *item->second;
-    if (value.is_null()) continue;
-    for (const Option& option : all_options) {
-      if (option.key != renamed.new_name) continue;
-      read_json(option, renamed.old_name, value, into.values, faults);
-    }
-  }
-}
-
 // Reads the options in `object`. `group` is "" at the top level, or "mdns" for the options whose
 // keys start with "mdns.". Returns the unknown keys.
 std::vector<std::string> read_object(const Json& object, std::string_view group,
@@ -90,7 +63,6 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
     const Json& value = *item->second;
     if (!value.is_null()) read_json(option, key_path_of(key), value, into.values, faults);
   }
-  if (group.empty()) read_deprecated_keys(items, unknown, into, faults);
   for (const std::string_view name : groups) {
     const auto item = items.find(std::string(name));
     if (item == items.end()) continue;
@@ -163,14 +135,7 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
   } else {
     text = faults.duration_error;
   }
-  if (text.empty()) {
-    for (const std::string& warning : deprecated_value_warnings(config.values)) {
-      config.warnings.push_back(warning);
-    }
-    if (file.empty()) return config;
-    for (std::string& warning : config.warnings) warning = fmt::format("{}: {}", file, warning);
-    return config;
-  }
+  if (text.empty()) return config;
   if (file.empty()) return std::unexpected(text);
   // Serf's message comes first, followed by the locations.
   const JsonLines lines = json_lines(json);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/base/deprecated_names.h"
 #include "agent/dns/addresses.h"
 #include "io/clock.h"
 #include "member/base/go_text.h"
@@ -166,7 +165,6 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("STARLING_ID=" + event.position->id);
     if (event.position->tentative_id != 0) {
       const std::string id = std::to_string(event.position->tentative_id);
-      variables.push_back(std::string(deprecated_handler_variable.old_name) + "=" + id);
       variables.push_back("STARLING_TENTATIVE_ID=" + id);
     }
     if (event.kind == HandlerEvent::Kind::gap) {

@@ -74,7 +74,6 @@ std::vector<EventFilter> parse_event_filters(std::string_view text) {
   while (true) {
     const std::size_t comma = text.find(',', start);
     filters.push_back(parse_one(text.substr(start, comma - start)));
-    if (filters.back().kind == "early") filters.back().kind = "optimistic";  // deprecated alias
     if (comma == std::string_view::npos) return filters;
     start = comma + 1;
   }

@@ -34,7 +34,7 @@ struct EventFilter {
 };
 
 // Parses a comma-separated list; an empty text matches every event. Elements are neither trimmed
-// nor validated. The deprecated kind "early" is parsed as "optimistic".
+// nor validated.
 std::vector<EventFilter> parse_event_filters(std::string_view text);
 
 // A command to run for the events of one filter.

@@ -26,18 +26,9 @@ inline constexpr auto form_of<Published> =
          field("Verified", &Published::verified), field("Duplicate", &Published::duplicate),
          field("Uncertain", &Published::uncertain, LeftOutWhenZero{}));
 
-// A cursor. Earlier versions sent an integer, with 0 for none.
-struct CursorText : ByType {
-  static void read(Reader& in, std::string& value) {
-    if (msgpack::peek(in) != msgpack::Kind::integer) return read_value(in, value);
-    const std::uint64_t number = msgpack::read_u64(in);
-    value = number == 0 ? "" : std::to_string(number);
-  }
-};
 template <>
 inline constexpr auto form_of<FollowRequest> = form("follow", field("Topic", &FollowRequest::topic),
-                                                    field("After", &FollowRequest::after,
-                                                          CursorText{}),
+                                                    field("After", &FollowRequest::after),
                                                     field("Optimistic", &FollowRequest::optimistic),
                                                     field("Consumer", &FollowRequest::consumer),
                                                     field("TotalOnly", &FollowRequest::total_only));

@@ -45,13 +45,9 @@ double take_number(std::string_view& text) {
 
 std::optional<DetectTime> detect_time_from(std::string_view text) {
   DetectTime time;
-  // ",trial" is the older spelling. It stays valid because peers may have it in their tag.
-  for (const std::string_view suffix : {",dry-run", ",trial"}) {
-    if (!text.ends_with(suffix)) continue;
-    time.dry_run = true;
-    text.remove_suffix(suffix.size());
-    break;
-  }
+  constexpr std::string_view suffix = ",dry-run";
+  time.dry_run = text.ends_with(suffix);
+  if (time.dry_run) text.remove_suffix(suffix.size());
   double total = 0;
   if (text.empty()) return std::nullopt;
   while (!text.empty()) {

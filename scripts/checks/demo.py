@@ -136,7 +136,7 @@ def show_order(publishers, readers):
     if any([command.wait(timeout=20) for command in commands]):
         raise SystemExit("demo: the sequencer did not acknowledge the events")
     for agent in readers:
-        delivered = subprocess.run([STARLING, "follow", f"-rpc-addr={agent.rpc}", "-after=1", "-count=3", "-format=json"],
+        delivered = subprocess.run([STARLING, "follow", f"-rpc-addr={agent.rpc}", "-after=oldest", "-count=3", "-format=json"],
                               capture_output=True, text=True, timeout=20).stdout
         print(f"   {named(agent)} delivered", ", ".join(json.loads(line)["payload"] for line in delivered.splitlines()), flush=True)
 

@@ -44,9 +44,6 @@ RETIRED_WORD = re.compile(r"(?<![a-z])(?:" + "|".join(f"({word})" for word in RE
 # Paths that may contain retired words, with the reason.
 EXEMPT = {
     "LICENSE": "not written by this project",
-    "agent/base/deprecated_names.h": "maps the old flags and keys to the new ones",
-    "tests/agent/base/deprecated_names_test.cc": "tests the old flags and keys",
-    "tests/interop/upgrade.py": "configures the previous version",
     "scripts/checks/wording.py": "lists the words",
     "tests/lint/wording_test.py": "tests this check",
     "sim/frozen_labels.h": "renaming these strings would change the outcome of every seed",

@@ -7,7 +7,6 @@ agent_test_sources = files(
   'stats_poller_test.cc',
   'agent_backend_test.cc',
   'base/container_limits_test.cc',
-  'base/deprecated_names_test.cc',
   'base/histogram_test.cc',
   'base/humanize_test.cc',
   'base/file_saver_test.cc',

@@ -65,8 +65,8 @@ def kv_file_survives_cluster_restart(stage):
 
 
 def write_kv_file(path, written, entries):
-    """Writes a KV file in its first format. `entries` is {key: timestamp}; times are microseconds since 1970."""
-    content = b"STARMAP1" + struct.pack(">Q", written)
+    """Writes a KV file without a history. `entries` is {key: timestamp}; times are microseconds since 1970."""
+    content = b"STARMAP2" + struct.pack(">3Q", written, 0, 0)
     for key, timestamp in entries.items():
         content += bytes([len(key)]) + key.encode() + b"\1z" + struct.pack(">QH", timestamp, 1) + b"v"
     path.write_bytes(content + struct.pack(">I", zlib.crc32(content)))

@@ -38,24 +38,6 @@ TEST_F(MapFiles, RoundTrip) {
   EXPECT_TRUE(MapFile::read(write_map_file(LwwMap({}), {noon})));
 }
 
-TEST_F(MapFiles, FirstFormatIsReadable) {
-  std::array<std::byte, 64> bytes;
-  Writer out(bytes);
-  out.put(as_bytes("STARMAP1"));
-  out.u64(to_number(noon));
-  out.put(as_bytes("\1k\1w"));
-  out.u64(5);
-  out.u16(UINT16_MAX);
-  out.u32(crc32_ieee(out.written()));
-  const auto file = MapFile::read(as_text(out.written()));
-  ASSERT_TRUE(file) << file.error();
-  EXPECT_EQ(file->header().written, noon);
-  EXPECT_EQ(file->header().history, HistoryId::none);
-  file->entries().for_each([&](const MapEntry& entry) { map_.merge(entry); });
-  EXPECT_EQ(map_.find("k"),
-            (MapEntry{.key = "k", .writer = "w", .timestamp = Timestamp{5}, .deleted = true}));
-}
-
 TEST_F(MapFiles, ReportOffsetOfDamage) {
   const std::string whole = write_map_file(map_, {noon});
   for (std::size_t at = 0; at < whole.size(); ++at) {

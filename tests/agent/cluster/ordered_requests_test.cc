@@ -39,7 +39,6 @@ TEST(OrderedRequests, UncertainFailureSaysThatTheEventMayBeDelivered) {
 TEST(OrderedRequests, SubscriptionStartsAtNextOldestOrCursor) {
   EXPECT_FALSE(subscription_of({})->oldest || subscription_of({})->after);
   EXPECT_TRUE(subscription_of({.after = "oldest"})->oldest);
-  EXPECT_TRUE(subscription_of({.after = "1"})->oldest);
   EXPECT_EQ(subscription_of({.after = "2-7"})->after,
             (order::Cursor{{order::GroupId::all, {2, 7}}}));
   EXPECT_FALSE(subscription_of({.after = "1766000000123456"}));

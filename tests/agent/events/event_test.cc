@@ -66,7 +66,6 @@ TEST(HandlerEvent, EnvironmentHasTentativeIdOnlyIfSet) {
   event.position->tentative_id = 7;
   EXPECT_EQ(std::ranges::count(handler_environment(event, {"me", {}}), "STARLING_TENTATIVE_ID=7"),
             1);
-  EXPECT_EQ(std::ranges::count(handler_environment(event, {"me", {}}), "STARLING_EARLY_ID=7"), 1);
 }
 
 TEST(HandlerEvent, EnvironmentHasNameAndTimeOfUserEventsAndQueries) {

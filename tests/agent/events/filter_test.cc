@@ -124,10 +124,9 @@ TEST(EventFilter, MatchesByKindAndName) {
   }
 }
 
-TEST(EventScript, AcceptsEarlyAsAliasOfOptimistic) {
+TEST(EventScript, OptimisticFilterTakesAnOptionalTopic) {
   const std::vector<EventScript> expected{{{"optimistic", "web"}, "x"}, {{"optimistic", ""}, "x"}};
   EXPECT_EQ(parsed_scripts("optimistic:web,optimistic=x"), expected);
-  EXPECT_EQ(parsed_scripts("early:web,early=x"), expected);
 }
 
 TEST(EventFilter, ListsAreSplitAtCommas) {

@@ -49,17 +49,6 @@ TEST(OrderMessages, GapNamesItsRangeAndProgressItsCursor) {
             nlohmann::json::parse(R"({"Event": "progress", "Cursor": "2-7"})"));
 }
 
-TEST(OrderMessages, FollowAcceptsTheIntegerCursorOfEarlierVersions) {
-  const auto after_of = [](const nlohmann::json& after) {
-    std::string body;
-    nlohmann::json::to_msgpack({{"After", after}}, body);
-    return decode_as<FollowRequest>(as_bytes(body)).value().after;
-  };
-  EXPECT_EQ(after_of(0), "");
-  EXPECT_EQ(after_of(1), "1");
-  EXPECT_EQ(after_of("2-7"), "2-7");
-}
-
 TEST(OrderMessages, TentativeIdMustBeDecimal) {
   std::string body;
   append(body, OrderedEventRecord{.tentative_id = 987});

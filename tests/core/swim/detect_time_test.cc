@@ -26,11 +26,6 @@ TEST(DetectTime, ParsesGoDurationsAndDryRunSuffix) {
   EXPECT_EQ(*detect_time_from("1s,dry-run"), (DetectTime{.within = 1s, .dry_run = true}));
 }
 
-TEST(DetectTime, AcceptsOlderSpellingOfDryRun) {
-  EXPECT_EQ(detect_time_from("1s,trial"), detect_time_from("1s,dry-run"));
-  EXPECT_FALSE(detect_time_from("1s,trial,dry-run"));
-}
-
 TEST(DetectTime, ClampsToSupportedRange) {
   EXPECT_EQ(detect_time_from("1ns")->within, DetectTime::within_min);
   EXPECT_EQ(detect_time_from("100m")->within, DetectTime::within_max);
