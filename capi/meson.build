@@ -10,7 +10,6 @@ capi_sources = files(
   'memberlist.cc',
   'members.cc',
   'node.cc',
-  'node_events.cc',
   'open_requests.cc',
   'options.cc',
   'ordering.cc',

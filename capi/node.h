@@ -1,6 +1,6 @@
 // starling_node: the part that the managed and the polled node share.
 //
-// It drives a member::Member, and converts its output to the application's events (node_events.cc).
+// It drives a member::Member, and converts its output to the application's events.
 // A subclass supplies the clock, the lock and name resolution, and polls the shards. Unless stated
 // otherwise, callers hold the lock.
 #pragma once

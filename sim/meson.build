@@ -28,7 +28,6 @@ world_sources = files(
   'lab/experiment.cc',
   'lab/latency.cc',
   'lab/model.cc',
-  'lab/model_tree.cc',
   'lab/theory.cc',
   'lab/tree.cc',
   'lab/wire_sizes.cc',

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "agent/loop/event_loop.h"
+#include "agent/members/filter.h"
 #include "agent/rpc/bench_messages.h"
 #include "agent/rpc/explain_messages.h"
 #include "member/base/go_text.h"
@@ -21,6 +22,9 @@ template <class Request, class Done>
 Request request_of(void (Backend::*)(const Request&, Done));
 template <class Session, class Request>
 Request request_of(void (Session::*)(const Request&));
+
+// Time budget per loop iteration for selecting members.
+constexpr Duration selection_time_max = std::chrono::milliseconds(5);
 
 }  // namespace
 
@@ -472,6 +476,356 @@ void RpcSession::publish(const KvChange& change) {
 // disconnect the client, so that it notices and can resume.
 void RpcSession::close_if_records_dropped() {
   if (streams_.has_gaps()) close("too slow: KV changes were dropped");
+}
+
+// Authentication and authorization.
+
+Privilege RpcSession::privilege() const {
+  const bool needs_token = access_.tokens.highest() != Privilege::none;
+  const Privilege granted = needs_token ? presented_.highest() : Privilege::admin;
+  return access_.read_only ? std::min(granted, Privilege::read) : granted;
+}
+
+bool RpcSession::compare_token(std::string_view key) {
+  // As in Serf, an agent without a token accepts only the empty one.
+  const bool correct = access_.tokens.highest() == Privilege::none
+                           ? key.empty()
+                           : access_.tokens.verify(key, presented_);
+  if (!correct) {
+    backend_.log()
+        .refused("rpc-wrong-token")
+        .warn("agent.ipc: Client sent a wrong token: client={}", peer_);
+  }
+  respond(correct ? "" : "Invalid authentication token");
+  return correct;
+}
+
+bool RpcSession::authorize(std::string_view kind, std::string_view name, bool response_has_body) {
+  if (privilege() >= required_privilege(kind, name)) return true;
+  backend_.log()
+      .refused("rpc-permission-denied")
+      .warn("agent.ipc: Permission denied: client={} command={}", peer_, header_.command);
+  respond(permission_error(access_.read_only));
+  constexpr char empty_map = '\x80';
+  if (response_has_body) output_ += empty_map;
+  return false;
+}
+
+// Pipelined `event` requests, and the records of user events.
+
+void RpcSession::Events::add(std::uint64_t sequence) {
+  if (runs_.empty() || runs_.back().first + runs_.back().count != sequence) {
+    runs_.push_back({.first = sequence});
+  }
+  ++runs_.back().count;
+}
+
+void RpcSession::Events::on_done(std::string_view error, std::string_view warning) {
+  const std::uint64_t sequence = runs_.front().first++;
+  if (--runs_.front().count == 0) runs_.pop_front();
+  if (session == nullptr) return;
+  const bool was_empty = session->output().empty();
+  append_response(session->output_, sequence, error, warning);
+  if (was_empty) session->on_output_();
+}
+
+void RpcSession::Events::on_space() {
+  if (session == nullptr) return;
+  session->process();
+  session->on_output_();
+}
+
+// Decodes a whole request without delimiting it first. Any failure leaves the request to the
+// general path, which reports errors.
+bool RpcSession::take_whole_event() {
+  const std::string_view front = input().substr(0, access_.request_bytes_max);
+  Reader in(as_bytes(front), "event");
+  RequestHeaderView header{.command = header_.command, .sequence = header_.sequence};
+  read_value(in, header);
+  const auto take = [&](auto request) {
+    read_value(in, request);
+    return in.ok() && submit(request, header.sequence);
+  };
+  const bool taken = header.command == "event" ? take(EventView{})
+                                               : header.command == "publish" &&
+                                                     !events_.pending() && take(PublishRequest{});
+  if (!taken) return blocked_;
+  if (std::string_view(header_.command) != header.command) header_.command = header.command;
+  header_.sequence = header.sequence;
+  consumed_ += front.size() - in.left();
+  ++commands_uncounted_;
+  ++requests_taken_;
+  return true;
+}
+
+bool RpcSession::submit(const EventView& event, std::uint64_t sequence) {
+  const EventAdmission admission = backend_.submit_event(event, sender_);
+  if (admission.status == EventAdmission::Status::queued) {
+    events_.add(sequence);
+    events_unflushed_ = true;
+    return true;
+  }
+  // An immediate result must not overtake the results of earlier events.
+  blocked_ = admission.status == EventAdmission::Status::full || events_.pending();
+  if (blocked_) return false;
+  append_response(output_, sequence, admission.error, {});
+  on_output_();
+  return true;
+}
+
+void RpcSession::event(std::string_view body) {
+  EventView view;
+  EventRequest request;  // for a payload that a view cannot represent, and for errors
+  if (!decode_into(as_bytes(body), view)) {
+    if (const auto decoded = decode_into(as_bytes(body), request); !decoded) {
+      return close_invalid(decoded.error());
+    }
+    view = view_of(request);
+  }
+  submit(view, header_.sequence);
+}
+
+bool RpcSession::within_size_limit() {
+  if (scanned_ <= access_.request_bytes_max) return true;
+  const bool is_event = privilege() == Privilege::admin && awaits_body_ != nullptr &&
+                        (header_.command == "event" || header_.command == "publish");
+  const std::size_t limit =
+      std::max(access_.request_bytes_max, is_event ? event_request_bytes_max : 0);
+  if (scanned_ > limit) {
+    close(fmt::format("request exceeds limit of {} bytes", limit));
+    return false;
+  }
+  if (!large_permit_) large_permit_ = backend_.permit_large_request(sender_);
+  blocked_ = !large_permit_;
+  return !blocked_;
+}
+
+bool RpcSession::add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) {
+  const std::size_t before = buffered();
+  if (!consumer_.admits(before, event.payload.size())) {
+    consumer_.missed();
+    return false;
+  }
+  user_event_encoder_.append(record_output(), stream,
+                             {.time = to_number(event.time),
+                              .name = event.name,
+                              .payload = event.payload,
+                              .coalesce = coalesce});
+  consumer_.added(buffered(), buffered() - before);
+  if (before == 0 || busy()) on_output_();
+  return true;
+}
+
+bool RpcSession::add_gap(std::uint64_t stream, const MissedRecord& gap) {
+  if (!consumer_.admits(buffered(), 0)) return false;
+  return add_record(stream, [&](std::string& out) { append(out, gap); });
+}
+
+// Member lists, which are selected and encoded in batches.
+
+void RpcSession::members() {
+  if (begin_remote_list({})) return;
+  listing_ = backend_.members().list();
+  begin_list();
+}
+
+void RpcSession::hosted() {
+  respond_with_members(backend_.cell_members(),
+                       [this](const MemberView& member) { return backend_.hosts(member.name); });
+}
+
+void RpcSession::members_filtered(const MembersFilteredRequest& request) {
+  auto filter = MemberFilter::from(request, std::bind_front(&Backend::retains, &backend_));
+  if (!filter) return close("failed to compile a members-filtered expression");
+  if (begin_remote_list(request)) return;
+  // Shared, because std::function must be copyable.
+  const auto shared = std::make_shared<MemberFilter>(std::move(*filter));
+  const auto selector = [shared](const MemberView& member) { return shared->matches(member); };
+  respond_with_members(request.cell_only ? backend_.cell_members() : backend_.members(), selector,
+                       [shared] { shared->clear_cache(); });
+}
+
+void RpcSession::respond_with_members(MembersMirror& members, MemberSelector selector,
+                                      std::function<void()> next_batch) {
+  listing_ = members.list();
+  selector_ = std::move(selector);
+  next_batch_ = std::move(next_batch);
+  continue_work();
+}
+
+void RpcSession::continue_work() {
+  if (closing_) selector_ = nullptr;
+  if (closing_) remote_list_.reset();
+  if (remote_list_) continue_remote_list();
+  if (std::exchange(requests_wait_, false)) process();
+  if (!selector_) return;
+  if (listing_->lost()) return close_lost_list();
+  if (next_batch_) next_batch_();
+  const Instant until = EventLoop::now() + selection_time_max;
+  if (listing_->select(selector_, [&] { return EventLoop::now() >= until; })) return on_output_();
+  selector_ = nullptr;
+  next_batch_ = nullptr;
+  begin_list();
+}
+
+bool RpcSession::begin_remote_list(const MembersFilteredRequest& request) {
+  auto body = backend_.remote_members(request);
+  if (!body) return false;
+  body->on_wake([this] {
+    remote_list_->ready = true;
+    on_output_();
+  });
+  remote_list_ = RemoteList{std::move(body)};
+  return true;
+}
+
+void RpcSession::continue_remote_list() {
+  if (!remote_list_->ready || output().size() >= listing_bytes_max) return;
+  std::string chunk;
+  const ChunkSource::Then then = remote_list_->body->read(chunk);
+  remote_list_->ready = then == ChunkSource::Then::more;
+  if (then == ChunkSource::Then::failed) {
+    if (remote_list_->begun) return close(chunk);
+    respond(chunk);
+    append_members_header(output_, 0);
+  } else if (!chunk.empty()) {
+    if (!std::exchange(remote_list_->begun, true)) respond("");
+    output_ += chunk;
+  }
+  if (then == ChunkSource::Then::failed || then == ChunkSource::Then::end) {
+    remote_list_.reset();
+    output_ += std::exchange(held_back_, {});
+    requests_wait_ = true;
+  }
+  on_output_();
+}
+
+void RpcSession::close_lost_list() {
+  listing_.reset();
+  selector_ = nullptr;
+  close("too slow: the member list changed too much while it was sent");
+}
+
+void RpcSession::begin_list() {
+  append(output_, ResponseHeader{.error = "", .sequence = header_.sequence});
+  append_members_header(output_, listing_->size());
+  continue_listing();
+}
+
+// Encodes members until listing_bytes_max bytes are pending.
+void RpcSession::continue_listing() {
+  if (closing_ || selector_) return;
+  if (listing_->lost()) return close_lost_list();
+  if (output().size() >= listing_bytes_max / 2) return;
+  output_.erase(0, std::exchange(output_sent_, 0));
+  while (listing_->left() > 0 && output_.size() < listing_bytes_max) {
+    append(output_, listing_->next());
+  }
+  if (listing_->left() == 0) {
+    listing_.reset();
+    output_ += std::exchange(held_back_, {});
+  }
+  on_output_();
+}
+
+// Pipelined `publish` and `commit` requests, and the records of ordered events.
+
+void RpcSession::Outcomes::on_outcome(std::uint64_t sequence, const order::Outcome& outcome) {
+  --pending;
+  if (session == nullptr) return;
+  if (of_commits) return session->respond_to_commit(sequence, outcome.error);
+  session->respond_to_publish(sequence, result_of(outcome));
+}
+
+void RpcSession::respond_to_publish(std::uint64_t sequence, const PublishResult& result) {
+  const bool was_empty = output().empty();
+  append_response(record_output(), sequence, result.error, result.warning);
+  append(record_output(), result.published);
+  if (was_empty) on_output_();
+}
+
+void RpcSession::respond_to_commit(std::uint64_t sequence, std::string_view error) {
+  append_response(record_output(), sequence, error, {});
+  on_output_();
+}
+
+bool RpcSession::ordering_has_space() {
+  if (!waits_for_ordering_ && backend_.ordering().has_space()) return true;
+  blocked_ = true;
+  if (std::exchange(waits_for_ordering_, true)) return false;
+  backend_.on_ordering_space([weak = weak_from_this()] {
+    const std::shared_ptr<RpcSession> session = weak.lock();
+    if (!session) return;
+    session->waits_for_ordering_ = false;
+    session->process();
+    session->on_output_();
+  });
+  return false;
+}
+
+bool RpcSession::submit(const PublishRequest& request, std::uint64_t sequence) {
+  if (!ordering_has_space()) return false;
+  if (!publish_time_) publish_time_ = order_now();
+  const auto event = publication_of(request);
+  const std::expected<void, std::string> accepted =
+      event ? backend_.ordering().publish(*publish_time_, *event, publications_, sequence)
+            : std::unexpected(event.error());
+  if (accepted) {
+    ++publications_->pending;
+  } else {
+    respond_to_publish(sequence, {.error = accepted.error()});
+  }
+  return true;
+}
+
+void RpcSession::publish_ordered(const PublishRequest& request) {
+  submit(request, header_.sequence);
+}
+
+void RpcSession::commit(const CommitRequest& request) {
+  if (!ordering_has_space()) return;
+  const auto accepted = agent::commit(backend_.ordering(), request, commits_, header_.sequence);
+  if (!accepted) return respond(accepted.error());
+  ++commits_->pending;
+}
+
+void RpcSession::topics(const TopicsRequest& request) {
+  if (request.skip && !authorize("topics", "skip", true)) return;
+  const auto response = list_topics(backend_.ordering(), request);
+  respond(response ? "" : response.error());
+  append(output_, response.value_or(TopicsResponse{}));
+}
+
+void RpcSession::stream(const StreamRequest& request) {
+  const std::uint64_t stream = header_.sequence;
+  const std::vector<EventFilter> filters = parse_event_filters(request.type);
+  // The list is read first, because reading expires keys, which must not reach the new stream.
+  KvResponse current;
+  if (std::ranges::find(filters, "kv", &EventFilter::kind) != filters.end()) {
+    backend_.kv({.operation = "list", .key = "", .stale = true},
+                [&current](const KvResponse& listed, const std::string&) { current = listed; });
+  }
+  const std::string error = streams_.open(stream, filters);
+  respond(error);
+  if (!error.empty()) return;
+  for (const KvEntry& entry : current.entries) streams_.publish(KvChange::of(entry), stream);
+  if (current.ready) streams_.publish(KvChange{.live = true}, stream);
+  close_if_records_dropped();
+  streams_.pull();
+}
+
+void RpcSession::follow(const FollowRequest& request) {
+  auto subscription = subscription_of(request);
+  respond(subscription ? streams_.follow(header_.sequence, std::move(*subscription))
+                       : subscription.error());
+  streams_.pull();
+}
+
+void RpcSession::add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) {
+  const std::size_t before = buffered();
+  append_order_record(record_output(), stream, event);
+  consumer_.added(buffered(), buffered() - before, live);
+  if (before == 0 || busy()) on_output_();
 }
 
 }  // namespace starling::agent

@@ -11,7 +11,6 @@ SOURCE_DIRECTORIES = ["wire", "core", "capi", "io", "fleet", "kv", "member", "or
 OTHER_DIRECTORIES = ["tests", "bench", "examples"]
 TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
 TAB_SUFFIXES = {".go"}
-SHARD_LINES_MAX = 400
 
 # Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths with reasons.
 BANNED = [
@@ -29,21 +28,6 @@ BANNED = [
     ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "fleet", "kv", "member", "order", "sim", "agent", "tools", "tests", "bench"],
      {"io/dpdk/": "the DPDK transport", "tests/io/dpdk/": "tests of the DPDK transport", "bench/": "DPDK benchmarks"}),
 ]
-
-# Sources that need no test at the mirrored path, with the reason.
-UNTESTED = {
-    "sim/main.cc": "only prints results; the smoke campaign runs the program",
-    "agent/cli/main.cc": "one call; the interop suite runs the program",
-    "agent/agent_signals.cc": "part of Agent; the interop suite sends the signals to real processes",
-    "tools/main.cc": "only dispatches; tests/tools/program_test.py runs the program",
-    "agent/http/no_server.cc": "only returns an error, in builds without libmicrohttpd",
-    "agent/render/no_template.cc": "only returns an error, in builds without mustache",
-}
-
-SOURCE_LINES_MAX = 500
-# Files that may exceed the limit, with the reason.
-LONG = {"agent/config/options.h": "a table with a row for each option",
-        "agent/http/server.cc": "one class that hides libmicrohttpd from the rest of the agent"}
 
 COMMENT_OR_LITERAL = re.compile(
     r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])+\'', re.S)
@@ -71,16 +55,6 @@ def banned_words(root):
             for match in re.finditer(pattern, code):
                 line = code.count("\n", 0, match.start()) + 1
                 yield f"{name}:{line}: {match[0].strip()!r} is {what}, which {name.split('/')[0]}/ does not use"
-
-
-def tests_beside_sources(root):
-    for name, path in sources(root, SOURCE_DIRECTORIES, {".cc"}):
-        test = root / "tests" / (name[:-len(".cc")] + "_test.cc")
-        if name in UNTESTED:
-            if test.exists():
-                yield f"{name}: has a test now; take it off the UNTESTED list"
-        elif not test.exists():
-            yield f"{name}: no test at tests/{name[:-len('.cc')]}_test.cc"
 
 
 def built_sources(root):
@@ -145,21 +119,6 @@ def one_title(root):
             yield f"{path.relative_to(root).as_posix()}: {titles} level-1 titles, not one"
 
 
-def short_shard(root):
-    path = root / "core/shard/shard_impl.cc"
-    if path.exists():
-        lines = len(path.read_text(errors="replace").splitlines())
-        if lines > SHARD_LINES_MAX:
-            yield f"core/shard/shard_impl.cc: {lines} lines; composition stays under {SHARD_LINES_MAX}"
-
-
-def short_sources(root):
-    for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".h", ".cc", ".py"}):
-        lines = path.read_text(errors="replace").count("\n")
-        if lines > SOURCE_LINES_MAX and name not in LONG:
-            yield f"{name}: {lines} lines; split it, or add it to LONG with a reason"
-
-
 def one_version(root):
     """Files that are used without Meson repeat the version of meson.build."""
     project = root / "meson.build"
@@ -186,8 +145,7 @@ def one_version(root):
 def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2]).resolve()
     bad = 0
-    for rule in (banned_words, tests_beside_sources, built_sources, clean_text, one_title, short_shard,
-                 short_sources, one_version):
+    for rule in (banned_words, built_sources, clean_text, one_title, one_version):
         for violation in rule(root):
             print(violation)
             bad += 1

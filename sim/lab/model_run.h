@@ -1,5 +1,4 @@
-// The state of one run of the model. Internal to the model: model.cc implements gossip, probes and
-// churn, and model_tree.cc implements the tree.
+// The state of one run of the model. Internal to model.cc.
 #pragma once
 
 #include <array>
