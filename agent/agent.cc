@@ -242,8 +242,8 @@ void Agent::start_components(const EngineOptions& options) {
                                                                    .advertise = options.advertise,
                                                                    .seed = random_seed()});
   join_manager_->report_to(health_);
-  ordered_broadcast_ = std::make_unique<OrderedBroadcast>(
-      OrderedBroadcast::Parts{
+  member_services_ = std::make_unique<MemberServices>(
+      MemberServices::Parts{
           .config = config_,
           .engine = *engine_,
           .log = log_,
@@ -274,7 +274,7 @@ void Agent::start_components(const EngineOptions& options) {
           .members = members_,
           .history = history_,
           .engine = *engine_,
-          .ordered_broadcast = *ordered_broadcast_,
+          .member_services = *member_services_,
           .add_stats = add_stats,
           .on_leave = on_leave,
           .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); },
@@ -289,7 +289,7 @@ void Agent::start_components(const EngineOptions& options) {
                          .members = backend_->members(),
                          .history = history_,
                          .query_manager = engine_->member().queries(),
-                         .ordered_broadcast = *ordered_broadcast_,
+                         .member_services = *member_services_,
                          .bench_tally = backend_->bench_tally(),
                          .snapshot = snapshot_.get(),
                          .tags = [this]() -> const Tags& { return backend_->tags(); }});
@@ -340,7 +340,7 @@ bool Agent::start_rpc() {
 
 bool Agent::start_servers() {
   health_.set_progress([this] {
-    const kv::KvReplica& replica = ordered_broadcast_->map().replica();
+    const kv::KvReplica& replica = member_services_->map().replica();
     return Health::Progress{.kv_ready = replica.ready(),
                             .kv_loading = replica.loading(),
                             .expects_fleet = cells_ && cells_->expects_fleet(),
@@ -352,7 +352,7 @@ bool Agent::start_servers() {
                      .log = log_,
                      .health = health_,
                      .backend = *backend_,
-                     .kv = ordered_broadcast_->map(),
+                     .kv = member_services_->map(),
                      .history = history_,
                      .metrics = metrics_,
                      .facts = {.bind = format_endpoint(addresses_.bind),
@@ -547,7 +547,7 @@ void Agent::shut_down() {
   log_.info("agent: requesting serf shutdown");
   if (!backend_->left()) log_.warn("serf: Shutdown without a Leave");
   if (snapshot_) snapshot_->stop();
-  ordered_broadcast_->stop();
+  member_services_->stop();
   engine_->stop();
   router_->handlers().stop();
   log_.info("agent: shutdown complete");

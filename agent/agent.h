@@ -104,7 +104,7 @@ class Agent {
   std::unique_ptr<Backbone> backbone_;  // null in a flat cluster, like cells_
   std::unique_ptr<Cells> cells_;
   std::unique_ptr<JoinManager> join_manager_;
-  std::unique_ptr<OrderedBroadcast> ordered_broadcast_;
+  std::unique_ptr<MemberServices> member_services_;
   std::unique_ptr<AgentBackend> backend_;
   std::unique_ptr<EventRouter> router_;
   std::unique_ptr<StatsPoller> stats_poller_;

@@ -87,7 +87,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
   parts_.engine.commands().user_events().on_warning([this](std::string_view warning) {
     if (event_warnings_.add()) parts_.log.warn("agent: {}", warning);
   });
-  parts_.ordered_broadcast.on_advertise([this](const TagsRequest& change) {
+  parts_.member_services.on_advertise([this](const TagsRequest& change) {
     change_tags(change, [this](const std::string& error) {
       if (error.empty()) return;
       parts_.log.err("agent: Failed to update sequencer tag: {}", error);
@@ -368,7 +368,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
   own["stream_events_missed"] = text(backpressure_.missed());
   parts_.add_stats(own);
-  parts_.ordered_broadcast.add_stats(own);
+  parts_.member_services.add_stats(own);
   // The next three sections appear only when non-empty, so that the output usually has the same
   // sections as Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
@@ -483,7 +483,7 @@ void AgentBackend::trace_event(const TraceEventRequest& request, TraceEventDone 
 }
 
 void AgentBackend::kv(const KvRequest& request, KvDone done) {
-  const auto answer = parts_.ordered_broadcast.map().handle(request);
+  const auto answer = parts_.member_services.map().handle(request);
   done(answer.value_or(KvResponse{}), answer ? "" : answer.error().text);
 }
 

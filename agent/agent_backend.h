@@ -44,7 +44,7 @@ class AgentBackend : public Backend {
     MembersMirror& members;
     MemberHistory& history;
     EngineRunner& engine;
-    OrderedBroadcast& ordered_broadcast;
+    MemberServices& member_services;
     std::function<void(Tags&)> add_stats;  // adds other components' counters to stats()
     std::function<void()> on_leave;        // called when a leave starts
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
@@ -99,9 +99,9 @@ class AgentBackend : public Backend {
     return parts_.engine.commands().user_events().permit_large_request(sender);
   }
 
-  order::Ordering& ordering() override { return parts_.ordered_broadcast.ordering(); }
+  order::Ordering& ordering() override { return parts_.member_services.ordering(); }
   void on_ordering_space(std::function<void()> callback) override {
-    parts_.ordered_broadcast.on_ordering_space(std::move(callback));
+    parts_.member_services.on_ordering_space(std::move(callback));
   }
 
   void join(const JoinRequest& request, JoinDone done) override {

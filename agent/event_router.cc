@@ -75,7 +75,7 @@ EventRouter::EventRouter(Parts parts)
       ordered_handlers_(
           {.loop = parts_.loop,
            .log = parts_.log,
-           .ordering = parts_.ordered_broadcast.ordering(),
+           .ordering = parts_.member_services.ordering(),
            .runner = handlers_,
            .self = std::bind_front(&EventRouter::handler_self, this),
            .store =

@@ -43,7 +43,7 @@ class EventRouter {
     MembersMirror& members;
     MemberHistory& history;
     QueryManager& query_manager;
-    OrderedBroadcast& ordered_broadcast;
+    MemberServices& member_services;
     BenchTally& bench_tally;
     Snapshot* snapshot;                 // nullptr if not configured
     std::function<const Tags&()> tags;  // the local member's current tags

@@ -32,15 +32,15 @@ order::OrderOptions order_options(const Config& config, const EngineOptions& eng
 
 }  // namespace
 
-OrderedBroadcast::OrderedBroadcast(Parts parts, const EngineOptions& engine,
-                                   std::optional<kv::MapFile> map)
+MemberServices::MemberServices(Parts parts, const EngineOptions& engine,
+                               std::optional<kv::MapFile> map)
     : parts_(std::move(parts)),
       journal_(make_journal(parts_.config, engine.keyring, parts_.engine.loop(), parts_.log,
                             [this] { order_.request_poll(); })),
       order_(parts_.engine.member(),
              order_options(parts_.config, engine, journal_.get(), parts_.seed),
-             {.deliver = std::bind_front(&OrderedBroadcast::deliver, this),
-              .advertise = std::bind_front(&OrderedBroadcast::advertise, this)}),
+             {.deliver = std::bind_front(&MemberServices::deliver, this),
+              .advertise = std::bind_front(&MemberServices::advertise, this)}),
       map_({.config = parts_.config,
             .loop = parts_.engine.loop(),
             .log = parts_.log,
@@ -50,14 +50,14 @@ OrderedBroadcast::OrderedBroadcast(Parts parts, const EngineOptions& engine,
             .seed = Rng(parts_.seed).next()},
            std::move(map)) {}
 
-void OrderedBroadcast::add_stats(Tags& numbers) const {
+void MemberServices::add_stats(Tags& numbers) const {
   map_.add_stats(numbers);
   if (journal_) numbers["sequencer"] = to_text(order_.ordering().sequencer_state());
   numbers["direct_messages_dropped"] =
       std::to_string(parts_.engine.commands().best_effort_dropped());
 }
 
-void OrderedBroadcast::advertise(std::string_view topics, std::uint64_t since) {
+void MemberServices::advertise(std::string_view topics, std::uint64_t since) {
   TagsRequest change{
       .tags = {},
       .delete_tags = {order::sequencer_tag, order::since_tag, member::sequencer_proof_tag}};
@@ -73,7 +73,7 @@ void OrderedBroadcast::advertise(std::string_view topics, std::uint64_t since) {
   change_tags_(change);
 }
 
-void OrderedBroadcast::deliver(const order::Delivery& delivery) {
+void MemberServices::deliver(const order::Delivery& delivery) {
   if (delivery.kind != order::Delivery::Kind::event || delivery.already_delivered) return;
   assign(delivery, nullptr, delivered_);
   parts_.on_ordered(delivered_);

@@ -14,7 +14,7 @@
 
 namespace starling::agent {
 
-class OrderedBroadcast {
+class MemberServices {
  public:
   // All references must outlive this object.
   struct Parts {
@@ -27,9 +27,9 @@ class OrderedBroadcast {
     bool rejoins = false;  // see KvManager::Parts
     std::uint64_t seed = 0;
   };
-  OrderedBroadcast(Parts parts, const EngineOptions& engine, std::optional<kv::MapFile> map);
-  OrderedBroadcast(const OrderedBroadcast&) = delete;
-  OrderedBroadcast& operator=(const OrderedBroadcast&) = delete;
+  MemberServices(Parts parts, const EngineOptions& engine, std::optional<kv::MapFile> map);
+  MemberServices(const MemberServices&) = delete;
+  MemberServices& operator=(const MemberServices&) = delete;
 
   order::Ordering& ordering() { return order_.ordering(); }
   // See Backend::on_ordering_space.

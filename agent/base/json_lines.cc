@@ -19,14 +19,14 @@ class Walk {
     skip_space();
     if (rest_.empty()) return false;
     if (rest_.front() == '{' || rest_.front() == '[') {
-      return depth < json_lines_depth_max ? container(path, depth) : skip_container();
+      return depth < line_numbers_depth_max ? container(path, depth) : skip_container();
     }
     if (rest_.front() == '"') return !string().empty();
     const std::size_t end = std::min(rest_.find_first_of(",]} \t\r\n"), rest_.size());
     take(end);
     return end > 0;
   }
-  JsonLines lines;
+  JsonLineNumbers lines;
 
  private:
   bool container(const std::string& path, std::size_t depth) {
@@ -95,7 +95,7 @@ class Walk {
 
 }  // namespace
 
-JsonLines json_lines(std::string_view json) {
+JsonLineNumbers json_line_numbers(std::string_view json) {
   Walk walk(json);
   walk.value("", 0);
   return std::move(walk.lines);

@@ -26,7 +26,7 @@ namespace starling::agent::cli {
 class RpcClient {
  public:
   // Dials, performs the handshake and, if `token` is set, authenticates. `address` is host:port or
-  // a UNIX socket path; see RpcListenSocket.
+  // a UNIX socket path; see ListenSocket.
   static std::expected<RpcClient, std::string> connect(std::string_view address,
                                                        std::string_view token);
   ~RpcClient();

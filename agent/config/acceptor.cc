@@ -28,7 +28,7 @@ void tune_for_streaming(int socket) {
 
 }  // namespace
 
-Acceptor::Acceptor(EventLoop& loop, Log& log, RpcListenSocket listen_socket, Names names,
+Acceptor::Acceptor(EventLoop& loop, Log& log, ListenSocket listen_socket, Names names,
                    OnConnection on_connection)
     : loop_(loop),
       log_(log),

@@ -20,9 +20,9 @@ class Acceptor {
     std::string server;  // the log prefix, e.g. "agent.dns"
     std::string kind;    // the LogLimiter kind, e.g. "dns-accept-failed"
   };
-  using OnConnection = std::function<void(RpcListenSocket::Connection)>;
+  using OnConnection = std::function<void(ListenSocket::Connection)>;
 
-  Acceptor(EventLoop& loop, Log& log, RpcListenSocket listen_socket, Names names,
+  Acceptor(EventLoop& loop, Log& log, ListenSocket listen_socket, Names names,
            OnConnection on_connection);
   ~Acceptor();
   Acceptor(const Acceptor&) = delete;
@@ -40,7 +40,7 @@ class Acceptor {
 
   EventLoop& loop_;
   Log& log_;
-  RpcListenSocket listen_socket_;
+  ListenSocket listen_socket_;
   const Names names_;
   const OnConnection on_connection_;
   bool batch_ended_ = false;

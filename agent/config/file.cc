@@ -138,7 +138,7 @@ std::expected<PartialConfig, std::string> decode_config(std::string_view json,
   if (text.empty()) return config;
   if (file.empty()) return std::unexpected(text);
   // Serf's message comes first, followed by the locations.
-  const JsonLines lines = json_lines(json);
+  const JsonLineNumbers lines = json_line_numbers(json);
   std::vector<std::pair<std::size_t, std::string>> locations;
   for (const auto& [key_path, what] : faults.locations) {
     const auto at = lines.find(key_path);

@@ -114,13 +114,13 @@ void keep_alive(int socket) {
   }
 }
 
-std::expected<RpcListenSocket, std::string> RpcListenSocket::open(const std::string& address,
-                                                                  mode_t mode) {
+std::expected<ListenSocket, std::string> ListenSocket::open(const std::string& address,
+                                                            mode_t mode) {
   const std::string path(unix_path_of(address));
   return path.empty() ? open_tcp(address) : open_unix(path, mode);
 }
 
-std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std::string& address) {
+std::expected<ListenSocket, std::string> ListenSocket::open_tcp(const std::string& address) {
   const auto parts = io::split_host_port(address);
   if (!parts) return std::unexpected("listen tcp: " + parts.error());
   const auto resolved = io::resolve_endpoint(address, 0);
@@ -132,7 +132,7 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std:
   };
 
   const int family = io::listen_family(requested.address);
-  RpcListenSocket listen_socket;
+  ListenSocket listen_socket;
   listen_socket.socket_ = io::File(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!listen_socket.is_open()) return failed("socket");
   const int on = 1;
@@ -148,8 +148,8 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_tcp(const std:
   return listen_socket;
 }
 
-std::expected<RpcListenSocket, std::string> RpcListenSocket::open_unix(const std::string& path,
-                                                                       mode_t mode) {
+std::expected<ListenSocket, std::string> ListenSocket::open_unix(const std::string& path,
+                                                                 mode_t mode) {
   const auto failed = [&](std::string_view why) {
     return std::unexpected(fmt::format("listen unix {}: {}", path, why));
   };
@@ -160,7 +160,7 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_unix(const std
   if (!address) return failed(address.error());
   const auto* const here = reinterpret_cast<const sockaddr*>(&*address);
 
-  RpcListenSocket listen_socket;
+  ListenSocket listen_socket;
   listen_socket.socket_ =
       io::File(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!listen_socket.is_open()) return failed_call("socket");
@@ -180,17 +180,17 @@ std::expected<RpcListenSocket, std::string> RpcListenSocket::open_unix(const std
   return listen_socket;
 }
 
-RpcListenSocket::RpcListenSocket(RpcListenSocket&& other) noexcept
+ListenSocket::ListenSocket(ListenSocket&& other) noexcept
     : socket_(std::move(other.socket_)),
       bound_(other.bound_),
       path_(std::exchange(other.path_, {})),
       inode_(other.inode_) {}
 
-RpcListenSocket::~RpcListenSocket() {
+ListenSocket::~ListenSocket() {
   close();
 }
 
-void RpcListenSocket::close() {
+void ListenSocket::close() {
   // Remove the socket file only if it has the same inode: another agent may have replaced it.
   struct stat found {};
   if (!path_.empty() && lstat(path_.c_str(), &found) == 0 && found.st_ino == inode_) {
@@ -200,7 +200,7 @@ void RpcListenSocket::close() {
   socket_.close();
 }
 
-std::expected<RpcListenSocket::Connection, int> RpcListenSocket::accept_connection() {
+std::expected<ListenSocket::Connection, int> ListenSocket::accept_connection() {
   io::SocketAddress peer;
   peer.bytes = sizeof peer.storage;
   io::File socket(accept4(descriptor(), peer.get(), &peer.bytes, SOCK_CLOEXEC | SOCK_NONBLOCK));

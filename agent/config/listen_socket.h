@@ -18,7 +18,7 @@
 
 namespace starling::agent {
 
-inline constexpr mode_t rpc_socket_mode_default = 0600;
+inline constexpr mode_t socket_mode_default = 0600;
 
 // Returns the path of a UNIX socket address, or empty for a TCP address.
 std::string_view unix_path_of(std::string_view address);
@@ -35,14 +35,14 @@ void keep_alive(int socket);
 // would merge all users.
 IpAddress address_of_user(uid_t user);
 
-class RpcListenSocket {
+class ListenSocket {
  public:
   // The error uses Go's wording, e.g. "listen tcp 127.0.0.1:7373: bind: address already in use".
-  static std::expected<RpcListenSocket, std::string> open(const std::string& address,
-                                                          mode_t mode = rpc_socket_mode_default);
-  ~RpcListenSocket();
-  RpcListenSocket(RpcListenSocket&& other) noexcept;
-  RpcListenSocket& operator=(RpcListenSocket&&) = delete;
+  static std::expected<ListenSocket, std::string> open(const std::string& address,
+                                                       mode_t mode = socket_mode_default);
+  ~ListenSocket();
+  ListenSocket(ListenSocket&& other) noexcept;
+  ListenSocket& operator=(ListenSocket&&) = delete;
 
   struct Connection {
     io::File socket;
@@ -59,10 +59,9 @@ class RpcListenSocket {
   void close();
 
  private:
-  RpcListenSocket() = default;
-  static std::expected<RpcListenSocket, std::string> open_tcp(const std::string& address);
-  static std::expected<RpcListenSocket, std::string> open_unix(const std::string& path,
-                                                               mode_t mode);
+  ListenSocket() = default;
+  static std::expected<ListenSocket, std::string> open_tcp(const std::string& address);
+  static std::expected<ListenSocket, std::string> open_unix(const std::string& path, mode_t mode);
 
   io::File socket_;
   Endpoint bound_;

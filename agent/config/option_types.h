@@ -22,8 +22,8 @@ namespace starling::agent {
 struct FileFaults {
   std::vector<std::string> errors;  // in the wording of Serf's decoder
   std::string duration_error;  // the first invalid duration; reported only if `errors` is empty
-  // The same errors in plain wording, as pairs of key path and message. json_lines() maps the key
-  // path to a line number.
+  // The same errors in plain wording, as pairs of key path and message. json_line_numbers() maps
+  // the key path to a line number.
   std::vector<std::pair<std::string, std::string>> locations;
 };
 

@@ -122,7 +122,7 @@ std::expected<std::unique_ptr<DnsServer>, std::string> DnsServer::listen(const s
   if (!unix_path_of(address).empty()) {
     return std::unexpected("listen udp: " + address + " is not host:port");
   }
-  auto listen_socket = RpcListenSocket::open(address);
+  auto listen_socket = ListenSocket::open(address);
   if (!listen_socket) return std::unexpected(listen_socket.error());
   auto packets = open_packets(listen_socket->bound(), zone_of(address));
   if (!packets) return std::unexpected(packets.error());
@@ -131,14 +131,13 @@ std::expected<std::unique_ptr<DnsServer>, std::string> DnsServer::listen(const s
 }
 
 DnsServer::DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
-                     RpcListenSocket listen_socket, io::File packets)
+                     ListenSocket listen_socket, io::File packets)
     : loop_(loop),
       log_(log),
       answers_(answers),
       options_(options),
-      acceptor_(
-          loop, log, std::move(listen_socket), {"agent.dns", "dns-accept-failed"},
-          [this](RpcListenSocket::Connection connection) { on_accept(std::move(connection)); }),
+      acceptor_(loop, log, std::move(listen_socket), {"agent.dns", "dns-accept-failed"},
+                [this](ListenSocket::Connection connection) { on_accept(std::move(connection)); }),
       packets_(std::make_shared<io::File>(std::move(packets))) {
   loop_.watch(packets_->descriptor(), POLLIN, [this](short) { on_packets(); });
 }
@@ -190,7 +189,7 @@ void DnsServer::on_packets() {
   }
 }
 
-void DnsServer::on_accept(RpcListenSocket::Connection connection) {
+void DnsServer::on_accept(ListenSocket::Connection connection) {
   if (streams_.size() >= options_.streams_max) {
     const auto quietest = std::ranges::min_element(
         streams_, {}, [](const auto& stream) { return stream.second.since; });

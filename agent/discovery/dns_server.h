@@ -65,14 +65,14 @@ class DnsServer {
     std::shared_ptr<void> awaits_answer = {};  // the answer has a weak pointer to it
   };
   DnsServer(EventLoop& loop, Log& log, DnsAnswers& answers, const Options& options,
-            RpcListenSocket listen_socket, io::File packets);
+            ListenSocket listen_socket, io::File packets);
 
   void answer(Bytes question, const DnsAnswers::Requester& requester, Done done);
   void on_packets();
   bool is_trusted(const IpAddress& from) const;  // loopback, so answers cannot harm third parties
   bool is_rate_limited(const IpAddress& from);
 
-  void on_accept(RpcListenSocket::Connection connection);
+  void on_accept(ListenSocket::Connection connection);
   void on_stream(int descriptor, short events);
   bool read_from(Stream& stream);  // returns false if the connection must be closed
   bool write_to(Stream& stream);

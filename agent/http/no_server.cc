@@ -3,12 +3,12 @@
 
 namespace starling::agent {
 
-class HttpServer::Inside {
+class HttpServer::Impl {
  public:
   Endpoint bound;
 };
 
-HttpServer::HttpServer(std::unique_ptr<Inside> inside) : inside_(std::move(inside)) {}
+HttpServer::HttpServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 HttpServer::~HttpServer() = default;
 
 std::expected<std::unique_ptr<HttpServer>, std::string> HttpServer::listen(
@@ -17,7 +17,7 @@ std::expected<std::unique_ptr<HttpServer>, std::string> HttpServer::listen(
 }
 
 const Endpoint& HttpServer::bound() const {
-  return inside_->bound;
+  return impl_->bound;
 }
 std::size_t HttpServer::clients() const {
   return 0;

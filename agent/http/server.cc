@@ -39,10 +39,10 @@ int socket_of(MHD_Connection* connection) {
 
 }  // namespace
 
-class HttpServer::Inside {
+class HttpServer::Impl {
  public:
-  Inside(EventLoop& loop, Log& log, const HttpRoutes& routes, HttpAccess access,
-         const Options& options, RpcListenSocket listen_socket)
+  Impl(EventLoop& loop, Log& log, const HttpRoutes& routes, HttpAccess access,
+       const Options& options, ListenSocket listen_socket)
       : loop_(loop),
         log_(log),
         routes_(routes),
@@ -50,12 +50,12 @@ class HttpServer::Inside {
         options_(options),
         acceptor_(
             loop, log, std::move(listen_socket), {"agent.http", "http-accept-failed"},
-            [this](RpcListenSocket::Connection accepted) { add_connection(std::move(accepted)); }) {
+            [this](ListenSocket::Connection accepted) { add_connection(std::move(accepted)); }) {
     access_.set_listen_address(bound().address);
   }
-  ~Inside() { shut_down(); }
-  Inside(const Inside&) = delete;
-  Inside& operator=(const Inside&) = delete;
+  ~Impl() { shut_down(); }
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
 
   bool start();
 
@@ -76,9 +76,9 @@ class HttpServer::Inside {
   };
   // A request and its response. The library holds a raw pointer until it calls on_completed().
   struct Exchange : std::enable_shared_from_this<Exchange> {
-    Exchange(Inside& on, MHD_Connection* at) : server(on), connection(at) {}
+    Exchange(Impl& on, MHD_Connection* at) : server(on), connection(at) {}
 
-    Inside& server;
+    Impl& server;
     MHD_Connection* const connection;
     HttpRequest request;
     HttpRoutes::Found found;
@@ -99,13 +99,13 @@ class HttpServer::Inside {
   };
 
   // libmicrohttpd callbacks. The void pointers are the ones registered with the library.
-  static void on_connection(void* inside, MHD_Connection* connection, void** context,
+  static void on_connection(void* impl, MHD_Connection* connection, void** context,
                             MHD_ConnectionNotificationCode what);
-  static void* on_uri(void* inside, const char* uri, MHD_Connection* connection);
-  static MHD_Result on_request(void* inside, MHD_Connection* connection, const char* path,
+  static void* on_uri(void* impl, const char* uri, MHD_Connection* connection);
+  static MHD_Result on_request(void* impl, MHD_Connection* connection, const char* path,
                                const char* method, const char* version, const char* body,
                                std::size_t* body_bytes, void** context);
-  static void on_completed(void* inside, MHD_Connection* connection, void** context,
+  static void on_completed(void* impl, MHD_Connection* connection, void** context,
                            MHD_RequestTerminationCode how);
   static ssize_t on_body_read(void* exchange, std::uint64_t position, char* buffer,
                               std::size_t bytes);
@@ -139,7 +139,7 @@ class HttpServer::Inside {
   void resume(Exchange& exchange);
   void resume_soon(Exchange& exchange);
   void watch_for_disconnect(Exchange& exchange);
-  void add_connection(RpcListenSocket::Connection accepted);
+  void add_connection(ListenSocket::Connection accepted);
   // Evicts a connection if a new one would exceed a limit. Returns false if it cannot.
   bool make_space(const IpAddress& from);
   void disconnect(int socket);
@@ -167,7 +167,7 @@ class HttpServer::Inside {
   bool closing_ = false;
 };
 
-bool HttpServer::Inside::start() {
+bool HttpServer::Impl::start() {
   unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
   const auto text = [](const std::string& pem) { return const_cast<char*>(pem.c_str()); };
   std::vector<MHD_OptionItem> tls_options;
@@ -199,7 +199,7 @@ bool HttpServer::Inside::start() {
 }
 
 // If the library rejects the connection, it closes the socket.
-void HttpServer::Inside::add_connection(RpcListenSocket::Connection accepted) {
+void HttpServer::Impl::add_connection(ListenSocket::Connection accepted) {
   if (!make_space(accepted.from)) {
     ++closed_.refused;
     log_.count_limit("http_clients", "refused=" + io::to_text(accepted.from));
@@ -219,7 +219,7 @@ void HttpServer::Inside::add_connection(RpcListenSocket::Connection accepted) {
   run_soon();
 }
 
-bool HttpServer::Inside::make_space(const IpAddress& from) {
+bool HttpServer::Impl::make_space(const IpAddress& from) {
   const auto of_source = std::ranges::count_if(
       connections_, [&](const auto& entry) { return entry.second.from == from; });
   const bool source_is_full = std::cmp_greater_equal(of_source, options_.clients_of_source_max);
@@ -244,7 +244,7 @@ bool HttpServer::Inside::make_space(const IpAddress& from) {
 }
 
 // The library owns the socket, and closes it in its next run.
-void HttpServer::Inside::disconnect(int socket) {
+void HttpServer::Impl::disconnect(int socket) {
   Exchange* const exchange = connections_.at(socket).exchange;
   connections_.erase(socket);
   loop_.forget(socket);
@@ -256,7 +256,7 @@ void HttpServer::Inside::disconnect(int socket) {
   run_soon();
 }
 
-void HttpServer::Inside::set_tokens(AccessTokens tokens) {
+void HttpServer::Impl::set_tokens(AccessTokens tokens) {
   access_.set_tokens(std::move(tokens));
   for (auto next = connections_.begin(); next != connections_.end();) {
     const auto& [socket, connection] = *next++;
@@ -269,12 +269,12 @@ void HttpServer::Inside::set_tokens(AccessTokens tokens) {
   }
 }
 
-void HttpServer::Inside::run_soon() {
+void HttpServer::Impl::run_soon() {
   loop_.cancel(run_timer_);
   run_timer_ = loop_.after(Duration::zero(), [this] { run(); });
 }
 
-void HttpServer::Inside::run() {
+void HttpServer::Impl::run() {
   loop_.cancel(std::exchange(run_timer_, 0));
   spent_ = {};
   grant_slices();
@@ -287,7 +287,7 @@ void HttpServer::Inside::run() {
   run_timer_ = loop_.after(std::chrono::milliseconds(wait_ms), [this] { run(); });
 }
 
-bool HttpServer::Inside::acquire_slice(Exchange& exchange) {
+bool HttpServer::Impl::acquire_slice(Exchange& exchange) {
   if (std::exchange(exchange.has_slice, false)) return true;
   if (spent_ < iteration_budget && queue_.empty()) return true;
   if (!std::exchange(exchange.queued, true)) queue_.push_back(exchange.weak_from_this());
@@ -296,7 +296,7 @@ bool HttpServer::Inside::acquire_slice(Exchange& exchange) {
 }
 
 // Resumes the first two queued exchanges. Each takes well under a millisecond.
-void HttpServer::Inside::grant_slices() {
+void HttpServer::Impl::grant_slices() {
   constexpr int slices_at_once = 2;
   for (int given = 0; given < slices_at_once && !queue_.empty();) {
     const auto next = queue_.front().lock();
@@ -312,21 +312,21 @@ void HttpServer::Inside::grant_slices() {
 }
 
 template <class Work>
-auto HttpServer::Inside::timed(Work&& work) {
+auto HttpServer::Impl::timed(Work&& work) {
   const Instant start = EventLoop::now();
   const auto result = work();
   spent_ += EventLoop::now() - start;
   return result;
 }
 
-HttpServer::Inside::Connection* HttpServer::Inside::connection_of(MHD_Connection* connection) {
+HttpServer::Impl::Connection* HttpServer::Impl::connection_of(MHD_Connection* connection) {
   const auto at = connections_.find(socket_of(connection));
   return at == connections_.end() ? nullptr : &at->second;
 }
 
-void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection, void**,
-                                       MHD_ConnectionNotificationCode what) {
-  Inside& self = *static_cast<Inside*>(inside);
+void HttpServer::Impl::on_connection(void* impl, MHD_Connection* connection, void**,
+                                     MHD_ConnectionNotificationCode what) {
+  Impl& self = *static_cast<Impl*>(impl);
   const int socket = socket_of(connection);
   if (what != MHD_CONNECTION_NOTIFY_CLOSED) return;
   self.loop_.forget(socket);
@@ -335,7 +335,7 @@ void HttpServer::Inside::on_connection(void* inside, MHD_Connection* connection,
 
 // Closes connections that missed the request deadline. The scheduled run also lets the library
 // release connections that it has closed.
-void HttpServer::Inside::check_deadlines() {
+void HttpServer::Impl::check_deadlines() {
   check_timer_ = 0;
   const Instant now = EventLoop::now();
   for (auto& [socket, connection] : connections_) {
@@ -348,15 +348,15 @@ void HttpServer::Inside::check_deadlines() {
     check_timer_ = loop_.after(check_interval, [this] { check_deadlines(); });
 }
 
-void* HttpServer::Inside::on_uri(void* inside, const char* uri, MHD_Connection* connection) {
-  if (Connection* const state = static_cast<Inside*>(inside)->connection_of(connection)) {
+void* HttpServer::Impl::on_uri(void* impl, const char* uri, MHD_Connection* connection) {
+  if (Connection* const state = static_cast<Impl*>(impl)->connection_of(connection)) {
     state->uri_has_nul = text_or_empty(uri).contains("%00");
   }
   return nullptr;
 }
 
-MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* path,
-                                     const char* method, void** context) {
+MHD_Result HttpServer::Impl::begin(MHD_Connection* connection, const char* path, const char* method,
+                                   void** context) {
   const auto exchange = std::make_shared<Exchange>(*this, connection);
   exchanges_.emplace(exchange.get(), exchange);
   *context = exchange.get();
@@ -382,11 +382,10 @@ MHD_Result HttpServer::Inside::begin(MHD_Connection* connection, const char* pat
   return exchange->response ? send(*exchange) : MHD_YES;
 }
 
-MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connection,
-                                          const char* path, const char* method, const char*,
-                                          const char* body, std::size_t* body_bytes,
-                                          void** context) {
-  Inside& self = *static_cast<Inside*>(inside);
+MHD_Result HttpServer::Impl::on_request(void* impl, MHD_Connection* connection, const char* path,
+                                        const char* method, const char*, const char* body,
+                                        std::size_t* body_bytes, void** context) {
+  Impl& self = *static_cast<Impl*>(impl);
   if (self.closing_ || self.connection_of(connection) == nullptr) return MHD_NO;
   if (*context == nullptr) return self.begin(connection, path, method, context);
   Exchange& exchange = *static_cast<Exchange*>(*context);
@@ -411,8 +410,7 @@ MHD_Result HttpServer::Inside::on_request(void* inside, MHD_Connection* connecti
   return MHD_YES;
 }
 
-std::optional<HttpResponse> HttpServer::Inside::reserve_body(Exchange& exchange,
-                                                             std::size_t bytes) {
+std::optional<HttpResponse> HttpServer::Impl::reserve_body(Exchange& exchange, std::size_t bytes) {
   if (bytes <= std::max(http_body_bytes_usual, exchange.large_bytes)) return std::nullopt;
   const HttpRoute* const route = exchange.found.route;
   const std::size_t bytes_max = route == nullptr ? http_body_bytes_usual : route->body_bytes_max;
@@ -441,16 +439,16 @@ std::optional<HttpResponse> HttpServer::Inside::reserve_body(Exchange& exchange,
   return std::nullopt;
 }
 
-HttpAccess::Decision HttpServer::Inside::authorize(const Exchange& exchange,
-                                                   Privilege required) const {
+HttpAccess::Decision HttpServer::Impl::authorize(const Exchange& exchange,
+                                                 Privilege required) const {
   return access_.authorize(required, {.host = header(exchange, "Host"),
                                       .authorization = header(exchange, "Authorization"),
                                       .origin = header(exchange, "Origin"),
                                       .fetch_site = header(exchange, "Sec-Fetch-Site")});
 }
 
-std::optional<HttpResponse> HttpServer::Inside::verify(Exchange& exchange, std::string_view token,
-                                                       Privilege required, bool throttled) {
+std::optional<HttpResponse> HttpServer::Impl::verify(Exchange& exchange, std::string_view token,
+                                                     Privilege required, bool throttled) {
   // Only this request's token counts, because a proxy uses one connection for several clients.
   AccessTokens presented;
   if (!access_.tokens().verify(token, presented)) {
@@ -467,7 +465,7 @@ std::optional<HttpResponse> HttpServer::Inside::verify(Exchange& exchange, std::
   return http_error(403, permission_error(false));
 }
 
-void HttpServer::Inside::dispatch(Exchange& exchange) {
+void HttpServer::Impl::dispatch(Exchange& exchange) {
   HttpRequest& request = exchange.request;
   HttpRoutes::Found& found = exchange.found;
   if (found.route == nullptr) {
@@ -487,7 +485,7 @@ void HttpServer::Inside::dispatch(Exchange& exchange) {
   admit(exchange, *found.route);
 }
 
-void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
+void HttpServer::Impl::admit(Exchange& exchange, const HttpRoute& route) {
   const auto handle = [&route](Exchange& one) {
     one.authorized = route.privilege != Privilege::none;
     route.handler(one.request, [weak = one.weak_from_this()](HttpResponse response) {
@@ -512,13 +510,13 @@ void HttpServer::Inside::admit(Exchange& exchange, const HttpRoute& route) {
   exchange.token_timer = loop_.after(wait, compare);
 }
 
-void HttpServer::Inside::respond(Exchange& exchange, HttpResponse response) {
+void HttpServer::Impl::respond(Exchange& exchange, HttpResponse response) {
   if (exchange.response) return;
   exchange.response = std::move(response);
   resume(exchange);
 }
 
-MHD_Result HttpServer::Inside::send(Exchange& exchange) {
+MHD_Result HttpServer::Impl::send(Exchange& exchange) {
   HttpResponse& response = *exchange.response;
   MHD_Response* mhd_response = nullptr;
   if (response.rest) {
@@ -549,7 +547,7 @@ MHD_Result HttpServer::Inside::send(Exchange& exchange) {
   return result;
 }
 
-ssize_t HttpServer::Inside::on_body_read(void* of, std::uint64_t, char* buffer, std::size_t bytes) {
+ssize_t HttpServer::Impl::on_body_read(void* of, std::uint64_t, char* buffer, std::size_t bytes) {
   Exchange& exchange = *static_cast<Exchange*>(of);
   if (exchange.server.closing_ || exchange.server.connection_of(exchange.connection) == nullptr)
     return MHD_CONTENT_READER_END_WITH_ERROR;
@@ -581,9 +579,9 @@ ssize_t HttpServer::Inside::on_body_read(void* of, std::uint64_t, char* buffer, 
   return static_cast<ssize_t>(count);
 }
 
-void HttpServer::Inside::on_completed(void* inside, MHD_Connection* connection, void** context,
-                                      MHD_RequestTerminationCode) {
-  Inside& self = *static_cast<Inside*>(inside);
+void HttpServer::Impl::on_completed(void* impl, MHD_Connection* connection, void** context,
+                                    MHD_RequestTerminationCode) {
+  Impl& self = *static_cast<Impl*>(impl);
   if (*context != nullptr) {
     const auto at = self.exchanges_.find(static_cast<const Exchange*>(*context));
     if (at != self.exchanges_.end()) {
@@ -600,19 +598,19 @@ void HttpServer::Inside::on_completed(void* inside, MHD_Connection* connection, 
   }
 }
 
-void HttpServer::Inside::suspend(Exchange& exchange) {
+void HttpServer::Impl::suspend(Exchange& exchange) {
   MHD_suspend_connection(exchange.connection);
   exchange.suspended = true;
 }
 
-void HttpServer::Inside::resume(Exchange& exchange) {
+void HttpServer::Impl::resume(Exchange& exchange) {
   if (!std::exchange(exchange.suspended, false)) return;
   MHD_resume_connection(exchange.connection);
   run_soon();
 }
 
 // Resumes via the queue, so that other requests go first and wake() does not reenter its caller.
-void HttpServer::Inside::resume_soon(Exchange& exchange) {
+void HttpServer::Impl::resume_soon(Exchange& exchange) {
   if (!exchange.suspended || std::exchange(exchange.queued, true)) return;
   queue_.push_back(exchange.weak_from_this());
   run_soon();
@@ -620,7 +618,7 @@ void HttpServer::Inside::resume_soon(Exchange& exchange) {
 
 // Used while a body waits. The library does not poll a suspended connection, so a disconnected
 // client would otherwise occupy its slot until the next write.
-void HttpServer::Inside::watch_for_disconnect(Exchange& exchange) {
+void HttpServer::Impl::watch_for_disconnect(Exchange& exchange) {
   const int socket = socket_of(exchange.connection);
   loop_.watch(socket, POLLRDHUP, [this, socket, weak = exchange.weak_from_this()](short) {
     loop_.forget(socket);
@@ -631,7 +629,7 @@ void HttpServer::Inside::watch_for_disconnect(Exchange& exchange) {
   });
 }
 
-void HttpServer::Inside::shut_down() {
+void HttpServer::Impl::shut_down() {
   if (daemon_ == nullptr) return;
   // Flush completed responses, such as the response to a leave.
   for (int i = 0; i < 3; ++i) MHD_run(daemon_);
@@ -647,36 +645,36 @@ void HttpServer::Inside::shut_down() {
   MHD_stop_daemon(std::exchange(daemon_, nullptr));
 }
 
-HttpServer::HttpServer(std::unique_ptr<Inside> inside) : inside_(std::move(inside)) {}
+HttpServer::HttpServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 HttpServer::~HttpServer() = default;
 
 std::expected<std::unique_ptr<HttpServer>, std::string> HttpServer::listen(
     const std::string& address, EventLoop& loop, Log& log, const HttpRoutes& routes,
     HttpAccess access, const Options& options) {
   if (!unix_path_of(address).empty()) return std::unexpected("http_addr must be host:port");
-  auto listen_socket = RpcListenSocket::open(address);
+  auto listen_socket = ListenSocket::open(address);
   if (!listen_socket) return std::unexpected(listen_socket.error());
-  auto inside = std::make_unique<Inside>(loop, log, routes, std::move(access), options,
-                                         std::move(*listen_socket));
-  if (!inside->start()) {
+  auto impl = std::make_unique<Impl>(loop, log, routes, std::move(access), options,
+                                     std::move(*listen_socket));
+  if (!impl->start()) {
     return std::unexpected(options.tls_key.empty()
                                ? "failed to start libmicrohttpd"
                                : "failed to start TLS: check http_tls_cert and http_tls_key");
   }
-  return std::unique_ptr<HttpServer>(new HttpServer(std::move(inside)));
+  return std::unique_ptr<HttpServer>(new HttpServer(std::move(impl)));
 }
 
 const Endpoint& HttpServer::bound() const {
-  return inside_->bound();
+  return impl_->bound();
 }
 std::size_t HttpServer::clients() const {
-  return inside_->clients();
+  return impl_->clients();
 }
 ClosedConnections HttpServer::closed() const {
-  return inside_->closed();
+  return impl_->closed();
 }
 void HttpServer::set_tokens(AccessTokens tokens) {
-  inside_->set_tokens(std::move(tokens));
+  impl_->set_tokens(std::move(tokens));
 }
 
 }  // namespace starling::agent

@@ -58,9 +58,9 @@ class HttpServer {
   void set_tokens(AccessTokens tokens);
 
  private:
-  class Inside;  // hides libmicrohttpd
-  explicit HttpServer(std::unique_ptr<Inside> inside);
-  std::unique_ptr<Inside> inside_;
+  class Impl;  // hides libmicrohttpd
+  explicit HttpServer(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace starling::agent

@@ -18,7 +18,7 @@ constexpr std::size_t sends_per_poll = 16;
 }  // namespace
 
 RpcServer::RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
-                     RpcListenSocket listen_socket)
+                     ListenSocket listen_socket)
     : loop_(loop),
       backend_(backend),
       bound_(listen_socket.bound()),
@@ -28,7 +28,7 @@ RpcServer::RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& option
   acceptor_.emplace(
       loop, backend.log(), std::move(listen_socket),
       Acceptor::Names{.server = "agent.ipc", .kind = "rpc-accept-failed"},
-      [this](RpcListenSocket::Connection connection) { on_accept(std::move(connection)); });
+      [this](ListenSocket::Connection connection) { on_accept(std::move(connection)); });
 }
 
 RpcServer::~RpcServer() {
@@ -40,7 +40,7 @@ std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const s
                                                                          Backend& backend,
                                                                          const RpcOptions& options,
                                                                          mode_t mode) {
-  auto listen_socket = RpcListenSocket::open(address, mode);
+  auto listen_socket = ListenSocket::open(address, mode);
   if (!listen_socket) return std::unexpected(listen_socket.error());
   return std::unique_ptr<RpcServer>(
       new RpcServer(loop, backend, options, std::move(*listen_socket)));
@@ -95,7 +95,7 @@ bool RpcServer::evict_client() {
   return true;
 }
 
-void RpcServer::on_accept(RpcListenSocket::Connection connection) {
+void RpcServer::on_accept(ListenSocket::Connection connection) {
   const std::string& name = connection.name;
   if (clients_.size() >= options_.clients_max && !evict_client()) {
     ++closed_.refused;

@@ -39,10 +39,10 @@ class RpcServer {
  public:
   static constexpr Duration check_interval = std::chrono::milliseconds(500);
 
-  // See RpcListenSocket for `address`, `mode` and the error. `backend` must outlive the server.
+  // See ListenSocket for `address`, `mode` and the error. `backend` must outlive the server.
   static std::expected<std::unique_ptr<RpcServer>, std::string> listen(
       const std::string& address, EventLoop& loop, Backend& backend, const RpcOptions& options,
-      mode_t mode = rpc_socket_mode_default);
+      mode_t mode = socket_mode_default);
   // Listens as `config` specifies. Also fails if a token file is invalid.
   static std::expected<std::unique_ptr<RpcServer>, std::string> listen(const Config& config,
                                                                        EventLoop& loop,
@@ -79,8 +79,8 @@ class RpcServer {
     std::optional<EventLoop::TimerId> token_timer;  // a token comparison is being delayed
   };
   RpcServer(EventLoop& loop, Backend& backend, const RpcOptions& options,
-            RpcListenSocket listen_socket);
-  void on_accept(RpcListenSocket::Connection connection);
+            ListenSocket listen_socket);
+  void on_accept(ListenSocket::Connection connection);
   bool evict_client();  // returns false if all clients have authenticated
   TokenThrottle throttle_for(int descriptor, const IpAddress& from);
   void on_ready(int descriptor, short events);

@@ -26,7 +26,7 @@ struct EventRouterFixture : BackendFixture {
                 .members = members,
                 .history = history,
                 .query_manager = engine->member().queries(),
-                .ordered_broadcast = ordered_broadcast,
+                .member_services = member_services,
                 .bench_tally = service.bench_tally(),
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); }}) {

@@ -13,19 +13,19 @@ struct OutcomeErrors final : order::OutcomeListener {
   std::vector<std::string> errors;
 };
 
-TEST(OrderedBroadcast, LeavesEventsWithoutStampToTheCaller) {
+TEST(MemberServices, LeavesEventsWithoutStampToTheCaller) {
   BackendFixture f("a");
   bool received = false;
   f.on_event = [&](const Event&) { received = true; };
   f.engine->member().route({.what = events::User{.name = "deploy"}});
   EXPECT_TRUE(received);
   Tags numbers;
-  f.ordered_broadcast.add_stats(numbers);
+  f.member_services.add_stats(numbers);
   EXPECT_FALSE(numbers.contains("sequencer"));
 }
 
 // The events exceed the command ring, and every tenth exceeds the size that the ring copies.
-TEST(OrderedBroadcast, KeepsOrderAndPayloadsWhileTheEngineIsFull) {
+TEST(MemberServices, KeepsOrderAndPayloadsWhileTheEngineIsFull) {
   BackendFixture f("a");
   const auto outcomes = std::make_shared<OutcomeErrors>();
   const auto payload_of = [](std::size_t number) {
@@ -52,7 +52,7 @@ TEST(OrderedBroadcast, KeepsOrderAndPayloadsWhileTheEngineIsFull) {
   for (std::size_t i = 0; i < events; ++i) EXPECT_TRUE(f.ordered[i].payload == payload_of(i)) << i;
 }
 
-TEST(OrderedBroadcast, SequencerAdvertisesItselfAndDeliversTheLargestEvent) {
+TEST(MemberServices, SequencerAdvertisesItselfAndDeliversTheLargestEvent) {
   const test::TemporaryDirectory directory;
   BackendFixture f("a", [&](Config& config) {
     config.sequencer = "all";
@@ -73,7 +73,7 @@ TEST(OrderedBroadcast, SequencerAdvertisesItselfAndDeliversTheLargestEvent) {
   EXPECT_EQ(f.service.tags().at(order::sequencer_tag), "all");
   EXPECT_TRUE(f.service.tags().contains(order::since_tag));
   Tags numbers;
-  f.ordered_broadcast.add_stats(numbers);
+  f.member_services.add_stats(numbers);
   EXPECT_EQ(numbers["sequencer"], "serving");
 }
 

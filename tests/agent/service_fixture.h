@@ -15,7 +15,7 @@ struct BackendFixture : EngineFixture {
   Metrics metrics;
   MemberHistory history;
   std::vector<HandlerEvent> ordered;  // ordered events, in delivery order
-  OrderedBroadcast ordered_broadcast;
+  MemberServices member_services;
   std::vector<std::string> queries;  // names of the queries received
   int leaves = 0, ends = 0;
   AgentBackend service;
@@ -25,7 +25,7 @@ struct BackendFixture : EngineFixture {
                           const EngineFixtureOptions& options = {})
       : EngineFixture(name, options),
         config(named(name, change)),
-        ordered_broadcast(
+        member_services(
             {.config = config,
              .engine = *engine,
              .log = log,
@@ -39,7 +39,7 @@ struct BackendFixture : EngineFixture {
                  .members = members,
                  .history = history,
                  .engine = *engine,
-                 .ordered_broadcast = ordered_broadcast,
+                 .member_services = member_services,
                  .add_stats = [](Tags& numbers) { numbers["more"] = "7"; },
                  .on_leave = [this] { ++leaves; },
                  .on_end = [this](bool) { ++ends; }},

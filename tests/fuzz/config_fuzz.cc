@@ -15,7 +15,7 @@ void check_config(Bytes input) {
   const auto read = agent::decode_config(text);
   const auto named = agent::decode_config(text, "F");
   CHECK(read.has_value() == named.has_value());
-  const agent::JsonLines lines = agent::json_lines(text);
+  const agent::JsonLineNumbers lines = agent::json_line_numbers(text);
   const auto lines_max = static_cast<std::size_t>(std::ranges::count(text, '\n')) + 1;
   for (const auto& [key_path, line] : lines) CHECK(line >= 1 && line <= lines_max);
   if (!read) {

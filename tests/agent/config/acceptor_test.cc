@@ -24,12 +24,12 @@ class AcceptorTest : public ::testing::Test {
   EventLoop loop;
   std::vector<std::string> lines;
   Log log{LogLevel::err, [this](std::string_view line) { lines.emplace_back(line); }};
-  std::vector<RpcListenSocket::Connection> connections;
+  std::vector<ListenSocket::Connection> connections;
   Acceptor acceptor{loop,
                     log,
-                    std::move(RpcListenSocket::open("127.0.0.1:0").value()),
+                    std::move(ListenSocket::open("127.0.0.1:0").value()),
                     {"agent.test", "test"},
-                    [this](RpcListenSocket::Connection connection) {
+                    [this](ListenSocket::Connection connection) {
                       connections.push_back(std::move(connection));
                     }};
 };
@@ -57,11 +57,10 @@ TEST_F(AcceptorTest, BacksOffWithoutDescriptorsThenAccepts) {
 
 TEST_F(AcceptorTest, EndBatchDefersFurtherConnectionsToNextIteration) {
   int accepted = 0;
-  Acceptor single(loop, log, *RpcListenSocket::open("127.0.0.1:0"), {},
-                  [&](RpcListenSocket::Connection) {
-                    ++accepted;
-                    single.end_batch();
-                  });
+  Acceptor single(loop, log, *ListenSocket::open("127.0.0.1:0"), {}, [&](ListenSocket::Connection) {
+    ++accepted;
+    single.end_batch();
+  });
   const io::File first = web_dial(single.bound()), second = web_dial(single.bound());
   for (const int expected : {1, 2}) {
     loop.run_once(20s);

@@ -25,14 +25,14 @@ void create_stale_socket(const std::string& path) {
   ASSERT_EQ(bind(left.descriptor(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
 }
 
-TEST(RpcListenSocket, DistinguishesPathsFromTcpAddresses) {
+TEST(ListenSocket, DistinguishesPathsFromTcpAddresses) {
   EXPECT_EQ(unix_path_of("/run/x.sock"), "/run/x.sock");
   EXPECT_EQ(unix_path_of("unix:x.sock"), "x.sock");
   EXPECT_EQ(unix_path_of("127.0.0.1:7373"), "");
   EXPECT_EQ(unix_path_of("unix"), "");
 }
 
-TEST(RpcListenSocket, ParsesOctalModes) {
+TEST(ListenSocket, ParsesOctalModes) {
   EXPECT_EQ(socket_mode_from("0660"), mode_t{0660});
   EXPECT_EQ(socket_mode_from("600"), mode_t{0600});
   for (const char* const wrong : {"", "0x1ff", "0888", "1777", "rw", "-1", "0660 "}) {
@@ -40,11 +40,11 @@ TEST(RpcListenSocket, ParsesOctalModes) {
   }
 }
 
-TEST(RpcListenSocket, AcceptsAndRemovesSocketFileOnClose) {
+TEST(ListenSocket, AcceptsAndRemovesSocketFileOnClose) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
   {
-    auto listen_socket = RpcListenSocket::open(path, 0662);
+    auto listen_socket = ListenSocket::open(path, 0662);
     ASSERT_TRUE(listen_socket) << listen_socket.error();
     EXPECT_EQ(mode_of(path), S_IFSOCK | 0662);
     EXPECT_EQ(listen_socket->accept_connection().error(), EAGAIN);
@@ -60,7 +60,7 @@ TEST(RpcListenSocket, AcceptsAndRemovesSocketFileOnClose) {
   EXPECT_EQ(dial_unix(path).error(), "dial unix " + path + ": connect: no such file or directory");
 }
 
-TEST(RpcListenSocket, ThrottlesEachUserSeparately) {
+TEST(ListenSocket, ThrottlesEachUserSeparately) {
   AuthThrottle throttle;
   const Instant now = EventLoop::now();
   for (int i = 0; i < 3; ++i) throttle.record_attempt(address_of_user(1000), now);
@@ -68,23 +68,23 @@ TEST(RpcListenSocket, ThrottlesEachUserSeparately) {
   EXPECT_EQ(throttle.record_attempt(address_of_user(0), now), Duration::zero());
 }
 
-TEST(RpcListenSocket, ReplacesStaleSocketFile) {
+TEST(ListenSocket, ReplacesStaleSocketFile) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
   create_stale_socket(path);
-  const auto listen_socket = RpcListenSocket::open("unix:" + path);
+  const auto listen_socket = ListenSocket::open("unix:" + path);
   ASSERT_TRUE(listen_socket) << listen_socket.error();
   EXPECT_EQ(mode_of(path), S_IFSOCK | 0600);
   EXPECT_TRUE(dial_unix(path));
 }
 
-TEST(RpcListenSocket, DoesNotRemoveForeignFiles) {
+TEST(ListenSocket, DoesNotRemoveForeignFiles) {
   const test::TemporaryDirectory directory;
   const std::string path = directory.path("rpc");
-  auto first = RpcListenSocket::open(path);
+  auto first = ListenSocket::open(path);
   ASSERT_TRUE(first);
   const std::string in_use = "listen unix " + path + ": bind: address already in use";
-  EXPECT_EQ(RpcListenSocket::open(path).error(), in_use);
+  EXPECT_EQ(ListenSocket::open(path).error(), in_use);
   EXPECT_TRUE(dial_unix(path));
   // close() must not remove a socket file that another process has put in its place.
   unlink(path.c_str());
@@ -93,18 +93,18 @@ TEST(RpcListenSocket, DoesNotRemoveForeignFiles) {
   EXPECT_EQ(mode_of(path) & S_IFMT, mode_t{S_IFSOCK});
   // open() must not remove a regular file.
   const std::string file = directory.write("file", "precious");
-  EXPECT_EQ(RpcListenSocket::open(file).error(),
+  EXPECT_EQ(ListenSocket::open(file).error(),
             "listen unix " + file + ": bind: address already in use");
   EXPECT_EQ(directory.read("file"), "precious");
 }
 
-TEST(RpcListenSocket, ErrorsNameTheAddress) {
-  EXPECT_EQ(RpcListenSocket::open("/nowhere/rpc").error(),
+TEST(ListenSocket, ErrorsNameTheAddress) {
+  EXPECT_EQ(ListenSocket::open("/nowhere/rpc").error(),
             "listen unix /nowhere/rpc: bind: no such file or directory");
   const std::string long_path = "/" + std::string(200, 'x');
-  EXPECT_EQ(RpcListenSocket::open(long_path).error(),
+  EXPECT_EQ(ListenSocket::open(long_path).error(),
             "listen unix " + long_path + ": the path is longer than 107 bytes");
-  EXPECT_EQ(RpcListenSocket::open("127.0.0.1:x").error().substr(0, 12), "listen tcp: ");
+  EXPECT_EQ(ListenSocket::open("127.0.0.1:x").error().substr(0, 12), "listen tcp: ");
 }
 
 }  // namespace

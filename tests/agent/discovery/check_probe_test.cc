@@ -49,7 +49,7 @@ class CheckProbeTest : public ::testing::Test {
   }
   // Sends `answer` in response to every request; an empty string sends nothing.
   std::string serve(std::string answer) {
-    auto opened = RpcListenSocket::open("127.0.0.1:0");
+    auto opened = ListenSocket::open("127.0.0.1:0");
     EXPECT_TRUE(opened);
     listen_socket.emplace(std::move(*opened));
     loop.watch(listen_socket->descriptor(), POLLIN, [this, answer = std::move(answer)](short) {
@@ -68,7 +68,7 @@ class CheckProbeTest : public ::testing::Test {
   }
 
   EventLoop loop;
-  std::optional<RpcListenSocket> listen_socket;
+  std::optional<ListenSocket> listen_socket;
   std::vector<io::File> connections;
 };
 

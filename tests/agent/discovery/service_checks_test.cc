@@ -89,7 +89,7 @@ class ServiceChecksTest : public ::testing::Test {
 
 TEST_F(ServiceChecksTest, PublishesScriptAndTcpResultsInTags) {
   using Kind = CheckSpec::Kind;
-  auto listen_socket = RpcListenSocket::open("127.0.0.1:0");
+  auto listen_socket = ListenSocket::open("127.0.0.1:0");
   ASSERT_TRUE(listen_socket);
   const std::string address = "127.0.0.1:" + std::to_string(listen_socket->bound().port);
   const std::string file = ::testing::TempDir() + "service-is-well-" + std::to_string(getpid());
