@@ -39,38 +39,28 @@ simulated_options = get_option('b_sanitize') in ['none', 'thread'] or get_option
 # inline them in a shared library. Separate sections let the linker omit unused code, even from a unity build.
 engine_arguments = ['-fno-semantic-interposition', '-ffunction-sections', '-fdata-sections']
 
-# Meson 1.0 cannot extract the objects of a library whose sources exactly fill its last unity unit. Each part of
-# libstarling then adds this empty source.
-unity_size = get_option('unity_size')
-unity_padding = configure_file(output: 'unity_padding.cc', command: ['true'], capture: true)
-
 root = include_directories('.')
-public_include = include_directories('include')
-fs = import('fs')
+public_include = include_directories('lib/include')
+python = find_program('python3')
+version_argument = '-DSTARLING_VERSION="@0@"'.format(meson.project_version())
 
 # Lowest layer first: a layer must not depend on the layers above it.
 subdir('wire')
 subdir('core')
-subdir('kv')
-subdir('order')
-subdir('member')
+subdir('node')
 subdir('io')
-subdir('include/starling')
-subdir('capi')
+subdir('lib')
 if not get_option('agent')
   subdir_done()
 endif
-subdir('order/journals')
-subdir('fleet')
-subdir('sim')
 subdir('agent')
-subdir('tools')
+subdir('sim')
 subdir('agent/man')
 subdir('agent/completion')
 if get_option('tests')
   subdir('tests')
 endif
-subdir('examples')
+subdir('docs/examples')
 if get_option('tests') or get_option('bench')
   subdir('bench/directory')
 endif

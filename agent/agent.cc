@@ -8,15 +8,15 @@
 #include <fmt/format.h>
 
 #include "agent/base/container_limits.h"
+#include "agent/base/dns/addresses.h"
 #include "agent/base/random_seed.h"
-#include "agent/cells/assignment.h"
+#include "agent/cell_assignment.h"
 #include "agent/config/changes.h"
 #include "agent/config/shard_choice.h"
-#include "agent/dns/addresses.h"
 #include "io/errno_text.h"
 #include "io/open.h"
 #include "io/thread/core_map.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

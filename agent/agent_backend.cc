@@ -6,21 +6,21 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "agent/base/dns/addresses.h"
 #include "agent/base/version.h"
-#include "agent/cluster/event_trace.h"
 #include "agent/config/changes.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/keyring_file.h"
 #include "agent/config/tag_space.h"
 #include "agent/config/tags_file.h"
 #include "agent/discovery/discovery.h"
-#include "agent/dns/addresses.h"
-#include "agent/members/explain.h"
+#include "agent/status/event_trace.h"
+#include "agent/status/explain.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/scaling.h"
-#include "member/base/go_text.h"
-#include "member/commands/command_error.h"
-#include "member/mirror/tag_text.h"
+#include "node/member/base/go_text.h"
+#include "node/member/commands/command_error.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent {
 namespace {

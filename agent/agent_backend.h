@@ -14,21 +14,21 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/api/backend.h"
 #include "agent/bench/coordinator.h"
-#include "agent/cells/cells.h"
-#include "agent/cluster/backend.h"
-#include "agent/cluster/engine_runner.h"
-#include "agent/cluster/hosting.h"
-#include "agent/cluster/path_query.h"
+#include "agent/cells.h"
 #include "agent/config/config.h"
-#include "agent/engine_settings.h"
-#include "agent/events/filter.h"
-#include "agent/members/history.h"
-#include "agent/members/name_search.h"
-#include "agent/metrics/burst_counter.h"
-#include "agent/metrics/metrics.h"
-#include "agent/ordered_broadcast.h"
-#include "member/mirror/mirror.h"
+#include "agent/handlers/filter.h"
+#include "agent/host/engine_runner.h"
+#include "agent/host/engine_settings.h"
+#include "agent/host/hosting.h"
+#include "agent/member_services.h"
+#include "agent/status/burst_counter.h"
+#include "agent/status/history.h"
+#include "agent/status/metrics.h"
+#include "agent/status/name_search.h"
+#include "agent/status/path_query.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

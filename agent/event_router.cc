@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "member/log/trace_log.h"
+#include "node/member/log/trace_log.h"
 #include "wire/tags.h"
 
 namespace starling::agent {

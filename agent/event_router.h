@@ -8,22 +8,22 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/base/log/log.h"
 #include "agent/bench/tally.h"
 #include "agent/config/config.h"
-#include "agent/events/delayed_events.h"
-#include "agent/events/handlers.h"
-#include "agent/events/ordered_handlers.h"
-#include "agent/events/path_log.h"
-#include "agent/events/pipeline.h"
-#include "agent/log/log.h"
-#include "agent/members/history.h"
-#include "agent/metrics/burst_counter.h"
-#include "agent/metrics/metrics.h"
-#include "agent/ordered_broadcast.h"
-#include "agent/snapshot/snapshot.h"
+#include "agent/handlers/delayed_events.h"
+#include "agent/handlers/handlers.h"
+#include "agent/handlers/ordered_handlers.h"
+#include "agent/handlers/pipeline.h"
+#include "agent/host/snapshot/snapshot.h"
+#include "agent/member_services.h"
+#include "agent/status/burst_counter.h"
+#include "agent/status/history.h"
+#include "agent/status/metrics.h"
+#include "agent/status/path_log.h"
 #include "core/swim/detect_time.h"
-#include "member/mirror/mirror.h"
-#include "member/query/query_manager.h"
+#include "node/member/mirror/mirror.h"
+#include "node/member/query/query_manager.h"
 
 namespace starling::agent {
 

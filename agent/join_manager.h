@@ -10,13 +10,13 @@
 #include <memory>
 #include <string>
 
-#include "agent/cluster/engine_runner.h"
+#include "agent/base/dns/mdns.h"
+#include "agent/base/log/log.h"
 #include "agent/config/config.h"
-#include "agent/dns/mdns.h"
-#include "agent/health.h"
-#include "agent/log/log.h"
-#include "agent/snapshot/rejoin.h"
-#include "agent/snapshot/snapshot.h"
+#include "agent/host/engine_runner.h"
+#include "agent/host/snapshot/rejoin.h"
+#include "agent/host/snapshot/snapshot.h"
+#include "agent/status/health.h"
 #include "core/base/rng.h"
 
 namespace starling::agent {

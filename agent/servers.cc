@@ -2,16 +2,16 @@
 
 #include <utility>
 
+#include "agent/api/http/actions.h"
+#include "agent/api/http/kv_routes.h"
+#include "agent/api/http/member_map.h"
+#include "agent/api/http/order_metrics.h"
+#include "agent/api/http/order_routes.h"
+#include "agent/api/http/topics.h"
 #include "agent/base/text_file.h"
 #include "agent/base/version.h"
-#include "agent/cells/member_lookup.h"
-#include "agent/http/actions.h"
-#include "agent/http/kv_routes.h"
-#include "agent/http/member_map.h"
-#include "agent/http/order_metrics.h"
-#include "agent/http/order_routes.h"
-#include "agent/http/topics.h"
-#include "member/base/go_text.h"
+#include "agent/discovery/remote/member_lookup.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

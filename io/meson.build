@@ -19,9 +19,8 @@ io_base_sources = files(
   'thread/thread.cc',
   'transport_options.cc',
 )
-io_base_sources += io_base_sources.length() % unity_size == 0 ? unity_padding : []
 io_base_lib = static_library('starling_io_base', io_base_sources, include_directories: root,
-  dependencies: [core, threads], cpp_args: engine_arguments)
+  dependencies: [xxhash, threads], cpp_args: engine_arguments)
 io_base = declare_dependency(link_with: io_base_lib, include_directories: root, dependencies: [core, threads])
 if not get_option('agent')
   subdir_done()
@@ -41,6 +40,8 @@ io_sources = files(
   'uring/ring.cc',
   'uring/streams.cc',
 )
+# This parser needs no DPDK, so every build can fuzz it.
+rtnetlink_lib = static_library('starling_rtnetlink', 'dpdk/rtnetlink.cc', dependencies: core)
 # DPDK's compiler flags (an older CPU target and a forced include) apply only to this library.
 libdpdk = dependency('libdpdk', required: get_option('dpdk'), include_type: 'system')
 io_libraries = []
@@ -48,7 +49,7 @@ io_arguments = []
 if libdpdk.found()
   io_arguments = ['-DSTARLING_DPDK']
   io_libraries = [static_library('starling_dpdk', include_directories: root,
-    dependencies: [core, libdpdk], sources: files(
+    dependencies: [core, libdpdk], link_with: rtnetlink_lib, sources: files(
       'dpdk/datagrams.cc',
       'dpdk/device.cc',
       'dpdk/driver_sockets.cc',
@@ -59,7 +60,6 @@ if libdpdk.found()
       'dpdk/transport.cc',
       'dpdk/route_monitor.cc',
       'dpdk/route_table.cc',
-      'dpdk/rtnetlink.cc',
       'dpdk/shared_device.cc',
     ))]
 endif
@@ -80,3 +80,18 @@ io = declare_dependency(link_with: [io_lib] + dpdk_loader, include_directories: 
 # its functions override the loader's weak symbols.
 io_with_dpdk = declare_dependency(link_with: io_lib, link_whole: io_libraries, include_directories: root,
   dependencies: [io_base, hwloc, uring, libdpdk_to_link])
+
+journal_sources = files(
+  'journal/etcd_client.cc',
+  'journal/etcd_messages.cc',
+  'journal/etcd_store.cc',
+  'journal/file_store.cc',
+  'journal/grpc_connection.cc',
+  'journal/journal_thread.cc',
+  'journal/record_chain.cc',
+  'journal/segment.cc',
+)
+# They also use protozero, which consists of headers only.
+journal_dependencies = [io, node, dependency('libssl'), dependency('libnghttp2')]
+journal = declare_dependency(dependencies: journal_dependencies,
+  link_with: static_library('starling_journal', journal_sources, dependencies: journal_dependencies))

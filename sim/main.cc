@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "sim/campaign.h"
-#include "sim/command_line.h"
-#include "sim/fleet/campaign.h"
-#include "sim/matrix/goals.h"
-#include "sim/matrix/output.h"
-#include "sim/matrix/runner.h"
-#include "sim/replay.h"
+#include "sim/scenarios/campaign.h"
+#include "sim/scenarios/command_line.h"
+#include "sim/scenarios/fleet/campaign.h"
+#include "sim/scenarios/matrix/goals.h"
+#include "sim/scenarios/matrix/output.h"
+#include "sim/scenarios/matrix/runner.h"
+#include "sim/scenarios/replay.h"
 
 namespace starling::sim {
 namespace {

@@ -1,29 +1,4 @@
-# The simulated cluster and the lab's models. starling-lab links this part too.
 world_sources = files(
-  'bounds.cc',
-  'checkers.cc',
-  'convergence.cc',
-  'due_queue.cc',
-  'forger.cc',
-  'hosted_members.cc',
-  'machine.cc',
-  'member_host.cc',
-  'key_rotation.cc',
-  'links.cc',
-  'network.cc',
-  'api_checker.cc',
-  'probe.cc',
-  'process.cc',
-  'query_checker.cc',
-  'report.cc',
-  'serf_checker.cc',
-  'streams.cc',
-  'summary.cc',
-  'swim_checker.cc',
-  'trace.cc',
-  'violation.cc',
-  'world.cc',
-  'world_options.cc',
   'lab/engines.cc',
   'lab/experiment.cc',
   'lab/latency.cc',
@@ -31,49 +6,82 @@ world_sources = files(
   'lab/theory.cc',
   'lab/tree.cc',
   'lab/wire_sizes.cc',
+  'world/api_checker.cc',
+  'world/bounds.cc',
+  'world/checkers.cc',
+  'world/convergence.cc',
+  'world/due_queue.cc',
+  'world/forger.cc',
+  'world/hosted_members.cc',
+  'world/key_rotation.cc',
+  'world/links.cc',
+  'world/machine.cc',
+  'world/member_host.cc',
+  'world/network.cc',
+  'world/probe.cc',
+  'world/process.cc',
+  'world/query_checker.cc',
+  'world/report.cc',
+  'world/serf_checker.cc',
+  'world/streams.cc',
+  'world/summary.cc',
+  'world/swim_checker.cc',
+  'world/trace.cc',
+  'world/violation.cc',
+  'world/world.cc',
+  'world/world_options.cc',
 )
-world_lib = static_library('starling_world', world_sources, include_directories: root,
-  dependencies: [member], override_options: simulated_options)
-sim_world = declare_dependency(link_with: world_lib, include_directories: root, dependencies: [member])
+sim_world = declare_dependency(dependencies: node,
+  link_with: static_library('starling_world', world_sources, dependencies: node, override_options: simulated_options))
 
-# Campaigns and experiments that drive the simulated cluster.
-campaign_sources = files(
-  'broadcast_checker.cc',
-  'broadcast_workload.cc',
-  'campaign.cc',
-  'chaos.cc',
-  'command_line.cc',
-  'faults.cc',
-  'kv_workload.cc',
-  'application_sender.cc',
-  'query_workload.cc',
-  'replay.cc',
-  'stalls.cc',
-  'memory_journal.cc',
-  'order_checker.cc',
-  'order_consumer.cc',
-  'order_workload.cc',
-  'ordering_host.cc',
-  'fleet/layout.cc',
-  'fleet/options.cc',
-  'matrix/cluster.cc',
-  'matrix/goals.cc',
-  'matrix/options.cc',
-  'matrix/output.cc',
-  'matrix/runner.cc',
-  'matrix/scenarios.cc',
-  'matrix/traffic.cc',
+scenario_sources = files(
+  'scenarios/campaign.cc',
+  'scenarios/command_line.cc',
+  'scenarios/fleet/campaign.cc',
+  'scenarios/fleet/checker.cc',
+  'scenarios/fleet/cluster.cc',
+  'scenarios/fleet/layout.cc',
+  'scenarios/fleet/meter.cc',
+  'scenarios/fleet/options.cc',
+  'scenarios/matrix/cluster.cc',
+  'scenarios/matrix/goals.cc',
+  'scenarios/matrix/options.cc',
+  'scenarios/matrix/output.cc',
+  'scenarios/matrix/runner.cc',
+  'scenarios/matrix/scenarios.cc',
+  'scenarios/matrix/traffic.cc',
+  'scenarios/replay.cc',
+  'scenarios/stalls.cc',
+  'workloads/application_sender.cc',
+  'workloads/broadcast_checker.cc',
+  'workloads/broadcast_workload.cc',
+  'workloads/chaos.cc',
+  'workloads/faults.cc',
+  'workloads/kv_workload.cc',
+  'workloads/memory_journal.cc',
+  'workloads/order_checker.cc',
+  'workloads/order_consumer.cc',
+  'workloads/order_workload.cc',
+  'workloads/ordering_host.cc',
+  'workloads/query_workload.cc',
 )
-campaigns_lib = static_library('starling_campaigns', campaign_sources, include_directories: root,
-  dependencies: [sim_world, kv, order], override_options: simulated_options)
-sim = declare_dependency(link_with: campaigns_lib, include_directories: root,
-  dependencies: [sim_world, kv, order])
+sim = declare_dependency(dependencies: [sim_world, fleet],
+  link_with: static_library('starling_scenarios', scenario_sources, dependencies: [sim_world, fleet],
+    override_options: simulated_options))
+# The program behind scripts/sim. It is not installed.
+starling_sim = executable('starling_sim', 'main.cc', dependencies: sim)
 
-# The campaigns of `starling_sim --fleet`.
-fleet_campaigns_lib = static_library('starling_fleet_campaigns',
-  files('fleet/campaign.cc', 'fleet/checker.cc', 'fleet/cluster.cc', 'fleet/meter.cc'),
-  dependencies: [sim, fleet], override_options: simulated_options)
-fleet_campaigns = declare_dependency(link_with: fleet_campaigns_lib, dependencies: [sim, fleet])
-
-# The program behind scripts/sim. It is not part of starling itself.
-starling_sim = executable('starling_sim', 'main.cc', dependencies: [fleet_campaigns])
+lab_sources = files(
+  'lab/cli/check.cc',
+  'lab/cli/lab.cc',
+  'lab/cli/lab_command.cc',
+  'lab/cli/lab_options.cc',
+  'lab/cli/report.cc',
+  'lab/cli/runs.cc',
+  'lab/cli/table.cc',
+)
+lab = declare_dependency(dependencies: [cli, sim_world],
+  link_with: static_library('starling_lab', lab_sources, dependencies: [cli, sim_world]))
+# The program behind `starling lab`. starling looks for it in its own directory.
+lab_program = executable('starling-lab', 'lab/cli/main.cc', dependencies: lab, install: true)
+run_command('ln', '-sf', '../sim/starling-lab', meson.project_build_root() / 'agent', check: true)

@@ -1,7 +1,7 @@
 // Fragments of a direct message (wire/direct_message.h) that exceeds the sender's packet size.
 //
 // The engine sends each half as a direct message of its own: kind u8, id u32, data. The id is a
-// hash of the whole message. member/direct/reassembly.h joins the halves.
+// hash of the whole message. node/member/direct/reassembly.h joins the halves.
 #pragma once
 
 #include <cstddef>

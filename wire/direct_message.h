@@ -2,8 +2,8 @@
 // engines only carry them, in datagrams that may be lost, duplicated or reordered
 // (wire/extension.h).
 //
-// The first byte of a direct message is its kind. The layout of each kind is defined in order/,
-// except for the path kinds (agent/cluster/path_query.h) and the bench kinds
+// The first byte of a direct message is its kind. The layout of each kind is defined in
+// node/order/, except for the path kinds (agent/status/path_query.h) and the bench kinds
 // (agent/bench/messages.h).
 #pragma once
 
@@ -32,7 +32,7 @@ enum class DirectMessageKind : std::uint8_t {
   // `starling bench`.
   bench_call = 34,
   bench_reply = 35,
-  // Cells; see fleet/messages.h.
+  // Cells; see node/fleet/messages.h.
   contacts_request = 64,
   contacts = 65,
   channel_frame = 66,

@@ -3,41 +3,37 @@ xxhash = dependency('libxxhash').partial_dependency(compile_args: true, includes
 openssl = dependency('libcrypto')
 
 wire_sources = files(
+  'aead_openssl.cc',
+  'application_message.cc',
   'base/check.cc',
   'base/types.cc',
-  'application_message.cc',
   'compound.cc',
+  'digest_summary.cc',
+  'ed25519.cc',
+  'envelope.cc',
+  'extension.cc',
+  'keyring.cc',
   'label.cc',
+  'liveness.cc',
+  'log_event.cc',
+  'log_messages.cc',
   'lzw.cc',
   'messages.cc',
   'msgpack.cc',
-  'push_pull.cc',
-  'value_scanner.cc',
-)
-wire_sources += files(
-  'aead_openssl.cc',
-  'envelope.cc',
-  'keyring.cc',
+  'order_batch.cc',
   'ping_payload.cc',
-  'extension.cc',
+  'push_pull.cc',
   'serf_answers.cc',
   'serf_messages.cc',
   'serf_queries.cc',
   'serf_state.cc',
-  'order_batch.cc',
   'stamp.cc',
-  'digest_summary.cc',
   'sync.cc',
   'sync_records.cc',
   'tags.cc',
   'timed_envelope.cc',
-  'liveness.cc',
-  'log_event.cc',
-  'log_messages.cc',
-  'ed25519.cc',
+  'value_scanner.cc',
 )
-
-wire_sources += wire_sources.length() % unity_size == 0 ? unity_padding : []
 wire_lib = static_library('starling_wire', wire_sources, include_directories: root,
   dependencies: [openssl], cpp_args: engine_arguments, override_options: simulated_options)
 

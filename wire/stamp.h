@@ -43,9 +43,9 @@ enum class StampKind : std::uint8_t {
   serf_copy = 8,       // a sequenced event, repeated for Serf members
   kv = 16,             // the payload has writes to the KV store
   fleet = 17,          // an event for all cells; its own stamp follows the header
-  roster = 18,         // the payload lists directories and sequencers (fleet/roster.h)
+  roster = 18,         // the payload lists directories and sequencers (node/fleet/roster.h)
 };
-// The header of a StampKind::fleet stamp (fleet/messages.h). Its second byte has these flags.
+// The header of a StampKind::fleet stamp (node/fleet/messages.h). Its second byte has these flags.
 inline constexpr std::size_t fleet_header_bytes = 34;
 inline constexpr std::uint8_t fleet_flag_auxiliary = 1, fleet_flag_coalesce = 2,
                               fleet_flag_for_serf = 4,
@@ -93,7 +93,7 @@ struct BatchStamp {
   std::string_view leader;  // the sequencer's member name
   std::string_view topics;  // its topic list, as in its `sequencer` tag
   std::uint8_t key = 0;     // identifies the key that made the token
-  Bytes token;              // see order/token.h
+  Bytes token;              // see node/order/token.h
 };
 Decoded<BatchStamp> decode_batch_stamp(Bytes stamp);
 void encode_batch_stamp(const BatchStamp& stamp, Writer& out);

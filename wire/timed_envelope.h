@@ -14,7 +14,7 @@ namespace starling {
 inline constexpr std::size_t nonce_bytes = 12;
 using Nonce = std::array<std::byte, nonce_bytes>;
 
-// Seconds since 1970 on the sender's cluster clock (core/node/cluster_clock.h).
+// Seconds since 1970 on the sender's cluster clock (core/state/cluster_clock.h).
 enum class EnvelopeTime : std::uint32_t {};
 constexpr std::uint32_t to_number(EnvelopeTime time) {
   return static_cast<std::uint32_t>(time);

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "agent/base/member_names.h"
-#include "member/base/tag_expression.h"
+#include "node/member/base/tag_expression.h"
 
 namespace re2 {
 class RE2;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

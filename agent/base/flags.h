@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "agent/base/member_names.h"
-#include "member/base/durations.h"
+#include "node/member/base/durations.h"
 
 namespace starling::agent {
 

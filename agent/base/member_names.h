@@ -1,4 +1,4 @@
-// Lets the agent use the names of member/ without qualification, as it does those of core/.
+// Lets the agent use the names of node/member/ without qualification, as it does those of core/.
 #pragma once
 
 namespace starling::member {}

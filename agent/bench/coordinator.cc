@@ -10,7 +10,7 @@
 
 #include "agent/base/random_seed.h"
 #include "core/swim/versions.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "agent/bench/schedule.h"
-#include "agent/cluster/engine_runner.h"
+#include "agent/host/engine_runner.h"
 #include "io/file.h"
 
 namespace starling::agent {

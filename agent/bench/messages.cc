@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "agent/api/rpc/bench_messages.h"
 #include "agent/bench/schedule.h"
 #include "agent/bench/tally.h"
-#include "agent/rpc/bench_messages.h"
 #include "wire/direct_message.h"
 
 namespace starling::agent {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/members/bench_requests.h"
+#include "agent/api/bench_requests.h"
 #include "wire/base/types.h"
 
 namespace starling::agent {

@@ -15,9 +15,9 @@
 #include "agent/bench/generator.h"
 #include "agent/bench/messages.h"
 #include "agent/bench/tally.h"
-#include "agent/cluster/engine_runner.h"
-#include "member/direct/direct_dispatcher.h"
-#include "member/mirror/mirror.h"
+#include "agent/host/engine_runner.h"
+#include "node/member/direct/direct_dispatcher.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

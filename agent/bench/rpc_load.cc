@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <ctime>
 
-#include "agent/loop/event_loop.h"
-#include "agent/rpc/messages.h"
+#include "agent/api/rpc/messages.h"
+#include "agent/base/event_loop.h"
 #include "io/errno_text.h"
 
 namespace starling::agent {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/members/bench_requests.h"
+#include "agent/api/bench_requests.h"
 #include "core/base/time.h"
 #include "wire/base/bytes.h"
 

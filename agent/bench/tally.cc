@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/base/event_loop.h"
 #include "agent/bench/schedule.h"
-#include "agent/loop/event_loop.h"
 
 namespace starling::agent {
 namespace {

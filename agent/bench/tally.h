@@ -10,8 +10,8 @@
 #include <span>
 #include <vector>
 
+#include "agent/api/bench_requests.h"
 #include "agent/base/histogram.h"
-#include "agent/members/bench_requests.h"
 #include "core/api/events.h"
 
 namespace starling::agent {

@@ -6,10 +6,10 @@
 
 #include <unistd.h>
 
+#include "agent/base/log/async_output.h"
+#include "agent/base/log/printer.h"
 #include "agent/base/machine_name.h"
 #include "agent/cli/command.h"
-#include "agent/log/async_output.h"
-#include "agent/log/printer.h"
 
 namespace starling::agent::cli {
 namespace {

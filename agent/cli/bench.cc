@@ -8,8 +8,8 @@
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
-#include "member/base/durations.h"
-#include "member/base/go_text.h"
+#include "node/member/base/durations.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

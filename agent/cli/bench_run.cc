@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "agent/base/event_loop.h"
 #include "agent/base/humanize.h"
 #include "agent/bench/clock_offset.h"
-#include "agent/loop/event_loop.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

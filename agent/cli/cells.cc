@@ -1,7 +1,7 @@
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 #include "agent/cli/top_view.h"
-#include "agent/members/cell_report.h"
+#include "agent/status/cell_report.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstring>
 
 #include "agent/base/member_names.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

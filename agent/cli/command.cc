@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 #include <re2/re2.h>
 
-#include "agent/config/listen_socket.h"
-#include "member/base/go_text.h"
+#include "agent/base/listen_socket.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -18,7 +18,7 @@
 
 #include "agent/base/flags.h"
 #include "agent/cli/rpc_client.h"
-#include "member/mirror/tag_text.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent::cli {
 

@@ -3,7 +3,7 @@
 
 #include "agent/cli/command.h"
 #include "agent/cli/lab_program.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

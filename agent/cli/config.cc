@@ -1,13 +1,13 @@
 #include <filesystem>
 
-#include "agent/access/tokens.h"
+#include "agent/api/access/tokens.h"
+#include "agent/base/dns/addresses.h"
+#include "agent/base/listen_socket.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/config/file.h"
-#include "agent/config/listen_socket.h"
 #include "agent/config/node_addresses.h"
-#include "agent/dns/addresses.h"
-#include "agent/engine_settings.h"
+#include "agent/host/engine_settings.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -2,8 +2,8 @@
 #include <iterator>
 
 #include "agent/cli/command.h"
-#include "agent/decode/capture.h"
-#include "member/base/go_text.h"
+#include "agent/inspect/decode/capture.h"
+#include "node/member/base/go_text.h"
 #include "wire/label.h"
 
 namespace starling::agent::cli {

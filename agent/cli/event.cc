@@ -3,9 +3,9 @@
 #include "agent/cli/scope_flag.h"
 #include "agent/cli/sign_flags.h"
 #include "agent/config/event_rules.h"
-#include "member/base/durations.h"
-#include "member/base/go_text.h"
-#include "member/services/order_policy.h"
+#include "node/member/base/durations.h"
+#include "node/member/base/go_text.h"
+#include "node/member/services/order_policy.h"
 
 namespace starling::agent::cli {
 namespace {

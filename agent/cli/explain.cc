@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "agent/api/rpc/explain_messages.h"
 #include "agent/cli/command.h"
-#include "agent/rpc/explain_messages.h"
-#include "member/base/durations.h"
-#include "member/base/go_text.h"
+#include "node/member/base/durations.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,10 +1,10 @@
 #include <climits>
 
+#include "agent/base/event_loop.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
-#include "agent/loop/event_loop.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

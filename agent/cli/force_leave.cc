@@ -1,8 +1,8 @@
 #include <algorithm>
 
 #include "agent/cli/command.h"
-#include "fleet/request_server.h"
-#include "member/base/go_text.h"
+#include "node/fleet/request_server.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

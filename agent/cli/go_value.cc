@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/member_names.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 #include "wire/msgpack.h"
 #include "wire/value_scanner.h"
 

@@ -1,6 +1,6 @@
 #include "agent/cli/command.h"
 #include "agent/cli/json_text.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/api/http/server.h"
 #include "agent/base/humanize.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/columns.h"
@@ -12,11 +13,10 @@
 #include "agent/cli/interrupt.h"
 #include "agent/config/config.h"
 #include "agent/config/keyring_file.h"
-#include "agent/http/server.h"
 #include "agent/inspect/inspector.h"
 #include "agent/inspect/output.h"
 #include "agent/inspect/site.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 #include "wire/base/check.h"
 
 namespace starling::agent::cli {

@@ -1,7 +1,7 @@
 #include "agent/cli/json_text.h"
 
-#include "agent/http/member_json.h"
-#include "member/base/go_text.h"
+#include "agent/api/http/member_json.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

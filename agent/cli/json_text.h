@@ -10,7 +10,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "agent/rpc/messages.h"
+#include "agent/api/rpc/messages.h"
 
 namespace starling::agent::cli {
 

@@ -4,8 +4,8 @@
 #include <sys/random.h>
 
 #include "agent/cli/command.h"
-#include "member/base/go_text.h"
-#include "order/token.h"
+#include "node/member/base/go_text.h"
+#include "node/order/token.h"
 
 namespace starling::agent::cli {
 

@@ -5,7 +5,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/lab_program.h"
 #include "agent/cli/man_page.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

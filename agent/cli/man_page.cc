@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/version.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,8 +1,8 @@
 #include "agent/cli/member_printer.h"
 
+#include "agent/base/dns/addresses.h"
 #include "agent/cli/color.h"
-#include "agent/dns/addresses.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -2,11 +2,11 @@
 #include <chrono>
 #include <map>
 
+#include "agent/api/http/member_json.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/member_printer.h"
 #include "agent/cli/scope_flag.h"
-#include "agent/http/member_json.h"
 
 namespace starling::agent::cli {
 namespace {

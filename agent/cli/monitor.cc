@@ -3,7 +3,7 @@
 #include "agent/cli/go_value.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -5,9 +5,9 @@
 #include "agent/cli/json_text.h"
 #include "agent/cli/scope_flag.h"
 #include "agent/cli/sign_flags.h"
-#include "member/base/durations.h"
-#include "member/base/go_text.h"
-#include "member/query/query_manager.h"
+#include "node/member/base/durations.h"
+#include "node/member/base/go_text.h"
+#include "node/member/query/query_manager.h"
 
 namespace starling::agent::cli {
 namespace {

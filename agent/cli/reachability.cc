@@ -8,7 +8,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/scope_flag.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -4,19 +4,19 @@
 #include <chrono>
 #include <set>
 
+#include "agent/api/member_filter.h"
+#include "agent/base/dns/addresses.h"
+#include "agent/base/event_loop.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/services.h"
-#include "agent/dns/addresses.h"
-#include "agent/loop/event_loop.h"
-#include "agent/members/filter.h"
-#include "agent/members/service_tag.h"
-#include "agent/render/debouncer.h"
-#include "agent/render/swap.h"
-#include "agent/render/template.h"
+#include "agent/config/service_tag.h"
+#include "agent/discovery/render/debouncer.h"
+#include "agent/discovery/render/swap.h"
+#include "agent/discovery/render/template.h"
 #include "core/base/endpoint.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -10,11 +10,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/config/listen_socket.h"
-#include "agent/dns/addresses.h"
-#include "agent/rpc/bench_messages.h"
-#include "agent/rpc/explain_messages.h"
-#include "agent/rpc/members_decoder.h"
+#include "agent/api/rpc/bench_messages.h"
+#include "agent/api/rpc/explain_messages.h"
+#include "agent/api/rpc/members_decoder.h"
+#include "agent/base/dns/addresses.h"
+#include "agent/base/listen_socket.h"
 #include "io/address.h"
 #include "io/errno_text.h"
 #include "wire/value_scanner.h"

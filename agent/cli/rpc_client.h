@@ -16,10 +16,10 @@
 #include <string>
 #include <string_view>
 
-#include "agent/members/bench_requests.h"
-#include "agent/members/explain_response.h"
-#include "agent/rpc/order_messages.h"
-#include "member/keys/key_change.h"
+#include "agent/api/bench_requests.h"
+#include "agent/api/rpc/order_messages.h"
+#include "agent/status/explain_response.h"
+#include "node/member/keys/key_change.h"
 
 namespace starling::agent::cli {
 

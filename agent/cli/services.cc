@@ -4,11 +4,11 @@
 #include <set>
 #include <span>
 
+#include "agent/base/dns/addresses.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
-#include "agent/dns/addresses.h"
-#include "member/base/go_text.h"
-#include "member/mirror/tag_sets.h"
+#include "node/member/base/go_text.h"
+#include "node/member/mirror/tag_sets.h"
 
 namespace starling::agent::cli {
 namespace {

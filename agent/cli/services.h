@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/cli/rpc_client.h"
-#include "agent/members/service_tag.h"
+#include "agent/config/service_tag.h"
 
 namespace starling::agent::cli {
 

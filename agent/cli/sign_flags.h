@@ -6,8 +6,8 @@
 #include "agent/base/random_seed.h"
 #include "agent/base/text_file.h"
 #include "agent/cli/command.h"
-#include "member/base/go_text.h"
-#include "member/policy/signed_command.h"
+#include "node/member/base/go_text.h"
+#include "node/member/policy/signed_command.h"
 
 namespace starling::agent::cli {
 

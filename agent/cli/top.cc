@@ -12,7 +12,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/top_view.h"
-#include "member/base/durations.h"
+#include "node/member/base/durations.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "agent/base/humanize.h"
 #include "agent/cli/color.h"
-#include "agent/members/degraded_paths.h"
-#include "member/base/durations.h"
-#include "member/base/go_text.h"
+#include "agent/status/degraded_paths.h"
+#include "node/member/base/durations.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/members/cell_report.h"
-#include "agent/metrics/top_stats.h"
+#include "agent/status/cell_report.h"
+#include "agent/status/top_stats.h"
 
 namespace starling::agent::cli {
 

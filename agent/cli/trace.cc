@@ -9,7 +9,7 @@
 #include "agent/base/humanize.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
 namespace {

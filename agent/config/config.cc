@@ -5,24 +5,24 @@
 #include <algorithm>
 #include <cctype>
 
+#include "agent/base/dns/addresses.h"
+#include "agent/base/listen_socket.h"
+#include "agent/base/log/log.h"
+#include "agent/base/log/syslog.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
 #include "agent/config/journal_options.h"
-#include "agent/config/listen_socket.h"
+#include "agent/config/service_tag.h"
 #include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
-#include "agent/dns/addresses.h"
-#include "agent/events/filter.h"
-#include "agent/log/log.h"
-#include "agent/log/syslog.h"
-#include "agent/members/service_tag.h"
+#include "agent/handlers/filter.h"
 #include "core/api/options.h"
-#include "core/node/node_view.h"
+#include "core/state/node_view.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
-#include "fleet/placement.h"
-#include "kv/lww_map.h"
-#include "member/base/go_text.h"
+#include "node/fleet/placement.h"
+#include "node/kv/lww_map.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 

@@ -11,10 +11,10 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/json_lines.h"
 #include "agent/base/text_file.h"
+#include "agent/config/line_numbers.h"
 #include "io/errno_text.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

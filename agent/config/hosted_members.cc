@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/base/dns/addresses.h"
 #include "agent/base/text_file.h"
-#include "agent/dns/addresses.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -13,14 +13,14 @@
 #include <vector>
 
 #include "agent/base/member_names.h"
-#include "member/mirror/info.h"
+#include "node/member/mirror/info.h"
 
 namespace starling::agent {
 
 // The engine's limit on hosted members, minus one for the local member.
 inline constexpr std::size_t hosted_members_max = (1U << 20) - 1;
 
-// The limit on members with a pid file (agent/cluster/process_watch.h). Each needs a descriptor.
+// The limit on members with a pid file (agent/host/process_watch.h). Each needs a descriptor.
 inline constexpr std::size_t hosted_processes_max = 256;
 
 struct HostedSpec {

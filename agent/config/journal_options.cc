@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "agent/base/text_file.h"
-#include "member/base/go_text.h"
-#include "order/journals/server_url.h"
+#include "io/journal/server_url.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/text_file.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 

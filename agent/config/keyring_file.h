@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "agent/base/member_names.h"
-#include "member/keys/key_change.h"
+#include "node/member/keys/key_change.h"
 #include "wire/keyring.h"
 
 namespace starling::agent {

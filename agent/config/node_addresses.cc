@@ -4,7 +4,7 @@
 
 #include <net/if.h>
 
-#include "agent/dns/addresses.h"
+#include "agent/base/dns/addresses.h"
 #include "io/address.h"
 #include "io/bind.h"
 

@@ -9,8 +9,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "member/base/go_text.h"
-#include "member/mirror/tag_text.h"
+#include "node/member/base/go_text.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent {
 
@@ -36,7 +36,7 @@ namespace {
 using Fault = std::optional<std::string>;
 
 // Converts a Go type name to plain words, such as "a string" or "true or false".
-std::string_view plain_type(std::string_view type) {
+std::string_view plain_type_name(std::string_view type) {
   if (type == "string") return "a string";
   if (type == "bool") return "true or false";
   if (type == "int" || type == "float64") return "a number";
@@ -67,9 +67,9 @@ struct FileValue {
 
   void wrong_type(std::string_view expected) const { wrong_type(key_path, expected, json); }
   void wrong_type(std::string_view where, std::string_view expected, const Json& value) const {
-    faults.locations.emplace_back(where,
-                                  fmt::format("{} must be {}, not {}", where, plain_type(expected),
-                                              plain_type(go_type(value))));
+    faults.locations.emplace_back(
+        where, fmt::format("{} must be {}, not {}", where, plain_type_name(expected),
+                           plain_type_name(go_type(value))));
     faults.errors.push_back(
         fmt::format("'{}' expected type '{}', got unconvertible type '{}', value: '{}'", where,
                     expected, go_type(value), go_text(value)));

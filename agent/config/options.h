@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "agent/base/flags.h"
-#include "member/base/durations.h"
-#include "member/mirror/info.h"
+#include "node/member/base/durations.h"
+#include "node/member/mirror/info.h"
 #include "wire/label.h"
 
 namespace starling::agent {

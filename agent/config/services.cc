@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/dns/addresses.h"
-#include "agent/members/service_tag.h"
-#include "member/base/durations.h"
-#include "member/base/go_text.h"
+#include "agent/base/dns/addresses.h"
+#include "agent/config/service_tag.h"
+#include "node/member/base/durations.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

@@ -16,7 +16,7 @@
 
 #include "agent/base/member_names.h"
 #include "core/base/time.h"
-#include "member/mirror/info.h"
+#include "node/member/mirror/info.h"
 
 namespace starling::agent {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/node/node_view.h"
+#include "core/state/node_view.h"
 #include "wire/base/number.h"
 
 namespace starling::agent {

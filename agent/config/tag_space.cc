@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "agent/config/service_tag.h"
 #include "agent/config/services.h"
-#include "agent/members/service_tag.h"
-#include "member/mirror/tag_sets.h"
-#include "member/mirror/tag_text.h"
+#include "node/member/mirror/tag_sets.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "agent/base/member_names.h"
-#include "member/mirror/info.h"
+#include "node/member/mirror/info.h"
 
 namespace starling::agent {
 

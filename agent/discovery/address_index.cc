@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "agent/members/service_tag.h"
+#include "agent/config/service_tag.h"
 #include "core/base/endpoint.h"
 #include "core/base/hash.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

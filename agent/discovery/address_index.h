@@ -16,7 +16,7 @@
 #include "agent/base/member_names.h"
 #include "agent/discovery/contact_monitor.h"
 #include "agent/discovery/row_set.h"
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "agent/base/member_names.h"
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

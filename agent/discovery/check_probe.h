@@ -1,7 +1,7 @@
 // Runs the health check of one service: an HTTP request, a TCP connection or a command.
 //
 // One check runs at a time and completes within its timeout. libcurl, driven by the loop, handles
-// HTTP and TCP; commands run like event handlers (agent/events/script.h). Owned by ServiceChecks.
+// HTTP and TCP; commands run like event handlers (agent/base/script.h). Owned by ServiceChecks.
 // Call only on the loop's thread, which must block SIGPIPE.
 #pragma once
 
@@ -12,9 +12,9 @@
 
 #include <curl/curl.h>
 
+#include "agent/base/event_loop.h"
+#include "agent/base/script.h"
 #include "agent/config/services.h"
-#include "agent/events/script.h"
-#include "agent/loop/event_loop.h"
 
 namespace starling::agent {
 

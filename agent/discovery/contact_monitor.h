@@ -9,7 +9,7 @@
 #include <set>
 
 #include "agent/base/member_names.h"
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "agent/cluster/backend.h"
+#include "agent/api/backend.h"
 #include "agent/config/config.h"
 #include "agent/discovery/dns_server.h"
 #include "agent/discovery/service_checks.h"

@@ -9,7 +9,7 @@
 
 #include "core/base/endpoint.h"
 #include "core/base/hash.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {

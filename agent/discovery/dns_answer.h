@@ -20,9 +20,9 @@
 #include "agent/discovery/case_index.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
-#include "agent/discovery/view_status.h"
+#include "agent/status/view_status.h"
 #include "core/base/rng.h"
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

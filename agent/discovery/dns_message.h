@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/dns/codec.h"
+#include "agent/base/dns/codec.h"
 
 namespace starling::agent {
 

@@ -7,7 +7,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "agent/dns/addresses.h"
+#include "agent/base/dns/addresses.h"
 #include "core/base/endpoint.h"
 #include "io/address.h"
 #include "io/bind.h"

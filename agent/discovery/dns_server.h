@@ -17,11 +17,11 @@
 #include <string>
 #include <vector>
 
+#include "agent/base/acceptor.h"
+#include "agent/base/event_loop.h"
 #include "agent/base/hash_key.h"
-#include "agent/config/acceptor.h"
+#include "agent/base/log/log.h"
 #include "agent/discovery/dns_answer.h"
-#include "agent/log/log.h"
-#include "agent/loop/event_loop.h"
 #include "io/file.h"
 
 namespace starling::agent {

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/events/shell.h"
-#include "agent/members/service_tag.h"
-#include "member/base/go_text.h"
-#include "member/commands/command_error.h"
+#include "agent/base/shell.h"
+#include "agent/config/service_tag.h"
+#include "node/member/base/go_text.h"
+#include "node/member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {

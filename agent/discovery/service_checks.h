@@ -18,11 +18,11 @@
 #include <string>
 #include <vector>
 
+#include "agent/base/event_loop.h"
+#include "agent/base/log/log.h"
 #include "agent/config/services.h"
 #include "agent/discovery/check_probe.h"
-#include "agent/log/log.h"
-#include "agent/loop/event_loop.h"
-#include "agent/members/requests.h"
+#include "agent/host/requests.h"
 #include "io/thread/thread.h"
 
 namespace starling::agent {

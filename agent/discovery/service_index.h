@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "agent/base/member_names.h"
+#include "agent/config/service_tag.h"
 #include "agent/discovery/contact_monitor.h"
 #include "agent/discovery/row_set.h"
-#include "agent/members/service_tag.h"
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

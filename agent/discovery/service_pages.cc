@@ -8,17 +8,17 @@
 
 #include <fmt/format.h>
 
-#include "agent/dns/addresses.h"
-#include "agent/http/member_cursor.h"
-#include "agent/http/member_json.h"
+#include "agent/api/http/member_cursor.h"
+#include "agent/api/http/member_json.h"
+#include "agent/base/dns/addresses.h"
 #include "core/base/endpoint.h"
 #include "core/base/hash.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
 
-constexpr std::size_t piece_bytes = 16 * 1024;
+constexpr std::size_t service_piece_bytes = 16 * 1024;
 
 // Iterates over a service's instances in batches. Instances may change between batches.
 class InstancesWalk {
@@ -69,7 +69,7 @@ class InstancesBody : public HttpBody {
       append_json(out, instance.tag.up ? std::string_view("up") : instance.tag.state);
       out += '}';
       if (left_ > 0) --left_;
-      return left_ > 0 && out.size() < piece_bytes;
+      return left_ > 0 && out.size() < service_piece_bytes;
     });
     if (more && left_ > 0) return Then::more;
     out += "\n]";
@@ -90,7 +90,7 @@ class ServicesBody : public HttpBody {
   explicit ServicesBody(const ServiceIndex& services) : services_(services) {}
   Then read(std::string& out) override {
     for (auto at = services_.all().upper_bound(last_); at != services_.all().end(); ++at) {
-      if (out.size() >= piece_bytes) return Then::more;
+      if (out.size() >= service_piece_bytes) return Then::more;
       out += last_.empty() ? "\n" : ",\n";
       out += fmt::format(R"({{"name": "{}", "instances": {}, "up": {}}})", at->first,
                          at->second.instances, at->second.instances_up);

@@ -2,13 +2,13 @@
 //
 // Monitoring needs unhealthy instances too, so targets include those that are failed or down until
 // they are reaped. Members that have left are omitted. Responses are streamed in batches, like
-// member lists (agent/http/member_cursor.h). Owned by Discovery; control thread only.
+// member lists (agent/api/http/member_cursor.h). Owned by Discovery; control thread only.
 #pragma once
 
+#include "agent/api/http/routes.h"
 #include "agent/discovery/service_index.h"
-#include "agent/discovery/view_status.h"
-#include "agent/http/routes.h"
-#include "member/mirror/mirror.h"
+#include "agent/status/view_status.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent {
 

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
+#include "agent/base/event_loop.h"
 #include "agent/inspect/report.h"
-#include "agent/loop/event_loop.h"
 #include "wire/envelope.h"
 
 namespace starling::agent::inspect {

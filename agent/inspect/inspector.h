@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/dns/resolver.h"
+#include "agent/base/dns/resolver.h"
 #include "agent/inspect/client.h"
 #include "agent/inspect/report.h"
 

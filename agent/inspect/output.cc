@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "agent/http/member_json.h"
-#include "agent/http/metrics_page.h"
-#include "member/base/address_text.h"
-#include "member/base/go_text.h"
-#include "member/mirror/info.h"
+#include "agent/api/http/member_json.h"
+#include "agent/api/http/metrics_page.h"
+#include "node/member/base/address_text.h"
+#include "node/member/base/go_text.h"
+#include "node/member/mirror/info.h"
 #include "wire/tags.h"
 
 namespace starling::agent::inspect {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/decode/values.h"
+#include "agent/inspect/decode/values.h"
 #include "agent/inspect/report.h"
 
 namespace starling::agent::inspect {

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "member/base/address_text.h"
+#include "node/member/base/address_text.h"
 
 namespace starling::agent::inspect {
 namespace {

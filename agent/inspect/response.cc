@@ -4,7 +4,7 @@
 
 #include "core/base/endpoint.h"
 #include "core/swim/versions.h"
-#include "member/base/go_text.h"
+#include "node/member/base/go_text.h"
 #include "wire/serf_state.h"
 
 namespace starling::agent::inspect {

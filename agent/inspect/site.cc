@@ -4,9 +4,9 @@
 #include <functional>
 #include <memory>
 
+#include "agent/api/http/member_json.h"
+#include "agent/api/http/member_map.h"
 #include "agent/base/random_seed.h"
-#include "agent/http/member_json.h"
-#include "agent/http/member_map.h"
 #include "agent/inspect/output.h"
 
 namespace starling::agent::inspect {

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "agent/http/event_stream.h"
-#include "agent/http/member_pages.h"
-#include "agent/http/routes.h"
+#include "agent/api/http/event_stream.h"
+#include "agent/api/http/member_pages.h"
+#include "agent/api/http/routes.h"
+#include "agent/base/log/log.h"
 #include "agent/inspect/report.h"
-#include "agent/log/log.h"
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 
 namespace starling::agent::inspect {
 

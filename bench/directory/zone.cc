@@ -15,12 +15,12 @@
 #include <fmt/format.h>
 
 #include "agent/base/random_seed.h"
-#include "agent/cluster/engine_runner.h"
-#include "agent/engine_settings.h"
-#include "fleet/feed_server.h"
-#include "fleet/topology.h"
+#include "agent/host/engine_runner.h"
+#include "agent/host/engine_settings.h"
 #include "io/open.h"
-#include "member/mirror/tag_text.h"
+#include "node/fleet/feed_server.h"
+#include "node/fleet/topology.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent {
 namespace {

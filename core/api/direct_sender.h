@@ -1,4 +1,4 @@
-// The interface through which the state machines in order/ and kv/ send direct messages.
+// The interface through which the state machines in node/order/ and node/kv/ send direct messages.
 //
 // The agent implements it with commands::DirectMessage. Tests and the simulator drop, duplicate and
 // reorder messages. Called on the application's thread.

@@ -311,7 +311,7 @@ struct EngineOptions {
   std::string name;                  // name of the first member, 1 to name_bytes_max bytes
   Endpoint advertise;                // address announced to peers, also as the Source of pings
   std::string meta;                  // encoded tags, at most 512 bytes
-  std::vector<HostedMember> hosted;  // additional members; see core/node/hosted.h
+  std::vector<HostedMember> hosted;  // additional members; see core/state/hosted.h
   Versions versions;                 // protocol_current is 1 to 5; delegate_* are Serf's
   std::uint64_t seed = 0;            // seeds all non-secret random choices
   // 32 bytes from a secure random source (getrandom), fresh for every start. Required with a

@@ -1,6 +1,6 @@
 // Bucket is the top twelve bits of a member's name hash, and is the same on every node.
 //
-// Buckets are the unit for assigning members to shards (core/node/bucket_map.h) and for comparing
+// Buckets are the unit for assigning members to shards (core/state/bucket_map.h) and for comparing
 // member tables (core/digest/digest_table.h).
 #pragma once
 

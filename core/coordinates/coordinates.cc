@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/coordinates/state.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 
 namespace starling {
 

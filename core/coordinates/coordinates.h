@@ -8,7 +8,7 @@
 #pragma once
 
 #include "core/api/commands.h"
-#include "core/node/component.h"
+#include "core/state/component.h"
 
 namespace starling {
 

@@ -1,7 +1,7 @@
 // The messages of core/coordinates between the shards of a node.
 #pragma once
 
-#include "core/node/shard_queues.h"
+#include "core/state/shard_queues.h"
 
 namespace starling {
 

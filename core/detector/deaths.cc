@@ -5,8 +5,8 @@
 #include "core/detector/heartbeat.h"
 #include "core/detector/urgent.h"
 #include "core/gossip/gossip.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 
 namespace starling {
 

@@ -20,7 +20,7 @@
 #include "core/base/rng.h"
 #include "core/base/time.h"
 #include "core/detector/messages.h"
-#include "core/node/sequence.h"
+#include "core/state/sequence.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/member_table.h"
 #include "wire/base/types.h"

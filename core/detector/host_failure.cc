@@ -7,7 +7,7 @@
 #include "core/detector/heartbeat.h"
 #include "core/detector/quorum_probe.h"
 #include "core/membership/membership.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 #include "core/sync/sync.h"

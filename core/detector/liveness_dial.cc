@@ -4,8 +4,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "core/node/freshness.h"
-#include "core/node/route.h"
+#include "core/state/freshness.h"
+#include "core/state/route.h"
 #include "core/swim/rules.h"
 
 namespace starling {

@@ -15,8 +15,8 @@
 #include "core/base/arena.h"
 #include "core/base/hash.h"
 #include "core/base/time.h"
-#include "core/node/bucket_map.h"
-#include "core/node/outbox.h"
+#include "core/state/bucket_map.h"
+#include "core/state/outbox.h"
 #include "wire/base/types.h"
 
 namespace starling {

@@ -10,7 +10,7 @@
 #include "core/detector/suspicion_timeout.h"
 #include "core/detector/urgent.h"
 #include "core/detector/voters.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/sync/sync.h"
 
 namespace starling {

@@ -5,10 +5,10 @@
 #include "core/detector/suspicion_timeout.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/membership/membership.h"
-#include "core/node/local_health.h"
-#include "core/node/overload.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/local_health.h"
+#include "core/state/overload.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/sync/sync.h"
 
 namespace starling {

@@ -6,7 +6,7 @@
 #include "core/base/endpoint.h"
 #include "core/detector/quorum_round.h"
 #include "core/detector/voters.h"
-#include "core/node/overload.h"
+#include "core/state/overload.h"
 
 namespace starling {
 

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "core/detector/quorum_probe.h"
-#include "core/node/send.h"
+#include "core/state/send.h"
 #include "core/sync/sync.h"
 
 namespace starling {

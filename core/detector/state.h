@@ -17,7 +17,7 @@
 #include "core/event_gossip/event_gossip.h"
 #include "core/gossip/gossip.h"
 #include "core/membership/membership.h"
-#include "core/node/shard_state.h"
+#include "core/state/shard_state.h"
 #include "core/sync/sync.h"
 
 namespace starling {

@@ -6,9 +6,9 @@
 #include "core/detector/deaths.h"
 #include "core/detector/quorum_probe.h"
 #include "core/membership/membership.h"
-#include "core/node/overload.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/overload.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/sync/sync.h"
 
 namespace starling {

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "core/gossip/gossip.h"
-#include "core/node/broadcast.h"
-#include "core/node/member_announce.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/broadcast.h"
+#include "core/state/member_announce.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/rules.h"
 
 namespace starling {

@@ -3,7 +3,7 @@
 #include <bit>
 #include <cstring>
 
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/swim/rules.h"
 
 namespace starling {

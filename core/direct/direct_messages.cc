@@ -1,8 +1,8 @@
 #include "core/direct/direct_messages.h"
 
-#include "core/node/cookie.h"
-#include "core/node/freshness.h"
-#include "core/node/send.h"
+#include "core/state/cookie.h"
+#include "core/state/freshness.h"
+#include "core/state/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 #include "wire/direct_fragment.h"

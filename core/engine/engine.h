@@ -37,7 +37,7 @@ class Engine {
   // that time.
   //
   // By default, each shard has its own scratch buffers. Engines whose shards all run on one thread
-  // may share a `workspace` (core/node/workspace.h) instead. It must outlive them, and its limits
+  // may share a `workspace` (core/state/workspace.h) instead. It must outlive them, and its limits
   // replace options.envelope_limits.
   //
   // Returns an error message if an option is invalid or `memory` is too small.

@@ -1,8 +1,8 @@
 #include "core/engine/memory_budget.h"
 
 #include "core/engine/engine.h"
-#include "core/node/shard_state.h"
 #include "core/shard/components.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

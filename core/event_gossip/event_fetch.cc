@@ -6,9 +6,9 @@
 #include "core/event_gossip/event_trace.h"
 #include "core/event_gossip/lamport_order.h"
 #include "core/event_gossip/user_events.h"
-#include "core/node/cookie.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/cookie.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 
 namespace starling {
 

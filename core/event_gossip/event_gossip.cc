@@ -6,7 +6,7 @@
 #include "core/event_gossip/lamport_order.h"
 #include "core/event_gossip/rounds.h"
 #include "core/event_gossip/state.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 
 namespace starling {
 

@@ -11,7 +11,7 @@
 #include <variant>
 
 #include "core/api/commands.h"
-#include "core/node/component.h"
+#include "core/state/component.h"
 #include "wire/extension.h"
 #include "wire/messages.h"
 #include "wire/serf_messages.h"

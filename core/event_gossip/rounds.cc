@@ -4,10 +4,10 @@
 
 #include "core/event_gossip/event_fetch.h"
 #include "core/event_gossip/user_events.h"
-#include "core/node/broadcast.h"
-#include "core/node/cookie.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/broadcast.h"
+#include "core/state/cookie.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 

@@ -5,7 +5,7 @@
 // therefore sent immediately, and frequent events share packets. The targets of a round have
 // distinct addresses, because a node that hosts many members needs only one copy. Serf peers
 // receive events through memberlist's gossip, with its usual retransmit count
-// (core/node/broadcast.h).
+// (core/state/broadcast.h).
 //
 // Shard 0 holds the events. It divides a round's targets among the shards in proportion to the
 // starling peers that each owns. Each shard picks its targets and sends the packets.

@@ -1,7 +1,7 @@
 #include "core/event_gossip/user_events.h"
 
 #include "core/event_gossip/lamport_order.h"
-#include "core/node/broadcast.h"
+#include "core/state/broadcast.h"
 
 namespace starling {
 

@@ -3,8 +3,8 @@
 #include "core/events/messages.h"
 #include "core/events/receive.h"
 #include "core/membership/membership.h"
-#include "core/node/cookie.h"
-#include "core/node/send.h"
+#include "core/state/cookie.h"
+#include "core/state/send.h"
 #include "core/swim/versions.h"
 
 namespace starling {

@@ -1,6 +1,6 @@
 #include "core/events/messages.h"
 
-#include "core/node/route.h"
+#include "core/state/route.h"
 
 namespace starling {
 

@@ -1,8 +1,8 @@
 #include "core/events/repair.h"
 
 #include "core/base/backoff.h"
-#include "core/node/cookie.h"
-#include "core/node/send.h"
+#include "core/state/cookie.h"
+#include "core/state/send.h"
 
 namespace starling {
 

@@ -10,7 +10,7 @@
 #include "core/events/reports.h"
 #include "core/events/serf_copies.h"
 #include "core/events/tree_rows.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 
 namespace starling {
 

@@ -1,9 +1,9 @@
 #include "core/events/serf_copies.h"
 
 #include "core/event_gossip/event_gossip.h"
-#include "core/node/broadcast.h"
-#include "core/node/route.h"
 #include "core/serf/event_limits.h"
+#include "core/state/broadcast.h"
+#include "core/state/route.h"
 
 namespace starling {
 

@@ -1,7 +1,7 @@
 #include "core/events/state.h"
 
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/rules.h"
 
 namespace starling {

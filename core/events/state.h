@@ -9,7 +9,7 @@
 #include "core/events/flow_control.h"
 #include "core/events/log_table.h"
 #include "core/events/tree_table.h"
-#include "core/node/shard_state.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

@@ -4,9 +4,9 @@
 #include <optional>
 
 #include "core/gossip/state.h"
-#include "core/node/broadcast.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/broadcast.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/versions.h"
 
 namespace starling {

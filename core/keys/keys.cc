@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "core/keys/state.h"
-#include "core/node/route.h"
-#include "core/node/row_digest.h"
-#include "core/node/shard_requests.h"
+#include "core/state/route.h"
+#include "core/state/row_digest.h"
+#include "core/state/shard_requests.h"
 #include "core/sync/sync.h"
 
 namespace starling {

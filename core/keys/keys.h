@@ -14,7 +14,7 @@
 #pragma once
 
 #include "core/api/commands.h"
-#include "core/node/component.h"
+#include "core/state/component.h"
 
 namespace starling {
 

@@ -1,7 +1,7 @@
 // The messages of core/keys between the shards of a node.
 #pragma once
 
-#include "core/node/shard_queues.h"
+#include "core/state/shard_queues.h"
 
 namespace starling {
 

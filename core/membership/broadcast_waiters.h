@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "core/node/broadcast.h"
-#include "core/node/hosted.h"
+#include "core/state/broadcast.h"
+#include "core/state/hosted.h"
 
 namespace starling {
 

@@ -5,10 +5,10 @@
 #include "core/membership/incarnation.h"
 #include "core/membership/state.h"
 #include "core/membership/status.h"
-#include "core/node/broadcast.h"
-#include "core/node/live_row.h"
-#include "core/node/row_digest.h"
-#include "core/node/urgent_queue.h"
+#include "core/state/broadcast.h"
+#include "core/state/live_row.h"
+#include "core/state/row_digest.h"
+#include "core/state/urgent_queue.h"
 #include "core/swim/rules.h"
 
 namespace starling {

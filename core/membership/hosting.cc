@@ -5,8 +5,8 @@
 #include "core/membership/incarnation.h"
 #include "core/membership/leave.h"
 #include "core/membership/status.h"
-#include "core/node/live_row.h"
-#include "core/node/route.h"
+#include "core/state/live_row.h"
+#include "core/state/route.h"
 #include "core/swim/rules.h"
 
 namespace starling {

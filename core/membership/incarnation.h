@@ -6,7 +6,7 @@
 // plus the clock skew. Call on the shard's thread.
 #pragma once
 
-#include "core/node/shard_state.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

@@ -4,9 +4,9 @@
 
 #include "core/membership/hosting.h"
 #include "core/membership/status.h"
-#include "core/node/broadcast.h"
-#include "core/node/route.h"
-#include "core/node/shard_requests.h"
+#include "core/state/broadcast.h"
+#include "core/state/route.h"
+#include "core/state/shard_requests.h"
 
 namespace starling {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "core/node/cookie.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/cookie.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 

@@ -1,7 +1,7 @@
 // Requests and serves member updates that were announced by id (IHAVE and IWANT).
 //
 // Gossip between starling peers announces which member changed, without the new data
-// (core/node/member_announce.h). A node with an older or missing row requests the update from the
+// (core/state/member_announce.h). A node with an older or missing row requests the update from the
 // announcer, and retries with the most recent announcer. The response is an ordinary alive message
 // built from the row. It is larger than the request, so the requester must echo the cookie. Each
 // shard handles its own members and forwards the other ids to their owners.

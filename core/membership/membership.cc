@@ -6,7 +6,7 @@
 #include "core/membership/remove.h"
 #include "core/membership/state.h"
 #include "core/membership/status.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 
 namespace starling {
 

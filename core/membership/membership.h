@@ -8,9 +8,9 @@
 #pragma once
 
 #include "core/api/commands.h"
-#include "core/node/broadcast.h"
-#include "core/node/component.h"
 #include "core/serf/want_list.h"
+#include "core/state/broadcast.h"
+#include "core/state/component.h"
 #include "wire/extension.h"
 #include "wire/messages.h"
 #include "wire/serf_messages.h"

@@ -1,7 +1,7 @@
 #include "core/membership/remove.h"
 
 #include "core/coordinates/coordinates.h"
-#include "core/node/row_digest.h"
+#include "core/state/row_digest.h"
 
 namespace starling {
 

@@ -2,9 +2,9 @@
 
 #include "core/membership/alive.h"
 #include "core/membership/remove.h"
-#include "core/node/broadcast.h"
-#include "core/node/route.h"
-#include "core/node/row_digest.h"
+#include "core/state/broadcast.h"
+#include "core/state/route.h"
+#include "core/state/row_digest.h"
 
 namespace starling {
 

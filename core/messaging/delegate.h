@@ -5,7 +5,7 @@
 #pragma once
 
 #include "core/api/commands.h"
-#include "core/node/shard_state.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

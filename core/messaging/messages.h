@@ -1,7 +1,7 @@
 // The messages that core/messaging sends between shards.
 #pragma once
 
-#include "core/node/shard_queues.h"
+#include "core/state/shard_queues.h"
 
 namespace starling::messaging_messages {
 

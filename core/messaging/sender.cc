@@ -1,8 +1,8 @@
 #include "core/messaging/sender.h"
 
-#include "core/node/freshness.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
+#include "core/state/freshness.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 #include "wire/application_message.h"

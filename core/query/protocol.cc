@@ -4,10 +4,10 @@
 #include <charconv>
 
 #include "core/base/endpoint.h"
-#include "core/node/broadcast.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
 #include "core/serf/query_filter.h"
+#include "core/state/broadcast.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
 #include "core/swim/scaling.h"
 
 namespace starling {

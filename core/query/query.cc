@@ -1,8 +1,8 @@
 #include "core/query/query.h"
 
-#include "core/node/route.h"
 #include "core/query/protocol.h"
 #include "core/query/state.h"
+#include "core/state/route.h"
 
 namespace starling {
 

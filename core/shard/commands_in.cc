@@ -1,11 +1,11 @@
 #include "core/shard/commands_in.h"
 
 #include "core/direct/direct_messages.h"
-#include "core/node/broadcast.h"
-#include "core/node/route.h"
-#include "core/node/send.h"
-#include "core/node/shard_requests.h"
 #include "core/shard/explain.h"
+#include "core/state/broadcast.h"
+#include "core/state/route.h"
+#include "core/state/send.h"
+#include "core/state/shard_requests.h"
 #include "wire/tags.h"
 
 namespace starling {

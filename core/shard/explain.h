@@ -6,7 +6,7 @@
 #include "core/api/commands.h"
 #include "core/api/explanation.h"
 #include "core/detector/detector.h"
-#include "core/node/shard_state.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "core/direct/direct_messages.h"
-#include "core/node/broadcast.h"
-#include "core/node/freshness.h"
-#include "core/node/route.h"
 #include "core/shard/user_messages.h"
+#include "core/state/broadcast.h"
+#include "core/state/freshness.h"
+#include "core/state/route.h"
 #include "wire/sync.h"
 
 namespace starling {

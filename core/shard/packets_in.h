@@ -5,9 +5,9 @@
 #pragma once
 
 #include "core/api/budget.h"
-#include "core/node/shard_queues.h"
-#include "core/node/shard_state.h"
 #include "core/shard/components.h"
+#include "core/state/shard_queues.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

@@ -1,12 +1,12 @@
 #include "core/shard/shard_impl.h"
 
-#include "core/node/broadcast.h"
-#include "core/node/freshness.h"
-#include "core/node/overload.h"
-#include "core/node/route.h"
-#include "core/node/shard_requests.h"
 #include "core/shard/packets_in.h"
 #include "core/shard/shard_messages_in.h"
+#include "core/state/broadcast.h"
+#include "core/state/freshness.h"
+#include "core/state/overload.h"
+#include "core/state/route.h"
+#include "core/state/shard_requests.h"
 
 namespace starling {
 

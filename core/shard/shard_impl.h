@@ -8,9 +8,9 @@
 #pragma once
 
 #include "core/api/budget.h"
-#include "core/node/shard_state.h"
 #include "core/shard/components.h"
 #include "core/shard/user_event_queue.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

@@ -2,11 +2,11 @@
 
 #include "core/api/commands.h"
 #include "core/direct/direct_messages.h"
-#include "core/node/local_health.h"
-#include "core/node/route.h"
-#include "core/node/shard_requests.h"
 #include "core/shard/commands_in.h"
 #include "core/shard/packets_in.h"
+#include "core/state/local_health.h"
+#include "core/state/route.h"
+#include "core/state/shard_requests.h"
 
 namespace starling {
 

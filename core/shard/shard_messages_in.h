@@ -2,8 +2,8 @@
 #pragma once
 
 #include "core/api/budget.h"
-#include "core/node/shard_state.h"
 #include "core/shard/components.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

@@ -3,8 +3,8 @@
 #include <charconv>
 
 #include "core/event_gossip/event_gossip.h"
-#include "core/node/send.h"
 #include "core/serf/event_limits.h"
+#include "core/state/send.h"
 
 namespace starling {
 

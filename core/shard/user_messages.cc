@@ -1,6 +1,6 @@
 #include "core/shard/user_messages.h"
 
-#include "core/node/broadcast.h"
+#include "core/state/broadcast.h"
 
 namespace starling {
 

@@ -3,8 +3,8 @@
 // See protocol/serf sections 2 and 5. A new message is rebroadcast with its bytes unchanged.
 #pragma once
 
-#include "core/node/shard_state.h"
 #include "core/shard/components.h"
+#include "core/state/shard_state.h"
 
 namespace starling {
 

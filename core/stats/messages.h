@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/api/counters.h"
-#include "core/node/shard_queues.h"
+#include "core/state/shard_queues.h"
 
 namespace starling {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "core/node/route.h"
-#include "core/node/shard_requests.h"
+#include "core/state/route.h"
+#include "core/state/shard_requests.h"
 #include "core/stats/state.h"
 
 namespace starling {

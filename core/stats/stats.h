@@ -7,7 +7,7 @@
 // This is the only header that other directories use; see node/component.h.
 #pragma once
 
-#include "core/node/component.h"
+#include "core/state/component.h"
 
 namespace starling {
 

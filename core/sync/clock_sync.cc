@@ -1,8 +1,8 @@
 #include "core/sync/clock_sync.h"
 
 #include "core/event_gossip/event_gossip.h"
-#include "core/node/cookie.h"
-#include "core/node/send.h"
+#include "core/state/cookie.h"
+#include "core/state/send.h"
 #include "core/sync/digest_sync.h"
 
 namespace starling {

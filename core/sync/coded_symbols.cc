@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "core/node/route.h"
-#include "core/node/row_digest.h"
+#include "core/state/route.h"
+#include "core/state/row_digest.h"
 
 namespace starling {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/digest/responder.h"
-#include "core/node/digest_state.h"
+#include "core/state/digest_state.h"
 #include "wire/sync_records.h"
 
 namespace starling {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/digest/record_sender.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/sync/digest_sync.h"
 #include "core/sync/shard_records.h"
 

@@ -1,7 +1,7 @@
 #include "core/sync/local_state_gather.h"
 
-#include "core/node/route.h"
-#include "core/node/shard_requests.h"
+#include "core/state/route.h"
+#include "core/state/shard_requests.h"
 #include "core/sync/local_state.h"
 
 namespace starling {

@@ -2,7 +2,7 @@
 
 #include "core/event_gossip/event_gossip.h"
 #include "core/membership/membership.h"
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/swim/rules.h"
 #include "core/sync/clock_sync.h"
 #include "core/sync/join_evidence.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/base/bucket.h"
-#include "core/node/shard_queues.h"
+#include "core/state/shard_queues.h"
 #include "wire/sync.h"
 
 namespace starling {

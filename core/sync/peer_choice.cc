@@ -1,6 +1,6 @@
 #include "core/sync/peer_choice.h"
 
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/swim/scaling.h"
 #include "core/sync/digest_sync.h"
 #include "core/sync/stream_sessions.h"

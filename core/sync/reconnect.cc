@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/sync/digest_sync.h"
 
 namespace starling {

@@ -1,6 +1,6 @@
 #include "core/sync/session_envelope.h"
 
-#include "core/node/freshness.h"
+#include "core/state/freshness.h"
 
 namespace starling {
 

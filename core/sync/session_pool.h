@@ -11,7 +11,7 @@
 #include "core/api/options.h"
 #include "core/api/streams.h"
 #include "core/base/arena.h"
-#include "core/node/listener.h"
+#include "core/state/listener.h"
 #include "core/stream/inbound.h"
 #include "core/swim/slot.h"
 #include "core/swim/versions.h"

@@ -3,8 +3,8 @@
 #include <bit>
 
 #include "core/membership/membership.h"
-#include "core/node/row_digest.h"
-#include "core/node/send.h"
+#include "core/state/row_digest.h"
+#include "core/state/send.h"
 #include "core/swim/versions.h"
 #include "core/sync/digest_shards.h"
 

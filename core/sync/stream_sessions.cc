@@ -5,8 +5,8 @@
 
 #include "core/base/source.h"
 #include "core/membership/membership.h"
-#include "core/node/route.h"
-#include "core/node/shard_requests.h"
+#include "core/state/route.h"
+#include "core/state/shard_requests.h"
 #include "core/swim/scaling.h"
 #include "core/sync/digest_sync.h"
 #include "core/sync/join_evidence.h"

@@ -1,6 +1,6 @@
 #include "core/sync/sync.h"
 
-#include "core/node/route.h"
+#include "core/state/route.h"
 #include "core/sync/coded_symbols.h"
 #include "core/sync/digest_shards.h"
 #include "core/sync/digest_sync.h"

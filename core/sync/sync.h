@@ -9,7 +9,7 @@
 
 #include "core/api/commands.h"
 #include "core/api/streams.h"
-#include "core/node/component.h"
+#include "core/state/component.h"
 #include "wire/digest_summary.h"
 #include "wire/extension.h"
 #include "wire/messages.h"

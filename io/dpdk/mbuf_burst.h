@@ -9,7 +9,7 @@
 //   for each of the first result.tx_count: finish_datagram(tx[i], route) and rte_eth_tx_burst
 //   for each of the first result.rx_consumed: rte_pktmbuf_free(mbuf_of(rx[i].user_data))
 //
-// Header-only; depends only on DPDK and starling's core. examples/dpdk_loop.cc is a complete
+// Header-only; depends only on DPDK and starling's core. docs/examples/dpdk_loop.cc is a complete
 // program. The functions keep no state and may be called by any thread that may use the pool.
 #pragma once
 

@@ -19,7 +19,7 @@ import re
 import subprocess
 import sys
 
-DIRECTORIES = ["wire", "core", "io", "fleet", "kv", "order", "member", "capi", "sim", "agent", "tools", "tests", "bench"]
+DIRECTORIES = ["wire", "core", "node", "io", "lib/c", "sim", "agent", "tests", "bench"]
 FLAGS = ["-std=c++23", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
          "-Wno-missing-field-initializers", "-Werror", "-fsyntax-only",
          # Macros that the build defines for some targets.
@@ -98,7 +98,7 @@ def main():
         source = f'#include "{name}"\n#include "{name}"  // included twice to test the include guard\n'
         if options.benchmarks:
             source = texts[name]
-        run = subprocess.run([compiler, *FLAGS, f"-I{root}", f"-I{root}/include", "-xc++", "-"], input=source, capture_output=True,
+        run = subprocess.run([compiler, *FLAGS, f"-I{root}", f"-I{root}/lib/include", "-xc++", "-"], input=source, capture_output=True,
                              text=True, cwd=root)
         if run.returncode == 0:
             passed.touch()

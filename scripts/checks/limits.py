@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks docs/reference/limits.md against agent/limits/limit_table.cc. --write regenerates the page's first table.
+"""Checks docs/reference/limits.md against agent/status/limit_table.cc. --write regenerates the page's first table.
 
 Also fails if the page omits a size option or a drop counter, or if the table and the code that reports to it differ.
 """
@@ -17,7 +17,7 @@ def read(path):
 
 
 def table_rows():
-    source = re.sub(r'"\s+"', "", read("agent/limits/limit_table.cc"))
+    source = re.sub(r'"\s+"', "", read("agent/status/limit_table.cc"))
     return [{key: text or word for key, text, word in re.findall(r'\.(\w+) =\s+(?:"([^"]*)"|(?:&\w+::)?(\w+))', row)}
             for row in re.findall(r"\{\.name.*?\}", source, re.S)]
 
@@ -40,7 +40,7 @@ def problems(rows, page):
         yield f"{name} is not listed; add a row to the limit table, or describe it in docs/reference/limits.md"
     for name in {name for row in rows if "option" in row for name in row["option"].split(",")} - keys:
         yield f"the limit table names the unknown option {name}"
-    reported = {name for layer in ("agent", "fleet", "member", "order") for path in (ROOT / layer).rglob("*.cc")
+    reported = {name for layer in ("agent", "node") for path in (ROOT / layer).rglob("*.cc")
                 for name in re.findall(r'(?:count_limit\(\s*"|"limit:)(\w+)"', path.read_text())}
     for name in reported ^ {row["name"] for row in rows if "counter" not in row}:
         yield f"the limit {name} needs both a row without a counter and code that reports it"

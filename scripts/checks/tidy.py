@@ -133,10 +133,10 @@ def one_version(root):
         "debian/changelog": f"starling ({version})",
         "docs/guides/edge.md": f"starling:{version}",
         "docs/guides/kubernetes.md": f"starling:{version}",
-        "examples/kubernetes/Chart.yaml": f"version: {version}\nappVersion: {version}\n",
-        "include/starling/base.h": "".join(f"#define STARLING_VERSION_{part} {number}\n" for part, number in macros),
-        "python/pyproject.toml": f'version = "{version}"',
-        "python/starling/_native.py": "VERSION_MINOR = {}, {}\n".format(*version.split(".")),
+        "docs/examples/kubernetes/Chart.yaml": f"version: {version}\nappVersion: {version}\n",
+        "lib/include/starling/base.h": "".join(f"#define STARLING_VERSION_{part} {number}\n" for part, number in macros),
+        "lib/python/pyproject.toml": f'version = "{version}"',
+        "lib/python/starling/_native.py": "VERSION_MINOR = {}, {}\n".format(*version.split(".")),
     }.items():
         if text not in (root / name).read_text():
             yield f"{name}: the version differs from meson.build; expected {text!r}"

@@ -46,7 +46,7 @@ EXEMPT = {
     "LICENSE": "not written by this project",
     "scripts/checks/wording.py": "lists the words",
     "tests/lint/wording_test.py": "tests this check",
-    "sim/frozen_labels.h": "renaming these strings would change the outcome of every seed",
+    "sim/world/frozen_labels.h": "renaming these strings would change the outcome of every seed",
     "tests/fuzz/corpus/": "fuzzer input",
     "tests/vectors/": "recorded from Serf",
 }

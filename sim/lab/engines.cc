@@ -4,11 +4,11 @@
 #include <cmath>
 #include <unordered_map>
 
-#include "sim/bounds.h"
-#include "sim/convergence.h"
 #include "sim/lab/tree.h"
 #include "sim/lab/wire_sizes.h"
-#include "sim/probe.h"
+#include "sim/world/bounds.h"
+#include "sim/world/convergence.h"
+#include "sim/world/probe.h"
 #include "wire/envelope.h"
 #include "wire/extension.h"
 #include "wire/log_messages.h"
@@ -219,7 +219,7 @@ EngineCluster::EngineCluster(const Experiment& experiment, std::uint64_t seed)
   world_.network().conditions().loss = experiment.loss;
 }
 
-// Like settle() in sim/probe.h, but checks convergence only periodically. A check after every
+// Like settle() in sim/world/probe.h, but checks convergence only periodically. A check after every
 // change would be too slow for thousands of members.
 void EngineCluster::start() {
   constexpr Duration together = std::chrono::seconds(1);

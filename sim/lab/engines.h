@@ -9,7 +9,7 @@
 #include <string>
 
 #include "sim/lab/experiment.h"
-#include "sim/world.h"
+#include "sim/world/world.h"
 
 namespace starling::sim::lab {
 

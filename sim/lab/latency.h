@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "core/api/options.h"
-#include "sim/random.h"
+#include "sim/world/random.h"
 
 namespace starling::sim::lab {
 

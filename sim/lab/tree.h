@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/swim/tree_position.h"
-#include "sim/random.h"
+#include "sim/world/random.h"
 
 namespace starling::sim::lab {
 

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <numeric>
 
-#include "sim/random.h"
+#include "sim/world/random.h"
 
 namespace starling::sim::lab {
 

@@ -2,7 +2,7 @@
 
 #include "agent/config/tags_file.h"
 #include "tests/agent/service_fixture.h"
-#include "tests/member/path_trace.h"
+#include "tests/node/member/path_trace.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {

@@ -12,9 +12,9 @@
 #include <sched.h>
 #include <sys/socket.h>
 
+#include "agent/api/rpc/messages.h"
+#include "agent/base/dns/addresses.h"
 #include "agent/cli/rpc_client.h"
-#include "agent/dns/addresses.h"
-#include "agent/rpc/messages.h"
 #include "io/thread/core_map.h"
 #include "tests/agent/child_process.h"
 #include "tests/agent/running_agent.h"

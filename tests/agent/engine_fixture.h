@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/cluster/engine_runner.h"
-#include "agent/cluster/hosting.h"
+#include "agent/host/engine_runner.h"
+#include "agent/host/hosting.h"
 #include "io/open.h"
 
 namespace starling::agent {

@@ -3,8 +3,8 @@
 #include <fstream>
 
 #include "tests/agent/service_fixture.h"
-#include "tests/member/member_event.h"
-#include "tests/member/path_trace.h"
+#include "tests/node/member/member_event.h"
+#include "tests/node/member/path_trace.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {

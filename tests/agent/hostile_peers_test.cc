@@ -11,7 +11,7 @@
 #include "core/event_gossip/event_fetch.h"
 #include "core/serf/event_buffer.h"
 #include "core/serf/want_list.h"
-#include "member/log/trace_log.h"
+#include "node/member/log/trace_log.h"
 #include "tests/agent/hostile_peers/messages.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/node_helpers.h"

@@ -1,6 +1,6 @@
 #include "agent/join_manager.h"
 
-#include "agent/dns/addresses.h"
+#include "agent/base/dns/addresses.h"
 #include "tests/agent/engine_fixture.h"
 
 namespace starling::agent {

@@ -5,8 +5,8 @@
 #include <functional>
 #include <vector>
 
-#include "agent/events/event.h"
-#include "order/ordering.h"
+#include "agent/handlers/event.h"
+#include "node/order/ordering.h"
 
 namespace starling::agent {
 

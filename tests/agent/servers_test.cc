@@ -5,8 +5,8 @@
 #include <thread>
 
 #include "agent/base/text_file.h"
-#include "tests/agent/cluster/kv_fixture.h"
-#include "tests/agent/http/web_client.h"
+#include "tests/agent/api/http/web_client.h"
+#include "tests/agent/host/kv_fixture.h"
 #include "tests/agent/small_backend.h"
 
 namespace starling::agent {

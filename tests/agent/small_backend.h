@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/cluster/backend.h"
+#include "agent/api/backend.h"
 #include "tests/agent/lone_member.h"
 
 namespace starling::agent {

@@ -19,4 +19,4 @@ void check_application_message(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_application_message)
+FUZZ_TARGET(application_message, starling::check_application_message)

@@ -47,4 +47,4 @@ void check_bench_messages(Bytes input) {
 }  // namespace
 }  // namespace starling::agent
 
-FUZZ_TARGET(starling::agent::check_bench_messages)
+FUZZ_TARGET(bench_messages, starling::agent::check_bench_messages)

@@ -48,4 +48,4 @@ void check_body(Bytes body) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_body)
+FUZZ_TARGET(compound, starling::check_body)

@@ -2,9 +2,9 @@
 // and a parsed configuration must be safe to merge and validate.
 #include <algorithm>
 
-#include "agent/base/json_lines.h"
 #include "agent/config/changes.h"
 #include "agent/config/file.h"
+#include "agent/config/line_numbers.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -40,4 +40,4 @@ void check_config(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_config)
+FUZZ_TARGET(config, starling::check_config)

@@ -2,8 +2,8 @@
 // produce valid JSON. The first byte selects the transport, key, label and link type.
 #include <memory>
 
-#include "agent/decode/decoder.h"
-#include "agent/decode/tcp_flows.h"
+#include "agent/inspect/decode/decoder.h"
+#include "agent/inspect/decode/tcp_flows.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -89,4 +89,4 @@ void check_decode(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_decode)
+FUZZ_TARGET(decode, starling::check_decode)

@@ -1,6 +1,6 @@
 // Fuzzes the reassembly of direct messages. The input is a series of contents, each after its
 // length.
-#include "member/direct/reassembly.h"
+#include "node/member/direct/reassembly.h"
 #include "tests/fuzz/fuzz.h"
 #include "wire/direct_message.h"
 
@@ -20,4 +20,4 @@ void check_fragments(Bytes input) {
 }  // namespace
 }  // namespace starling::member
 
-FUZZ_TARGET(starling::member::check_fragments)
+FUZZ_TARGET(direct_fragments, starling::member::check_fragments)

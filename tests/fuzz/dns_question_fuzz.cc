@@ -32,4 +32,4 @@ void check_question(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_question)
+FUZZ_TARGET(dns_question, starling::check_question)

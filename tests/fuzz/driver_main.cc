@@ -1,7 +1,7 @@
 // Runs a fuzz target without libFuzzer: first each corpus file, then seeded mutations of the
 // corpus.
 //
-//   NAME_fuzz CORPUS [--runs N] [--seconds S] [--seed N]
+//   fuzz --target=NAME CORPUS [--runs N] [--seconds S] [--seed N]
 //
 // CORPUS is a directory, or a single file to run once. The run ends after N mutations or S seconds,
 // whichever comes first. Mutation i depends only on the seed and i. If the target crashes, the
@@ -25,7 +25,8 @@
 #include <string_view>
 #include <vector>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
+#include "tests/fuzz/fuzz.h"
+
 extern "C" __attribute__((weak)) void __sanitizer_set_death_callback(void (*callback)());
 
 namespace {
@@ -156,7 +157,7 @@ Input read_file(const std::filesystem::path& path) {
 }
 
 bool parse(int argument_count, char** arguments, Options& options) {
-  for (int i = 1; i < argument_count; ++i) {
+  for (int i = 2; i < argument_count; ++i) {
     const std::string argument = arguments[i];
     if (!argument.starts_with("--")) {
       options.corpus = argument;
@@ -178,9 +179,11 @@ bool parse(int argument_count, char** arguments, Options& options) {
 }  // namespace
 
 int main(int argument_count, char** arguments) {
+  LLVMFuzzerInitialize(&argument_count, &arguments);
   Options options;
   if (!parse(argument_count, arguments, options)) {
-    std::fprintf(stderr, "usage: %s CORPUS [--runs N] [--seconds S] [--seed N]\n", arguments[0]);
+    std::fprintf(stderr, "usage: %s --target=NAME CORPUS [--runs N] [--seconds S] [--seed N]\n",
+                 arguments[0]);
     return 2;
   }
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL})

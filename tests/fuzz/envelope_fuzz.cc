@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t packet_bytes_max = 65'536;
 constexpr std::size_t list_max = 512;
 
-EnvelopeLimits small_limits() {
+EnvelopeLimits small_envelope_limits() {
   EnvelopeLimits limits;
   limits.inflated_bytes_max = 1 << 15;
   limits.parts_max = 300;
@@ -31,8 +31,8 @@ Keyring one_key() {
 }
 
 // Built once, because key schedules and buffers cost more than running one input.
-struct Bench {
-  EnvelopeLimits limits = small_limits();
+struct EnvelopeBench {
+  EnvelopeLimits limits = small_envelope_limits();
   std::vector<std::byte> workspace =
       std::vector<std::byte>(2 * EnvelopeDecoder::workspace_bytes(limits));
   EnvelopeDecoder envelope_decoder{limits, workspace};
@@ -45,7 +45,7 @@ struct Bench {
 };
 
 // Adds the label and encryption to the input, without validation or compression.
-Bytes seal(Bench& bench, Bytes input, const EnvelopePolicy& policy, Cipher& cipher) {
+Bytes seal(EnvelopeBench& bench, Bytes input, const EnvelopePolicy& policy, Cipher& cipher) {
   Writer out(bench.packet);
   encode_label(policy.label.label, out);
   const std::size_t sealed = cipher.seal(policy.encryption_version, Nonce{},
@@ -60,7 +60,7 @@ bool inside(Bytes part, Bytes whole) {
 }
 
 void check_envelope(Bytes input) {
-  static const auto bench = std::make_unique<Bench>();
+  static const auto bench = std::make_unique<EnvelopeBench>();
   const std::uint8_t choice = fuzz::take_byte(input);
   if (input.size() > packet_bytes_max / 2) return;
   EnvelopePolicy policy;
@@ -99,4 +99,4 @@ void check_envelope(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_envelope)
+FUZZ_TARGET(envelope, starling::check_envelope)

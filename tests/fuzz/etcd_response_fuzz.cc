@@ -1,6 +1,6 @@
 // Fuzzes the decoding of etcd's responses and of the values in them. No value may be authentic.
-#include "order/journals/etcd_messages.h"
-#include "order/journals/record_chain.h"
+#include "io/journal/etcd_messages.h"
+#include "io/journal/record_chain.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::order {
@@ -20,4 +20,4 @@ void check_etcd_response(Bytes input) {
 }  // namespace
 }  // namespace starling::order
 
-FUZZ_TARGET(starling::order::check_etcd_response)
+FUZZ_TARGET(etcd_response, starling::order::check_etcd_response)

@@ -27,4 +27,4 @@ void check_extension(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_extension)
+FUZZ_TARGET(extension, starling::check_extension)

@@ -1,7 +1,7 @@
 // Fuzzes the decoders of the messages between cells.
-#include "fleet/feed_server.h"
-#include "fleet/placement.h"
-#include "fleet/request_server.h"
+#include "node/fleet/feed_server.h"
+#include "node/fleet/placement.h"
+#include "node/fleet/request_server.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::fleet {
@@ -37,4 +37,4 @@ void check_fleet_messages(Bytes input) {
 }  // namespace
 }  // namespace starling::fleet
 
-FUZZ_TARGET(starling::fleet::check_fleet_messages)
+FUZZ_TARGET(fleet_messages, starling::fleet::check_fleet_messages)

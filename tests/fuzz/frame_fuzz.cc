@@ -75,4 +75,4 @@ void check_frame(Bytes input) {
 
 }  // namespace starling::fuzz
 
-FUZZ_TARGET(starling::fuzz::check_frame)
+FUZZ_TARGET(frame, starling::fuzz::check_frame)

@@ -1,7 +1,7 @@
 // Helpers for fuzz targets. A target is one function plus FUZZ_TARGET:
 //
 //   void check_thing(Bytes input) { ... CHECK(property); }
-//   FUZZ_TARGET(starling::check_thing)
+//   FUZZ_TARGET(thing, starling::check_thing)
 //
 // A violated property fails a CHECK, which aborts the program. A target takes its control bytes
 // (chunk sizes, options) from the front of the input, so one file fully determines a run.
@@ -34,11 +34,15 @@ class ChunkSizes {
   std::uint32_t state_;
 };
 
+// Makes `function` selectable as `fuzz --target=NAME`. Returns true.
+bool register_target(std::string_view name, void (*function)(Bytes));
+
 }  // namespace starling::fuzz
 
-#define FUZZ_TARGET(function)                                                         \
-  extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);  \
-  extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) { \
-    function(starling::Bytes(reinterpret_cast<const std::byte*>(data), size));        \
-    return 0;                                                                         \
-  }
+// libFuzzer's entry points. The first selects the target that argv[1] names, or exits with
+// status 2.
+extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv);
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
+
+#define FUZZ_TARGET(name, function) \
+  static const bool name##_registered = starling::fuzz::register_target(#name, function);

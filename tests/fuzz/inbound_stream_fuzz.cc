@@ -9,10 +9,10 @@
 namespace starling {
 namespace {
 
-constexpr std::size_t item_bytes_max = 600;
+constexpr std::size_t inbound_item_bytes_max = 600;
 
 // A sink that re-encodes every item it receives.
-class Echo : public InboundSink {
+class InboundEcho : public InboundSink {
  public:
   bool on_push_pull_header(const PushPullHeader& header) override {
     return append(header, SignedStyle::signed_form);
@@ -33,7 +33,7 @@ class Echo : public InboundSink {
  private:
   template <class Part, class... Style>
   bool append(const Part& part, Style... style) {
-    std::array<std::byte, item_bytes_max + Scratch::bytes_max + 256> buffer;
+    std::array<std::byte, inbound_item_bytes_max + Scratch::bytes_max + 256> buffer;
     Writer out(buffer);
     encode(part, out, style...);
     CHECK(out.ok());
@@ -56,7 +56,7 @@ InboundLimits small_limits() {
   return limits;
 }
 
-Keyring one_key() {
+Keyring inbound_keyring() {
   Keyring keyring;
   const std::array<std::byte, 16> raw{std::byte{0x2a}};
   CHECK(keyring.add(*AesKey::from(raw)));
@@ -64,31 +64,31 @@ Keyring one_key() {
 }
 
 // Built once, because key schedules and buffers cost more than running one input.
-struct Bench {
+struct InboundBench {
   InboundLimits limits = small_limits();
   EnvelopePolicy policy;
   std::vector<std::byte> frame = std::vector<std::byte>(InboundStream::frame_buffer_bytes(limits));
-  std::vector<std::byte> carry = std::vector<std::byte>(item_bytes_max);
+  std::vector<std::byte> carry = std::vector<std::byte>(inbound_item_bytes_max);
   std::vector<std::byte> window = std::vector<std::byte>(64);
   Cipher no_cipher{Keyring()};
-  Cipher cipher{one_key()};
+  Cipher cipher{inbound_keyring()};
   InboundStream plain{limits, policy, no_cipher, {frame, carry, window}};
   InboundStream keyed{limits, policy, cipher, {frame, carry, window}};
 };
 
-struct FeedResult {
+struct InboundResult {
   std::vector<std::byte> delivered;
   bool good = true;
   StreamProgress progress = StreamProgress::more;
   bool sends_error = false;
   WireFault fault{};
-  bool operator==(const FeedResult&) const = default;
+  bool operator==(const InboundResult&) const = default;
 };
 
 template <class NextSize>
-FeedResult feed(InboundStream& stream, bool accepted, Bytes input, NextSize&& next_size) {
+InboundResult feed(InboundStream& stream, bool accepted, Bytes input, NextSize&& next_size) {
   stream.reset(accepted);
-  Echo echo;
+  InboundEcho echo;
   const bool empty_input = input.empty();
   auto progress = stream.feed({}, echo);
   while (!input.empty() && progress) {
@@ -98,7 +98,7 @@ FeedResult feed(InboundStream& stream, bool accepted, Bytes input, NextSize&& ne
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = stream.feed(copy, echo);
   }
-  FeedResult outcome{.delivered = echo.encoded, .good = progress.has_value()};
+  InboundResult outcome{.delivered = echo.encoded, .good = progress.has_value()};
   if (progress) {
     outcome.progress = *progress;
   } else {
@@ -112,7 +112,7 @@ FeedResult feed(InboundStream& stream, bool accepted, Bytes input, NextSize&& ne
 }
 
 // Encrypts the input into a frame, as a malicious peer that holds the key could.
-std::vector<std::byte> sealed(Bench& bench, Bytes input) {
+std::vector<std::byte> sealed(InboundBench& bench, Bytes input) {
   const std::size_t size = Cipher::sealed_size(1, input.size());
   const FrameHeader header(static_cast<std::uint32_t>(size), bench.policy.label.label);
   std::vector<std::byte> frame(FrameHeader::size + size);
@@ -123,7 +123,7 @@ std::vector<std::byte> sealed(Bench& bench, Bytes input) {
 }
 
 void check_inbound_stream(Bytes input) {
-  static const auto bench = std::make_unique<Bench>();
+  static const auto bench = std::make_unique<InboundBench>();
   fuzz::ChunkSizes sizes(fuzz::take_byte(input));
   const std::uint8_t choice = fuzz::take_byte(input);
   const bool accepted = (choice & 1) == 0;
@@ -135,11 +135,11 @@ void check_inbound_stream(Bytes input) {
     frame = sealed(*bench, input);
     input = frame;
   }
-  const FeedResult whole = feed(stream, accepted, input, [] { return SIZE_MAX; });
+  const InboundResult whole = feed(stream, accepted, input, [] { return SIZE_MAX; });
   CHECK(feed(stream, accepted, input, [&] { return sizes.next(); }) == whole);
 }
 
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_inbound_stream)
+FUZZ_TARGET(inbound_stream, starling::check_inbound_stream)

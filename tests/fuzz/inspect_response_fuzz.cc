@@ -1,5 +1,5 @@
 // Fuzzes `starling inspect` from a peer's response to the JSON output, which must be valid.
-#include "agent/http/member_json.h"
+#include "agent/api/http/member_json.h"
 #include "agent/inspect/output.h"
 #include "agent/inspect/response.h"
 #include "tests/fuzz/fuzz.h"
@@ -22,4 +22,4 @@ void check_response(Bytes input) {
 }  // namespace
 }  // namespace starling::agent::inspect
 
-FUZZ_TARGET(starling::agent::inspect::check_response)
+FUZZ_TARGET(inspect_response, starling::agent::inspect::check_response)

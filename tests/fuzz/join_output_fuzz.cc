@@ -1,6 +1,6 @@
 // Fuzzes the parsers of join entries and of a discovery command's output. Output must never yield
 // another command.
-#include "agent/cluster/join_commands.h"
+#include "agent/host/join_commands.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::agent {
@@ -17,4 +17,4 @@ void check_join_output(Bytes input) {
 }  // namespace
 }  // namespace starling::agent
 
-FUZZ_TARGET(starling::agent::check_join_output)
+FUZZ_TARGET(join_output, starling::agent::check_join_output)

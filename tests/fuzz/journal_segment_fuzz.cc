@@ -1,6 +1,6 @@
 // Fuzzes the journal segment scanner. The records that it finds must be contiguous, and their
 // headers must re-encode to the same bytes.
-#include "order/journals/segment.h"
+#include "io/journal/segment.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::order {
@@ -24,4 +24,4 @@ void check_segment(Bytes input) {
 }  // namespace
 }  // namespace starling::order
 
-FUZZ_TARGET(starling::order::check_segment)
+FUZZ_TARGET(journal_segment, starling::order::check_segment)

@@ -23,4 +23,4 @@ void check_keyring(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_keyring)
+FUZZ_TARGET(keyring, starling::check_keyring)

@@ -1,6 +1,6 @@
 // Fuzzes the KV file parser with files whose checksum is valid. A file must either be rejected, or
 // merge completely and round-trip.
-#include "kv/kv_file_format.h"
+#include "node/kv/kv_file_format.h"
 #include "tests/fuzz/fuzz.h"
 #include "wire/base/bytes.h"
 #include "wire/crc.h"
@@ -28,4 +28,4 @@ void check_map_file(Bytes input) {
 }  // namespace
 }  // namespace starling::kv
 
-FUZZ_TARGET(starling::kv::check_map_file)
+FUZZ_TARGET(kv_file, starling::kv::check_map_file)

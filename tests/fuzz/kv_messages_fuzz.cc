@@ -2,7 +2,7 @@
 // reserved flags.
 #include <vector>
 
-#include "kv/kv_messages.h"
+#include "node/kv/kv_messages.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::kv {
@@ -51,4 +51,4 @@ void check_kv_message(Bytes input) {
 }  // namespace
 }  // namespace starling::kv
 
-FUZZ_TARGET(starling::kv::check_kv_message)
+FUZZ_TARGET(kv_messages, starling::kv::check_kv_message)

@@ -63,4 +63,4 @@ void check_packet(Bytes packet) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_packet)
+FUZZ_TARGET(label_crc, starling::check_packet)

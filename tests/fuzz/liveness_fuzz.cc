@@ -18,4 +18,4 @@ void check_liveness(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_liveness)
+FUZZ_TARGET(liveness, starling::check_liveness)

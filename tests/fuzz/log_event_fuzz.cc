@@ -40,4 +40,4 @@ void check_log_events(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_log_events)
+FUZZ_TARGET(log_event, starling::check_log_events)

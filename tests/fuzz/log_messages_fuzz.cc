@@ -38,4 +38,4 @@ void check_log_message(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_log_message)
+FUZZ_TARGET(log_messages, starling::check_log_message)

@@ -96,4 +96,4 @@ void check_lzw(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_lzw)
+FUZZ_TARGET(lzw, starling::check_lzw)

@@ -1,6 +1,6 @@
 // Fuzzes the mDNS decoder. A datagram must be rejected or decode within the limits. An answer
 // encoded from a decoded record must decode again.
-#include "agent/dns/message.h"
+#include "agent/base/dns/message.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -28,4 +28,4 @@ void check_mdns(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_mdns)
+FUZZ_TARGET(mdns, starling::check_mdns)

@@ -2,8 +2,8 @@
 // must round-trip. The first byte selects the chunk sizes.
 #include <string>
 
-#include "agent/rpc/members_decoder.h"
-#include "member/mirror/tag_sets.h"
+#include "agent/api/rpc/members_decoder.h"
+#include "node/member/mirror/tag_sets.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -12,18 +12,18 @@ namespace {
 using agent::MemberInfo;
 using agent::MembersDecoder;
 
-struct DecodeResult {
+struct DecodedMembers {
   std::vector<MemberInfo> members;
   bool good = true;
   bool complete = false;
   std::size_t taken = 0;  // bytes consumed; set only if complete
-  bool operator==(const DecodeResult&) const = default;
+  bool operator==(const DecodedMembers&) const = default;
 };
 
-DecodeResult read_list(Bytes body, std::uint8_t chunk_seed, bool whole) {
+DecodedMembers read_list(Bytes body, std::uint8_t chunk_seed, bool whole) {
   MembersDecoder decoder;
   fuzz::ChunkSizes sizes(chunk_seed);
-  DecodeResult outcome;
+  DecodedMembers outcome;
   std::size_t taken = 0;
   while (taken < body.size() && outcome.good && !decoder.complete()) {
     const Bytes rest = body.subspan(taken);
@@ -43,7 +43,7 @@ DecodeResult read_list(Bytes body, std::uint8_t chunk_seed, bool whole) {
 
 void check_members(Bytes input) {
   const std::uint8_t chunk_seed = fuzz::take_byte(input);
-  const DecodeResult whole = read_list(input, chunk_seed, true);
+  const DecodedMembers whole = read_list(input, chunk_seed, true);
   CHECK(whole == read_list(input, chunk_seed, false));
   if (!whole.complete) return;
   agent::MemberEventRecord record{.event = "", .members = whole.members};
@@ -53,11 +53,11 @@ void check_members(Bytes input) {
   // The list is the record's last value.
   const std::size_t at = encoded.find("\xa7Members");
   again += encoded.substr(at + 8);
-  const DecodeResult second = read_list(as_bytes(again), chunk_seed, false);
+  const DecodedMembers second = read_list(as_bytes(again), chunk_seed, false);
   CHECK(second.complete && second.members == whole.members);
 }
 
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_members)
+FUZZ_TARGET(members_decoder, starling::check_members)

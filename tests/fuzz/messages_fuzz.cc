@@ -63,4 +63,4 @@ void check_message(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_message)
+FUZZ_TARGET(messages, starling::check_message)

@@ -84,4 +84,4 @@ void check_node(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_node)
+FUZZ_TARGET(node, starling::check_node)

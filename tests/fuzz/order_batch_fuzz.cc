@@ -1,6 +1,6 @@
 // Fuzzes decode_record() and Archive. The input is a list of sized journal records. An archive that
 // loads must return consecutive batches up to its head, and must be able to drop all of them.
-#include "order/archive.h"
+#include "node/order/archive.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::order {
@@ -38,4 +38,4 @@ void check_order_batch(Bytes input) {
 }  // namespace
 }  // namespace starling::order
 
-FUZZ_TARGET(starling::order::check_order_batch)
+FUZZ_TARGET(order_batch, starling::order::check_order_batch)

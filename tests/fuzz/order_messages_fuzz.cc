@@ -1,6 +1,6 @@
-// Fuzzes the decoders of order/messages.h, and a Connection with the frames among them. The input
-// is a list of sized messages. Each frame that the connection sends must be valid.
-#include "order/connection.h"
+// Fuzzes the decoders of node/order/messages.h, and a Connection with the frames among them. The
+// input is a list of sized messages. Each frame that the connection sends must be valid.
+#include "node/order/connection.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::order {
@@ -49,4 +49,4 @@ void check_order_messages(Bytes input) {
 }  // namespace
 }  // namespace starling::order
 
-FUZZ_TARGET(starling::order::check_order_messages)
+FUZZ_TARGET(order_messages, starling::order::check_order_messages)

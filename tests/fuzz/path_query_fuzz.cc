@@ -1,6 +1,6 @@
 // Fuzzes the decoders of path requests and path reports. A decoded message must survive
 // re-encoding, which must not make it longer.
-#include "member/direct/path_responder.h"
+#include "node/member/direct/path_responder.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::member {
@@ -24,4 +24,4 @@ void check_path_messages(Bytes input) {
 }  // namespace
 }  // namespace starling::member
 
-FUZZ_TARGET(starling::member::check_path_messages)
+FUZZ_TARGET(path_query, starling::member::check_path_messages)

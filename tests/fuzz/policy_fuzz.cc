@@ -1,5 +1,5 @@
 // Fuzzes the policy parser. Each syntax error must name its line.
-#include "member/policy/policy.h"
+#include "node/member/policy/policy.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::member {
@@ -13,4 +13,4 @@ void check_policy(Bytes input) {
 }  // namespace
 }  // namespace starling::member
 
-FUZZ_TARGET(starling::member::check_policy)
+FUZZ_TARGET(policy, starling::member::check_policy)

@@ -86,4 +86,4 @@ void check_push_pull(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_push_pull)
+FUZZ_TARGET(push_pull, starling::check_push_pull)

@@ -2,8 +2,8 @@
 #include <cmath>
 #include <string>
 
-#include "agent/rpc/explain_messages.h"
-#include "agent/rpc/messages.h"
+#include "agent/api/rpc/explain_messages.h"
+#include "agent/api/rpc/messages.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -75,4 +75,4 @@ void check_rpc_responses(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_rpc_responses)
+FUZZ_TARGET(rpc_answers, starling::check_rpc_responses)

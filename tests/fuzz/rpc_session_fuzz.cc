@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/rpc/session.h"
+#include "agent/api/rpc/session.h"
 #include "tests/agent/small_backend.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -90,4 +90,4 @@ void check_rpc_session(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_rpc_session)
+FUZZ_TARGET(rpc_session, starling::check_rpc_session)

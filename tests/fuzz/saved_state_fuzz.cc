@@ -1,6 +1,6 @@
 // Fuzzes the saved state of the C API. The input gets a valid hash, so that mutations can pass.
-#include "capi/saved_state.h"
 #include "core/base/hash.h"
+#include "lib/c/saved_state.h"
 #include "tests/fuzz/fuzz.h"
 #include "wire/base/bytes.h"
 
@@ -20,4 +20,4 @@ void check_saved_state(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_saved_state)
+FUZZ_TARGET(saved_state, starling::check_saved_state)

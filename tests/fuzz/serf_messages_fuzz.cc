@@ -54,7 +54,7 @@ constexpr std::uint8_t tag_filter = 0xfb;
 constexpr std::uint8_t ping_payload = 0xfd;
 
 // Returns the canonical encoding, with the same first byte; empty if decoding fails.
-std::vector<std::byte> canonical(Bytes message) {
+std::vector<std::byte> canonical_serf(Bytes message) {
   Scratch scratch;
   // Fields that were sent as arrays may grow, by at most the scratch space. Nil strings do not
   // grow.
@@ -120,12 +120,12 @@ std::vector<std::byte> canonical(Bytes message) {
 
 void check_serf_message(Bytes input) {
   if (input.empty() || input[0] == std::byte{2}) return;  // covered by serf_state_fuzz
-  const std::vector<std::byte> once = canonical(input);
+  const std::vector<std::byte> once = canonical_serf(input);
   if (once.empty()) return;
-  CHECK(canonical(once) == once);
+  CHECK(canonical_serf(once) == once);
 }
 
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_serf_message)
+FUZZ_TARGET(serf_messages, starling::check_serf_message)

@@ -38,18 +38,18 @@ class Record {
   std::vector<std::byte> bytes_;
 };
 
-struct FeedResult {
+struct SerfStateResult {
   std::vector<std::byte> delivered;
   bool good = true;
   SerfStateReader::Progress progress = SerfStateReader::Progress::more;
   WireFault fault{};
   std::uint32_t offset = 0;
   std::uint64_t dropped = 0;
-  bool operator==(const FeedResult&) const = default;
+  bool operator==(const SerfStateResult&) const = default;
 };
 
 template <class NextSize>
-FeedResult feed(Bytes body, NextSize&& next_size) {
+SerfStateResult feed(Bytes body, NextSize&& next_size) {
   std::array<std::byte, carry_bytes> carry;
   SerfStateReader reader(carry);
   Record record;
@@ -61,7 +61,7 @@ FeedResult feed(Bytes body, NextSize&& next_size) {
     const std::vector<std::byte> copy(chunk.begin(), chunk.end());
     progress = reader.feed(copy, record);
   }
-  FeedResult outcome{.delivered = record.bytes(), .good = progress.has_value()};
+  SerfStateResult outcome{.delivered = record.bytes(), .good = progress.has_value()};
   outcome.dropped = reader.slots_dropped();
   if (progress) {
     outcome.progress = *progress;
@@ -80,4 +80,4 @@ void check_serf_state(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_serf_state)
+FUZZ_TARGET(serf_state, starling::check_serf_state)

@@ -1,8 +1,8 @@
 // Fuzzes service tags, service definitions and reverse DNS names. A valid definition must produce a
 // tag that peers parse as the same instance.
+#include "agent/config/service_tag.h"
 #include "agent/config/services.h"
 #include "agent/discovery/address_index.h"
-#include "agent/members/service_tag.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -27,4 +27,4 @@ void check_service(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_service)
+FUZZ_TARGET(service, starling::check_service)

@@ -1,5 +1,5 @@
 // Fuzzes the verifier. It must admit only the signed command of the corpus, and only once.
-#include "member/policy/signed_entry.h"
+#include "node/member/policy/signed_entry.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::member {
@@ -27,4 +27,4 @@ void check_signed_command(Bytes input) {
 }  // namespace
 }  // namespace starling::member
 
-FUZZ_TARGET(starling::member::check_signed_command)
+FUZZ_TARGET(signed_command, starling::member::check_signed_command)

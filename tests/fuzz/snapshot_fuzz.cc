@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "agent/snapshot/recovery.h"
+#include "agent/host/snapshot/recovery.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
@@ -58,4 +58,4 @@ void check_snapshot(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_snapshot)
+FUZZ_TARGET(snapshot, starling::check_snapshot)

@@ -27,4 +27,4 @@ void check_stamp(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_stamp)
+FUZZ_TARGET(stamp, starling::check_stamp)

@@ -74,4 +74,4 @@ void check_sync(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_sync)
+FUZZ_TARGET(sync, starling::check_sync)

@@ -2,8 +2,8 @@
 // supported expression, and give the same result for valid UTF-8.
 #include <re2/re2.h>
 
-#include "member/base/go_text.h"
-#include "member/base/tag_expression.h"
+#include "node/member/base/go_text.h"
+#include "node/member/base/tag_expression.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling::member {
@@ -24,4 +24,4 @@ void check_tag_expression(Bytes input) {
 
 }  // namespace starling::member
 
-FUZZ_TARGET(starling::member::check_tag_expression)
+FUZZ_TARGET(tag_expression, starling::member::check_tag_expression)

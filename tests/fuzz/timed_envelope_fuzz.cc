@@ -37,4 +37,4 @@ void check_timed_envelope(Bytes input) {
 }  // namespace
 }  // namespace starling
 
-FUZZ_TARGET(starling::check_timed_envelope)
+FUZZ_TARGET(timed_envelope, starling::check_timed_envelope)

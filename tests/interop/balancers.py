@@ -1,4 +1,4 @@
-"""Service discovery with real HAProxy and nginx under load, using the configuration files in examples/.
+"""Service discovery with real HAProxy and nginx under load, using the configuration files in docs/examples/.
 
 Each of three web servers runs next to an agent. One agent is killed to simulate a host failure, while its web server keeps
 running and records requests. It may get no request that is sent over two seconds after the balancer's agent marks it failed.
@@ -17,7 +17,7 @@ import time
 import consumers
 from harness import ROOT, check, expect, expect_equal
 
-EXAMPLES = ROOT / "examples"
+EXAMPLES = ROOT / "docs/examples"
 # The bound that docs/guides/service-discovery.md promises, counted from when the balancer's agent detects the failure.
 LAST_REQUEST_SECONDS = 2.0
 

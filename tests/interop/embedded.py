@@ -1,11 +1,11 @@
-"""Members without TCP streams, and a C program that embeds the library (examples/appliance.c)."""
+"""Members without TCP streams, and a C program that embeds the library (docs/examples/appliance.c)."""
 import pathlib
 import signal
 import time
 
 from harness import BINARIES, check, expect, needs
 
-APPLIANCE = pathlib.Path(BINARIES["starling"]).resolve().parents[1] / "examples/appliance"
+APPLIANCE = pathlib.Path(BINARIES["starling"]).resolve().parents[1] / "docs/examples/appliance"
 
 
 @check(120)

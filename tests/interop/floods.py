@@ -23,7 +23,7 @@ VERSIONS = raw(bytes([1, 5, 2, 2, 5, 4]))
 # The time allowed for a legitimate request, even on a busy machine. A request that is queued behind a stalled stream would
 # take ten seconds.
 RESPONSE_SECONDS_MAX = 6.0
-# Log lines per kind and second (member/log/limiter.h), for valid input and for rejected input.
+# Log lines per kind and second (node/member/log/limiter.h), for valid input and for rejected input.
 ACCEPTED_LINES_MAX, REFUSED_LINES_MAX = 1000, 10
 
 

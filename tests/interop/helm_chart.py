@@ -19,7 +19,7 @@ except ImportError:
 from harness import BINARIES, ROOT, SLACK_SECONDS, Space, check, expect, expect_equal, needs, new_key
 from image import dockerfile_settings
 
-CHART = ROOT / "examples/kubernetes"
+CHART = ROOT / "docs/examples/kubernetes"
 DOMAIN = "cluster.test"
 
 

@@ -19,10 +19,10 @@ class Installation:
     def __init__(self, stage):
         self.stage, self.directory, self.environment = stage, stage.directory / "installation", dict(os.environ)
         stage.at_end(lambda: shutil.rmtree(self.directory))
-        shutil.copytree(ROOT / "examples/managed", self.directory)
+        shutil.copytree(ROOT / "docs/examples/managed", self.directory)
         for name in ("appliance.c", "socket_loop.h"):
-            shutil.copy(ROOT / "examples" / name, self.directory)
-        shutil.copytree(ROOT / "python", self.directory / "python")  # pip writes into the source directory
+            shutil.copy(ROOT / "docs/examples" / name, self.directory)
+        shutil.copytree(ROOT / "lib/python", self.directory / "python")  # pip writes into the source directory
         root = self.directory / "root"
         self.run("meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", root, "--tags", "devel,runtime")
         found = next(root.rglob("starling.pc"))
@@ -59,7 +59,7 @@ class Installation:
 def documented_examples_run_against_installation(stage):
     """Each managed example joins an encrypted Serf, lists it, and responds to a query after a key rotation."""
     for name in ("member.c", "member.py", "member_asyncio.py"):
-        text = (ROOT / "examples/managed" / name).read_text()
+        text = (ROOT / "docs/examples/managed" / name).read_text()
         expect(text.count("\n") <= LINES_MAX, f"{name} has more than {LINES_MAX} lines")
         expect(text in GUIDES, f"the guides do not quote {name} in full")
     installation = Installation(stage)

@@ -3,7 +3,7 @@
  *   library_member managed|polled CONTROL_FD [KEY=VALUE | kv | ordering]...
  */
 #define _GNU_SOURCE
-#include "examples/socket_loop.h"
+#include "docs/examples/socket_loop.h"
 
 static starling_node* node;
 static FILE* control;

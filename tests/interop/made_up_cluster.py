@@ -33,7 +33,7 @@ ROWS_PER_BATCH = 49152
 
 
 def embed():
-    spec = importlib.util.spec_from_file_location("embed", ROOT / "agent/web/embed.py")
+    spec = importlib.util.spec_from_file_location("embed", ROOT / "agent/api/web/embed.py")
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
@@ -203,7 +203,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if url.path != "/" and self.token and self.headers["Authorization"] != f"Bearer {self.token}":
             self.respond({"error": "token required"}, status=401)
         elif url.path == "/":
-            page = (ROOT / "agent/web/page.html").read_text(encoding="utf-8")
+            page = (ROOT / "agent/api/web/page.html").read_text(encoding="utf-8")
             self.respond(page, "text/html; charset=utf-8", **{"Content-Security-Policy": embed().policy(page)})
         elif url.path == "/v1/stream":
             self.stream()

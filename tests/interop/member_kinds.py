@@ -96,7 +96,7 @@ class LibraryMember:
             self.process = stage.spawn(
                 [*prefix, *COMMANDS[kind], str(remote.fileno()), *arguments, *features], self._log_name,
                 pass_fds=[remote.fileno()],
-                env=os.environ | {"PYTHONPATH": str(ROOT / "python"), "STARLING_LIB": str(BUILD / "capi/libstarling.so")})
+                env=os.environ | {"PYTHONPATH": str(ROOT / "lib/python"), "STARLING_LIB": str(BUILD / "lib/libstarling.so")})
         self.members()
 
     def _ask(self, *words):

@@ -1,4 +1,4 @@
-"""Runs the examples in examples/ that the guides use, changing only addresses, paths and delays."""
+"""Runs the examples in docs/examples/ that the guides use, changing only addresses, paths and delays."""
 import json
 import os
 import re
@@ -8,7 +8,7 @@ import time
 from discovery import NameServer
 from harness import BINARIES, ROOT, check, expect, expect_equal, needs, new_key
 
-EXAMPLES = ROOT / "examples"
+EXAMPLES = ROOT / "docs/examples"
 
 
 def settings(path, changes):
@@ -81,7 +81,7 @@ def edge_example_tracks_devices(stage):
     pid_files = {device["name"]: device["pid_file"] for device in json.loads(devices.read_text())}
     runtime = stage.directory / "run/starling"  # the unit's runtime directory, removed when the agent stops
     runtime.mkdir(parents=True)
-    config = settings("examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices})
+    config = settings("docs/examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices})
     del config["profile"]  # set by the harness
     gateway = stage.started("starling", "gateway", config=config, profile="wan")
     names = ["crane-1", "gate-1"]
@@ -141,7 +141,7 @@ class Provider:
             self.done += 1
             if request == "start":
                 name = f"web-{len(self.instances) + 1}"
-                config = settings("examples/autoscaling/instance.json", {"keeper.example.com": self.keeper.address})
+                config = settings("docs/examples/autoscaling/instance.json", {"keeper.example.com": self.keeper.address})
                 self.instances[name] = self.stage.agent("starling", name, config=config)
                 self.instances[name].start(wait=False)
             else:
@@ -163,7 +163,7 @@ def autoscaling_example_replaces_failed_instance(stage):
     file = stage.directory / "web.cfg"
     keeper = stage.agent("starling", "keeper", handle="", environment=with_programs(stage))
     provider = Provider(stage, keeper)
-    config = settings("examples/autoscaling/keeper.json", {
+    config = settings("docs/examples/autoscaling/keeper.json", {
         "/usr/share/doc/starling/examples": EXAMPLES, "/run/starling/web.cfg": file, "/usr/local/bin": stage.directory, "+30s": "+3s"})
     (keeper.directory / "config.json").write_text(json.dumps(config))
     keeper.environment["SERF_RPC_ADDR"] = keeper.rpc

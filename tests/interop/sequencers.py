@@ -10,7 +10,7 @@ from failures import PartitionedNetwork
 from harness import BINARIES, check, expect, expect_equal, new_key
 from order import Members, Record, call, publish
 
-# Longer than a sequencer may be absent before another checks whether it has left (order/election.h).
+# Longer than a sequencer may be absent before another checks whether it has left (node/order/election.h).
 RETURN_SECONDS = 13
 
 

@@ -1,4 +1,4 @@
-"""The HTTP API with real clients: curl, and Prometheus with the files in examples/prometheus."""
+"""The HTTP API with real clients: curl, and Prometheus with the files in docs/examples/prometheus."""
 import json
 import re
 import subprocess
@@ -7,7 +7,7 @@ import urllib.parse
 import consumers
 from harness import ROOT, Failure, check, expect, expect_equal
 
-EXAMPLES = ROOT / "examples/prometheus"
+EXAMPLES = ROOT / "docs/examples/prometheus"
 TOKEN = "a token for checks"
 
 

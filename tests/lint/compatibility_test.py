@@ -123,7 +123,7 @@ class Compatibility(unittest.TestCase):
             self.assertEqual(verdict == "own", name in unknown, f"{name} is {verdict}")
 
     def test_rpc_commands_match_starling(self):
-        source = (ROOT / "agent/rpc/session.cc").read_text()
+        source = (ROOT / "agent/api/rpc/session.cc").read_text()
         table = re.search(r"Command, \d+> commands(.*?)}};", source, re.DOTALL)[1]
         self.compare("RPC", set(re.findall(r'[({]"([a-z-]+)"[),]', table)))
 

@@ -22,7 +22,7 @@ class DirectoryTests(unittest.TestCase):
         return output
 
     def test_unknown_directory_lists_valid_ones(self):
-        output = self.check(["core/unknown"], 2, "no tests in 'core/unknown'", " core/swim ", " agent/rpc ")
+        output = self.check(["core/unknown"], 2, "no tests in 'core/unknown'", " core/swim ", " agent/api/rpc ")
         self.assertNotIn("tests/core", output)
 
     def test_equivalent_spellings_of_a_directory_are_accepted(self):

@@ -47,7 +47,7 @@ class Layers(unittest.TestCase):
     def test_include_of_higher_layer_is_reported(self):
         self.check({"wire/word.h": '#include "core/swim/rules.h"\n'}, "wire/word.h:1: wire must not include core/swim")
         self.check({"core/base/time.h": '#include "core/engine/shard.h"\n'}, "higher layer")
-        self.check({"io/port.h": '  #  include "sim/world.h"\n'}, "higher layer")
+        self.check({"io/port.h": '  #  include "sim/world/world.h"\n'}, "higher layer")
 
     def test_include_of_sibling_layer_is_reported(self):
         self.check({"core/swim/rules.h": '#include "core/serf/tags.h"\n'}, "sibling layer")

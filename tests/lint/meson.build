@@ -1,6 +1,5 @@
 # Checks of the rules in STYLE.md, and tests of those checks. The timeouts allow for a machine that is ten times slower.
 scripts = meson.project_source_root() / 'scripts'
-python = import('python').find_installation('python3')
 
 test('layers', python, args: [scripts / 'checks/layers.py'], suite: 'lint', timeout: 300)
 test('tidy', python, args: [scripts / 'checks/tidy.py'], suite: 'lint', timeout: 300)

@@ -23,7 +23,7 @@ class Wording(unittest.TestCase):
         for name, text in [("core/a.h", "// One lane."), ("core/a.h", "int lanes_max;"), ("core/a.h", "class RunLane;"),
                            ("core/a.h", "class IOLane;"), ("core/a.h", "#define MAX_LANES 1"),
                            ("agent/a.cc", r'log("one\nlane");'), ("docs/a.md", "Lanes are fast."),
-                           ("scripts/a", "run --lanes 2"), ("agent/web/page.html", "<p>lane</p>")]:
+                           ("scripts/a", "run --lanes 2"), ("agent/api/web/page.html", "<p>lane</p>")]:
             with self.subTest(text):
                 self.assertRegex(self.violations(name, "\n" + text), rf"^{name}:2: .* write shard\n$")
 

@@ -1,7 +1,7 @@
 // Short names for the first three nodes of a simulated world.
 #pragma once
 
-#include "sim/node_id.h"
+#include "sim/world/node_id.h"
 
 namespace starling::sim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "core/node/sequence.h"
+#include "core/state/sequence.h"
 #include "wire/tags.h"
 
 namespace starling::test {

@@ -61,7 +61,8 @@ enum class MemberStatus : std::uint8_t {
   leaving = 2,
   left = 3,
   failed = 4,
-  unreachable = 6,  // its cell has no live bridge (fleet/view.h); the engine never uses this value
+  unreachable =
+      6,  // its cell has no live bridge (node/fleet/view.h); the engine never uses this value
 };
 constexpr std::string_view to_text(MemberStatus status) {
   switch (status) {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "member/query/query_filters.h"
+#include "node/member/query/query_filters.h"
 
 namespace starling::agent {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <sys/socket.h>
 
-#include "agent/rpc/messages.h"
+#include "agent/api/rpc/messages.h"
 #include "tests/agent/bench/bench_node.h"
 
 namespace starling::agent {

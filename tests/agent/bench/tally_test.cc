@@ -2,10 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/base/event_loop.h"
 #include "agent/base/member_names.h"
 #include "agent/bench/schedule.h"
-#include "agent/loop/event_loop.h"
-#include "member/base/durations.h"
+#include "node/member/base/durations.h"
 
 namespace starling::agent {
 namespace {

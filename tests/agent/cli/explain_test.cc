@@ -1,5 +1,5 @@
-#include "agent/members/explain.h"
-#include "agent/rpc/explain_messages.h"
+#include "agent/status/explain.h"
+#include "agent/api/rpc/explain_messages.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {

@@ -1,6 +1,6 @@
 #include <future>
 
-#include "agent/rpc/server.h"
+#include "agent/api/rpc/server.h"
 #include "tests/agent/cli/replay.h"
 #include "tests/agent/service_fixture.h"
 #include "tests/support/temporary_directory.h"

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/rpc/messages.h"
+#include "agent/api/rpc/messages.h"
 
 namespace starling::agent::cli {
 namespace {

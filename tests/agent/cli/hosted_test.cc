@@ -1,4 +1,4 @@
-#include "member/mirror/tag_sets.h"
+#include "node/member/mirror/tag_sets.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {

@@ -1,5 +1,5 @@
-#include "member/base/go_text.h"
-#include "order/token.h"
+#include "node/member/base/go_text.h"
+#include "node/order/token.h"
 #include "tests/agent/cli/replay.h"
 
 namespace starling::agent::cli {

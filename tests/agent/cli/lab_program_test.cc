@@ -1,4 +1,4 @@
-// tests/tools/program_test.py tests the forwarding itself, which replaces the process.
+// tests/sim/lab/cli/program_test.py tests the forwarding itself, which replaces the process.
 #include "agent/cli/lab_program.h"
 
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
-#include "member/mirror/mirror.h"
+#include "node/member/mirror/mirror.h"
 #include "tests/agent/cli/replay.h"
-#include "tests/member/member_event.h"
+#include "tests/node/member/member_event.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -1,7 +1,7 @@
 #include "tests/agent/cli/replay.h"
 
 #include "agent/base/text_file.h"
-#include "member/mirror/tag_sets.h"
+#include "node/member/mirror/tag_sets.h"
 
 namespace starling::agent::cli {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/dns/addresses.h"
+#include "agent/base/dns/addresses.h"
 
 namespace starling::agent {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/members/service_tag.h"
+#include "agent/config/service_tag.h"
 #include "tests/agent/discovery/some_members.h"
 
 namespace starling::agent {

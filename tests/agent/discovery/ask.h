@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/base/dns/message.h"
 #include "agent/discovery/dns_message.h"
-#include "agent/dns/message.h"
 #include "wire/base/bytes.h"
 
 namespace starling::agent {

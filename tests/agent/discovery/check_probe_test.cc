@@ -14,7 +14,7 @@
 
 #include <fstream>
 
-#include "agent/config/listen_socket.h"
+#include "agent/base/listen_socket.h"
 
 // Overrides the C library's function, also for libcurl: one name simulates a dead name server.
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* hints,
@@ -32,12 +32,12 @@ namespace starling::agent {
 namespace {
 
 using namespace std::chrono_literals;
-using Kind = CheckSpec::Kind;
+using ProbeKind = CheckSpec::Kind;
 constexpr Duration check_probe_timeout = 60s;
 
 class CheckProbeTest : public ::testing::Test {
  protected:
-  CheckProbe::Answer ask(Kind kind, const std::string& what,
+  CheckProbe::Answer ask(ProbeKind kind, const std::string& what,
                          Duration timeout = check_probe_timeout) {
     CheckProbe probe(loop, {.kind = kind, .what = what, .timeout = timeout}, {"WORD=here"});
     std::optional<CheckProbe::Answer> answered;
@@ -77,7 +77,7 @@ TEST_F(CheckProbeTest, DestructorKillsRunningCommand) {
   pid_t pid = 0;
   {
     CheckProbe probe(loop,
-                     {.kind = Kind::script,
+                     {.kind = ProbeKind::script,
                       .what = "echo $$ >" + file + "; exec sleep 100",
                       .timeout = check_probe_timeout},
                      {"PATH=/usr/bin:/bin"});
@@ -93,19 +93,19 @@ TEST_F(CheckProbeTest, DestructorKillsRunningCommand) {
 }
 
 TEST_F(CheckProbeTest, CommandPassesOnlyWithExitStatus0) {
-  EXPECT_TRUE(ask(Kind::script, "test \"$WORD\" = here").healthy);
-  const auto failed = ask(Kind::script, "exit 3");
+  EXPECT_TRUE(ask(ProbeKind::script, "test \"$WORD\" = here").healthy);
+  const auto failed = ask(ProbeKind::script, "exit 3");
   EXPECT_FALSE(failed.healthy);
   EXPECT_EQ(failed.text, "exit status 3");
-  EXPECT_FALSE(ask(Kind::script, "sleep 600", 100ms).healthy);
+  EXPECT_FALSE(ask(ProbeKind::script, "sleep 600", 100ms).healthy);
 }
 
 TEST_F(CheckProbeTest, TcpCheckPassesIfPortAccepts) {
   const std::string address = serve("");
-  EXPECT_TRUE(ask(Kind::tcp, address).healthy);
+  EXPECT_TRUE(ask(ProbeKind::tcp, address).healthy);
   loop.forget(listen_socket->descriptor());
   listen_socket->close();
-  EXPECT_FALSE(ask(Kind::tcp, address).healthy);
+  EXPECT_FALSE(ask(ProbeKind::tcp, address).healthy);
 }
 
 TEST_F(CheckProbeTest, HttpCheckPassesOnlyWith2xx) {
@@ -113,19 +113,19 @@ TEST_F(CheckProbeTest, HttpCheckPassesOnlyWith2xx) {
       {"200 OK", true}, {"204 No Content", true}, {"302 Found", false}, {"503 Busy", false}};
   for (const auto& [status, healthy] : answers) {
     const std::string address = serve("HTTP/1.1 " + status + "\r\nContent-Length: 0\r\n\r\n");
-    const auto answer = ask(Kind::http, "http://" + address + "/health");
+    const auto answer = ask(ProbeKind::http, "http://" + address + "/health");
     EXPECT_EQ(answer.healthy, healthy);
     EXPECT_EQ(answer.text, "HTTP " + status.substr(0, 3));
   }
 }
 
 TEST_F(CheckProbeTest, HttpCheckFailsOnTimeout) {
-  EXPECT_FALSE(ask(Kind::http, "http://" + serve(""), 100ms).healthy);
+  EXPECT_FALSE(ask(ProbeKind::http, "http://" + serve(""), 100ms).healthy);
 }
 
 TEST_F(CheckProbeTest, DeadNameServerDoesNotBlock) {
   const Instant start = EventLoop::now();
-  EXPECT_FALSE(ask(Kind::http, "http://slow.example/", 100ms).healthy);
+  EXPECT_FALSE(ask(ProbeKind::http, "http://slow.example/", 100ms).healthy);
   EXPECT_LT(EventLoop::now() - start, 4s);
 }
 

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/config/listen_socket.h"
+#include "agent/base/listen_socket.h"
 
 namespace starling::agent {
 namespace {

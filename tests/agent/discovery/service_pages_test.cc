@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "tests/agent/api/http/read_body.h"
 #include "tests/agent/discovery/some_members.h"
-#include "tests/agent/http/read_body.h"
 
 namespace starling::agent {
 namespace {

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "agent/base/member_names.h"
-#include "member/mirror/mirror.h"
-#include "member/mirror/tag_text.h"
+#include "node/member/mirror/mirror.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent {
 

@@ -12,7 +12,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "agent/rpc/messages.h"
+#include "agent/api/rpc/messages.h"
 #include "io/file.h"
 #include "tests/agent/agent_thread.h"
 #include "tests/agent/hostile_peers/messages.h"

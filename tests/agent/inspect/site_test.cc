@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/agent/http/read_body.h"
+#include "tests/agent/api/http/read_body.h"
 #include "tests/agent/inspect/fixtures.h"
 
 namespace starling::agent::inspect {

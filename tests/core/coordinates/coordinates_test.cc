@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const Peer target{.name = "target", .host = 2};
+const Peer measured_peer{.name = "target", .host = 2};
 
 EngineOptions quiet_options() {
   EngineOptions options = LoneNode::options_named("me");
@@ -42,7 +42,7 @@ class Coordinates : public testing::TestWithParam<std::uint32_t> {
  protected:
   void start(const EngineOptions& options = quiet_options()) {
     node_.emplace(options, GetParam());
-    node_->receive_message(0, target.alive(1));
+    node_->receive_message(0, measured_peer.alive(1));
     node_->take_packets();
   }
   // Advances time until the node pings the target, and returns the sequence number.

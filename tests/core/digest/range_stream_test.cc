@@ -18,7 +18,7 @@ constexpr SyncHeader stream_header{.exchange = ExchangeId{5}};
 constexpr RangeStream::RetryPolicy policy{.response_timeout = milliseconds(10), .attempts_max = 3};
 
 // Two MemberBags and an in-memory link that can drop the peer's messages.
-struct Pair {
+struct RangePair {
   test::MemberBag ours{{.coded_symbols = 0}};
   test::MemberBag theirs{{.coded_symbols = 0}};
   test::ArenaBlock block{RangeStream::footprint() + cache_line_bytes};
@@ -28,7 +28,7 @@ struct Pair {
   std::uint32_t asked = 0, rows_sent = 0;
   std::function<bool()> should_drop = [] { return false; };
 
-  Pair() {
+  RangePair() {
     ours.on_send(
         [&](const Endpoint&, Bytes bytes) { to_them.emplace_back(bytes.begin(), bytes.end()); });
     theirs.on_send(
@@ -75,11 +75,11 @@ struct Pair {
 };
 
 TEST(RangeStream, MakesTablesEqual) {
-  Pair pair;
-  Pair::fill(pair.ours, 0, 3000);
-  Pair::fill(pair.theirs, 2000, 6000);
-  Pair::fill(pair.theirs, 2000, 2500, 7);
-  Pair::fill(pair.ours, 2500, 3000, 7);
+  RangePair pair;
+  RangePair::fill(pair.ours, 0, 3000);
+  RangePair::fill(pair.theirs, 2000, 6000);
+  RangePair::fill(pair.theirs, 2000, 2500, 7);
+  RangePair::fill(pair.ours, 2500, 3000, 7);
   pair.stream.clear();
   pair.stream.select(0, 0);
   pair.begin(4000);
@@ -92,7 +92,7 @@ TEST(RangeStream, MakesTablesEqual) {
 }
 
 TEST(RangeStream, IsDoneWhenNoBucketIsSelected) {
-  Pair pair;
+  RangePair pair;
   pair.stream.clear();
   pair.begin(0);
   EXPECT_TRUE(pair.stream.done());
@@ -100,8 +100,8 @@ TEST(RangeStream, IsDoneWhenNoBucketIsSelected) {
 }
 
 TEST(RangeStream, FetchesOnlySelectedBuckets) {
-  Pair pair;
-  Pair::fill(pair.theirs, 0, 5000);
+  RangePair pair;
+  RangePair::fill(pair.theirs, 0, 5000);
   pair.stream.clear();
   pair.stream.select(12, 100);
   pair.stream.select(9, 200);
@@ -113,8 +113,8 @@ TEST(RangeStream, FetchesOnlySelectedBuckets) {
 }
 
 TEST(RangeStream, RetriesAfterLoss) {
-  Pair pair;
-  Pair::fill(pair.theirs, 0, 4000);
+  RangePair pair;
+  RangePair::fill(pair.theirs, 0, 4000);
   pair.stream.clear();
   pair.stream.select(0, 0);
   Rng rng(3);
@@ -131,7 +131,7 @@ TEST(RangeStream, RetriesAfterLoss) {
 }
 
 TEST(RangeStream, GivesUpOnUnresponsivePeer) {
-  Pair pair;
+  RangePair pair;
   pair.stream.clear();
   pair.stream.select(0, 0);
   pair.begin(1'000'000);
@@ -150,8 +150,8 @@ TEST(RangeStream, GivesUpOnUnresponsivePeer) {
 
 // Covers unrequested pages, unrequested ranges and duplicates.
 TEST(RangeStream, AcceptsOnlyRequestedPages) {
-  Pair pair;
-  Pair::fill(pair.ours, 0, 10);
+  RangePair pair;
+  RangePair::fill(pair.ours, 0, 10);
   pair.stream.clear();
   pair.stream.select(12, 7);
   pair.begin(1'000'000);

@@ -20,11 +20,11 @@ Keyring ring_of(std::initializer_list<AesKey> keys) {
   for (const AesKey& key : keys) EXPECT_TRUE(ring.add(key).has_value());
   return ring;
 }
-const ByteVector one = raw_key(1), two = raw_key(2, 24), three = raw_key(3, 32);
+const ByteVector key_one = raw_key(1), key_two = raw_key(2, 24), key_three = raw_key(3, 32);
 
 EngineOptions keyed_options(std::string name = "me") {
   EngineOptions options = LoneNode::options_named(std::move(name));
-  options.keyring = ring_of({*AesKey::from(one), *AesKey::from(two)});
+  options.keyring = ring_of({*AesKey::from(key_one), *AesKey::from(key_two)});
   return options;
 }
 
@@ -70,7 +70,7 @@ Done refused(std::string text) {
 
 TEST(Rekey, FailsWithoutKeyring) {
   LoneNode node = quiet_node();
-  EXPECT_EQ(do_command(node, Change::install, one),
+  EXPECT_EQ(do_command(node, Change::install, key_one),
             refused("No keyring to modify (encryption not enabled)"));
 }
 
@@ -78,18 +78,19 @@ TEST(Rekey, RejectedChangesLeaveKeyringUnchanged) {
   LoneNode node(keyed_options());
   EXPECT_EQ(do_command(node, Change::install, raw_key(1, 15)),
             refused("key size must be 16, 24 or 32 bytes"));
-  EXPECT_EQ(do_command(node, Change::use, three), refused("Requested key is not in the keyring"));
-  EXPECT_EQ(do_command(node, Change::remove, one),
+  EXPECT_EQ(do_command(node, Change::use, key_three),
+            refused("Requested key is not in the keyring"));
+  EXPECT_EQ(do_command(node, Change::remove, key_one),
             refused("Removing the primary key is not allowed"));
-  EXPECT_EQ(do_command(node, Change::remove, three), done_ok())
+  EXPECT_EQ(do_command(node, Change::remove, key_three), done_ok())
       << "removing an absent key succeeds";
-  EXPECT_EQ(do_command(node, Change::install, two), done_ok())
+  EXPECT_EQ(do_command(node, Change::install, key_two), done_ok())
       << "installing a present key succeeds";
   for (std::uint8_t i = 10; i < 10 + Keyring::keys_max - 2; ++i) {
     EXPECT_EQ(do_command(node, Change::install, raw_key(i)), done_ok());
   }
-  EXPECT_EQ(do_command(node, Change::install, three), refused("keyring is full"));
-  node.receive(sealed_ping(one, 5));
+  EXPECT_EQ(do_command(node, Change::install, key_three), refused("keyring is full"));
+  node.receive(sealed_ping(key_one, 5));
   EXPECT_EQ(node.take_packets().size(), 1u);
 }
 
@@ -100,20 +101,20 @@ TEST(Rekey, InstallUseRemove) {
     node.receive(sealed_ping(key, 5));
     return node.take_packets();
   };
-  EXPECT_EQ(answers(three).size(), 0u);
-  EXPECT_EQ(do_command(node, Change::install, three), done_ok());
-  ASSERT_EQ(answers(three).size(), 1u);
-  EXPECT_TRUE(opens(one, answers(three).front().bytes))
+  EXPECT_EQ(answers(key_three).size(), 0u);
+  EXPECT_EQ(do_command(node, Change::install, key_three), done_ok());
+  ASSERT_EQ(answers(key_three).size(), 1u);
+  EXPECT_TRUE(opens(key_one, answers(key_three).front().bytes))
       << "an installed key decrypts but does not encrypt";
 
-  EXPECT_EQ(do_command(node, Change::use, two), done_ok());
-  ASSERT_EQ(answers(one).size(), 1u) << "the old key decrypts until it is removed";
-  EXPECT_TRUE(opens(two, answers(one).front().bytes));
+  EXPECT_EQ(do_command(node, Change::use, key_two), done_ok());
+  ASSERT_EQ(answers(key_one).size(), 1u) << "the old key decrypts until it is removed";
+  EXPECT_TRUE(opens(key_two, answers(key_one).front().bytes));
 
-  EXPECT_EQ(do_command(node, Change::remove, one), done_ok());
-  EXPECT_EQ(answers(one).size(), 0u);
-  EXPECT_EQ(answers(three).size(), 1u);
-  EXPECT_EQ(answers(two).size(), 1u);
+  EXPECT_EQ(do_command(node, Change::remove, key_one), done_ok());
+  EXPECT_EQ(answers(key_one).size(), 0u);
+  EXPECT_EQ(answers(key_three).size(), 1u);
+  EXPECT_EQ(answers(key_two).size(), 1u);
 }
 
 TEST(Rekey, AllShardsSwitchBeforeCommandCompletes) {
@@ -124,15 +125,15 @@ TEST(Rekey, AllShardsSwitchBeforeCommandCompletes) {
       node.receive(shard, sealed_ping(key, 5));
       return node.take_packets();
     };
-    EXPECT_EQ(do_command(node, Change::remove, one),
+    EXPECT_EQ(do_command(node, Change::remove, key_one),
               refused("Removing the primary key is not allowed"));
-    EXPECT_EQ(do_command(node, Change::install, three), done_ok());
-    EXPECT_EQ(do_command(node, Change::use, two), done_ok());
-    EXPECT_EQ(do_command(node, Change::remove, one), done_ok());
+    EXPECT_EQ(do_command(node, Change::install, key_three), done_ok());
+    EXPECT_EQ(do_command(node, Change::use, key_two), done_ok());
+    EXPECT_EQ(do_command(node, Change::remove, key_one), done_ok());
     for (std::size_t shard = 0; shard < shards; ++shard) {
-      EXPECT_EQ(answers(shard, one).size(), 0u) << shard;
-      ASSERT_EQ(answers(shard, three).size(), 1u) << shard;
-      EXPECT_TRUE(opens(two, answers(shard, three).front().bytes)) << shard;
+      EXPECT_EQ(answers(shard, key_one).size(), 0u) << shard;
+      ASSERT_EQ(answers(shard, key_three).size(), 1u) << shard;
+      EXPECT_TRUE(opens(key_two, answers(shard, key_three).front().bytes)) << shard;
     }
   }
 }
@@ -142,7 +143,7 @@ TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
   EngineOptions options = keyed_options();
   options.capacity.members_max = 8'192;
   EngineOptions other = options;
-  other.keyring = ring_of({*AesKey::from(two), *AesKey::from(one)});
+  other.keyring = ring_of({*AesKey::from(key_two), *AesKey::from(key_one)});
   const auto filled = [](const EngineOptions& from) {
     EngineOptions still = from;
     still.swim.gossip_interval = Duration::zero();
@@ -164,7 +165,7 @@ TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
   add_members(fixed, 0, 5'000, 1);
   const std::uint64_t before = changing.stats().digest_root;
   EXPECT_NE(before, fixed.stats().digest_root);
-  EXPECT_EQ(do_command(changing, Change::use, two), done_ok());
+  EXPECT_EQ(do_command(changing, Change::use, key_two), done_ok());
   EXPECT_LT(changing.stats().digest_count, 5'001u) << "the digest is rebuilt in batches";
   // Change rows on both sides of the rebuild position, and add new rows.
   for (LoneNode* node : {&changing, &fixed}) {
@@ -175,7 +176,7 @@ TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
   fixed.advance(milliseconds(20));
   EXPECT_EQ(changing.stats().digest_count, 5'051u);
   EXPECT_EQ(changing.stats().digest_root, fixed.stats().digest_root);
-  EXPECT_EQ(do_command(changing, Change::use, two), done_ok());
+  EXPECT_EQ(do_command(changing, Change::use, key_two), done_ok());
   EXPECT_EQ(changing.stats().digest_root, fixed.stats().digest_root) << "nothing changed";
 }
 

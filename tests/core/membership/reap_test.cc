@@ -1,7 +1,7 @@
 // Tests reaping (protocol/serf section 8).
 #include <gtest/gtest.h>
 
-#include "core/node/shard_state.h"
+#include "core/state/shard_state.h"
 #include "tests/support/hand_node.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/node_helpers.h"

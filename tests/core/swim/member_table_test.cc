@@ -14,8 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct Table {
-  Table(std::uint32_t members_max, std::size_t slab_bytes)
+struct TableFixture {
+  TableFixture(std::uint32_t members_max, std::size_t slab_bytes)
       : block(MemberTable::footprint(members_max, slab_bytes)),
         table(block.arena(), members_max, slab_bytes, HashKey(1)) {}
   std::optional<Slot> insert(std::string_view name) {
@@ -30,7 +30,7 @@ struct Table {
 };
 
 TEST(MemberTable, NewRowHasInitialProtocolState) {
-  Table t(4, 1000);
+  TableFixture t(4, 1000);
   const Slot slot = t.insert("a").value();
   EXPECT_EQ(slot, Slot{0});
   EXPECT_EQ(t.table.state(slot), MemberState::dead);
@@ -46,7 +46,7 @@ TEST(MemberTable, NewRowHasInitialProtocolState) {
 // In a full table, some names overflow their home group in the index.
 TEST(MemberTable, FindsMemberByNameHashAlone) {
   constexpr std::uint32_t members = 5'000;
-  Table t(members, 400'000);
+  TableFixture t(members, 400'000);
   const auto name = [](std::uint32_t i) { return "member-" + std::to_string(i); };
   for (std::uint32_t i = 0; i < members; ++i) ASSERT_TRUE(t.insert(name(i)));
   for (std::uint32_t i = 0; i < members; ++i) {
@@ -56,7 +56,7 @@ TEST(MemberTable, FindsMemberByNameHashAlone) {
 }
 
 TEST(MemberTable, ColumnsStoreValuesAndResetOnReuse) {
-  Table t(4, 1000);
+  TableFixture t(4, 1000);
   const Slot a = t.insert("a").value(), b = t.insert("b").value();
   t.table.state(a) = MemberState::suspect;
   t.table.incarnation(a) = Incarnation{7};
@@ -90,12 +90,12 @@ TEST(MemberTable, ColumnsStoreValuesAndResetOnReuse) {
 }
 
 TEST(MemberTable, RejectsWritesWhenRowsOrStorageAreExhausted) {
-  Table t(2, 1000);
+  TableFixture t(2, 1000);
   ASSERT_TRUE(t.insert("a") && t.insert("b"));
   EXPECT_FALSE(t.insert("c"));
   EXPECT_FALSE(t.find("c"));
 
-  Table small(100, 160);  // 64 bytes for names, 96 for metadata
+  TableFixture small(100, 160);  // 64 bytes for names, 96 for metadata
   ASSERT_TRUE(small.insert("a"));
   EXPECT_FALSE(small.table.set_meta(Slot{0}, as_bytes(std::string(100, 'x'))));
   EXPECT_TRUE(small.table.set_meta(Slot{0}, as_bytes("kept")));
@@ -111,7 +111,7 @@ TEST(MemberTable, RejectsWritesWhenRowsOrStorageAreExhausted) {
 }
 
 TEST(MemberTable, DistinguishesNamesWithEqualHashes) {
-  Table t(4, 1000);
+  TableFixture t(4, 1000);
   const NameHash same{42};
   const Slot a = t.table.insert(same, "a");
   const Slot b = t.table.insert(same, "b");
@@ -125,7 +125,7 @@ TEST(MemberTable, MatchesStdMapUnderRandomUse) {
     SCOPED_TRACE(seed);
     Rng rng(seed);
     constexpr std::uint32_t members_max = 300;
-    Table t(members_max, 100'000);
+    TableFixture t(members_max, 100'000);
     std::map<std::string, std::pair<Slot, std::string>> model;
     for (int step = 0; step < 10'000; ++step) {
       const std::string name = "node-" + std::to_string(rng.below(500));

@@ -14,8 +14,8 @@
 namespace starling {
 namespace {
 
-struct Store {
-  Store(std::uint32_t members_max, std::size_t slab_bytes)
+struct MetaFixture {
+  MetaFixture(std::uint32_t members_max, std::size_t slab_bytes)
       : block(MetaStore::footprint(members_max, slab_bytes)),
         metas(block.arena(), members_max, slab_bytes) {}
   std::optional<SlabRef> put(std::string_view text) {
@@ -29,7 +29,7 @@ struct Store {
 };
 
 TEST(MetaStore, StoresEqualBytesOnce) {
-  Store s(100, 10'000);
+  MetaFixture s(100, 10'000);
   const SlabRef web = s.put("role=web").value();
   const std::size_t one = s.metas.slab_used_bytes();
   EXPECT_EQ(s.put("role=web"), web);
@@ -51,7 +51,7 @@ TEST(MetaStore, StoresEqualBytesOnce) {
 }
 
 TEST(MetaStore, FullBucketStoresUnsharedCopy) {
-  Store s(1, 100'000);  // one bucket
+  MetaFixture s(1, 100'000);  // one bucket
   std::vector<SlabRef> first;
   for (std::size_t i = 0; i < MetaStore::entries_per_bucket; ++i) {
     first.push_back(s.put("meta " + std::to_string(i)).value());
@@ -76,7 +76,7 @@ TEST(MetaStore, FullBucketStoresUnsharedCopy) {
 }
 
 TEST(MetaStore, SharesExistingStringsWhenSlabIsFull) {
-  Store s(100, 64);
+  MetaFixture s(100, 64);
   const std::string meta(40, 'm');
   const SlabRef ref = s.put(meta).value();
   EXPECT_FALSE(s.put(std::string(41, 'm')));
@@ -87,7 +87,7 @@ TEST(MetaStore, SharesExistingStringsWhenSlabIsFull) {
 TEST(MetaStore, MatchesModelUnderRandomUse) {
   for (const std::uint32_t members_max : {1u, 64u, 2000u}) {
     Rng rng(members_max);
-    Store s(members_max, 1 << 20);
+    MetaFixture s(members_max, 1 << 20);
     std::vector<std::pair<SlabRef, std::string>> users;
     for (int step = 0; step < 20'000; ++step) {
       if (users.empty() || rng.chance(0.5)) {
@@ -111,7 +111,7 @@ TEST(MetaStore, MatchesModelUnderRandomUse) {
 }
 
 TEST(MetaStore, AllocatesNothing) {
-  Store s(100, 10'000);
+  MetaFixture s(100, 10'000);
   const test::AllocationCounter allocations;
   const SlabRef ref = s.put("role=web").value();
   s.put("role=web");

@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Instant start = Instant{} + 100s;
+constexpr Instant suspected_at = Instant{} + 100s;
 constexpr Slot member{3};
 constexpr SuspicionTiming lan{.min = 4s, .max = 24s, .confirmations_needed = 2};
 
@@ -27,21 +27,22 @@ TEST(Suspicion, EachNewAccuserShortensTimeout) {
   SuspicionFixture f(8);
   Suspicions& s = f.suspicions;
   EXPECT_FALSE(s.running(member));
-  EXPECT_EQ(s.start(member, start, lan, NameHash{1}), start + 24s);
-  EXPECT_EQ(s.ends(member), start + 24s);
+  EXPECT_EQ(s.start(member, suspected_at, lan, NameHash{1}), suspected_at + 24s);
+  EXPECT_EQ(s.ends(member), suspected_at + 24s);
   EXPECT_TRUE(s.running(member));
-  EXPECT_EQ(s.started(member), start);
+  EXPECT_EQ(s.started(member), suspected_at);
   EXPECT_EQ(s.confirmations(member), 0u);
 
-  EXPECT_FALSE(s.confirm(member, start + 1s, NameHash{1}));  // the original accuser
-  EXPECT_EQ(s.confirm(member, start + 1s, NameHash{2}), start + 11'381ms);
-  EXPECT_EQ(s.ends(member), start + 11'381ms);
-  EXPECT_FALSE(s.confirm(member, start + 2s, NameHash{2}));
-  EXPECT_EQ(s.confirm(member, start + 2s, NameHash{3}), start + 4s);
-  EXPECT_FALSE(s.confirm(member, start + 2s, NameHash{4}));  // no more confirmations are needed
+  EXPECT_FALSE(s.confirm(member, suspected_at + 1s, NameHash{1}));  // the original accuser
+  EXPECT_EQ(s.confirm(member, suspected_at + 1s, NameHash{2}), suspected_at + 11'381ms);
+  EXPECT_EQ(s.ends(member), suspected_at + 11'381ms);
+  EXPECT_FALSE(s.confirm(member, suspected_at + 2s, NameHash{2}));
+  EXPECT_EQ(s.confirm(member, suspected_at + 2s, NameHash{3}), suspected_at + 4s);
+  EXPECT_FALSE(
+      s.confirm(member, suspected_at + 2s, NameHash{4}));  // no more confirmations are needed
   EXPECT_EQ(s.confirmations(member), 2u);
   EXPECT_EQ(s.confirmations_needed(member), 2u);
-  EXPECT_EQ(s.ends(member), start + 4s);
+  EXPECT_EQ(s.ends(member), suspected_at + 4s);
   const auto accusers = s.accusers(member);
   EXPECT_EQ(std::vector(accusers.begin(), accusers.end()),
             (std::vector{NameHash{1}, NameHash{2}, NameHash{3}}));
@@ -49,37 +50,39 @@ TEST(Suspicion, EachNewAccuserShortensTimeout) {
 
 TEST(Suspicion, LateConfirmationExpiresSuspicionImmediately) {
   SuspicionFixture f(8);
-  f.suspicions.start(member, start, lan, NameHash{1});
-  EXPECT_EQ(f.suspicions.confirm(member, start + 20s, NameHash{2}), start + 20s);
+  f.suspicions.start(member, suspected_at, lan, NameHash{1});
+  EXPECT_EQ(f.suspicions.confirm(member, suspected_at + 20s, NameHash{2}), suspected_at + 20s);
 }
 
 TEST(Suspicion, UsesMinimumTimeoutWhenNoConfirmationsAreNeeded) {
   SuspicionFixture f(8);
-  EXPECT_EQ(f.suspicions.start(member, start, {.min = 4s, .max = 24s}, NameHash{1}), start + 4s);
-  EXPECT_FALSE(f.suspicions.confirm(member, start, NameHash{2}));
-  EXPECT_EQ(f.suspicions.ends(member), start + 4s);
+  EXPECT_EQ(f.suspicions.start(member, suspected_at, {.min = 4s, .max = 24s}, NameHash{1}),
+            suspected_at + 4s);
+  EXPECT_FALSE(f.suspicions.confirm(member, suspected_at, NameHash{2}));
+  EXPECT_EQ(f.suspicions.ends(member), suspected_at + 4s);
 }
 
 TEST(Suspicion, DeadlinesMatchFormula) {
   for (std::uint32_t needed = 1; needed <= Suspicions::confirmers_max; ++needed) {
     SuspicionFixture f(8);
     const SuspicionTiming timing{.min = 3s, .max = 18s, .confirmations_needed = needed};
-    f.suspicions.start(member, start, timing, NameHash{0});
+    f.suspicions.start(member, suspected_at, timing, NameHash{0});
     for (std::uint32_t confirmed = 1; confirmed <= needed; ++confirmed) {
       const Duration timeout = suspicion_remaining(
           {.confirmations = confirmed, .confirmations_needed = needed, .min = 3s, .max = 18s});
-      EXPECT_EQ(f.suspicions.confirm(member, start + 1s, NameHash{confirmed}), start + timeout);
+      EXPECT_EQ(f.suspicions.confirm(member, suspected_at + 1s, NameHash{confirmed}),
+                suspected_at + timeout);
     }
-    EXPECT_FALSE(f.suspicions.confirm(member, start + 1s, NameHash{99}));
+    EXPECT_FALSE(f.suspicions.confirm(member, suspected_at + 1s, NameHash{99}));
   }
 }
 
 TEST(Suspicion, ConfirmationsAreCappedAtMaximum) {
   SuspicionFixture f(8);
-  f.suspicions.start(member, start, {.min = 1s, .max = 6s, .confirmations_needed = 50},
+  f.suspicions.start(member, suspected_at, {.min = 1s, .max = 6s, .confirmations_needed = 50},
                      NameHash{0});
   std::uint32_t confirmed = 0;
-  while (f.suspicions.confirm(member, start, NameHash{confirmed + 1})) ++confirmed;
+  while (f.suspicions.confirm(member, suspected_at, NameHash{confirmed + 1})) ++confirmed;
   EXPECT_EQ(confirmed, Suspicions::confirmers_max);
 }
 
@@ -98,9 +101,9 @@ TEST(Suspicion, ForgetFreesRecordForReuse) {
       ASSERT_EQ(s.confirmations(slot), 1u);
       s.forget(slot);
     } else {
-      s.start(slot, start + step * 1s, lan, NameHash{i});
-      ASSERT_TRUE(s.confirm(slot, start + step * 1s, NameHash{7}));
-      ASSERT_EQ(s.started(slot), start + step * 1s);
+      s.start(slot, suspected_at + step * 1s, lan, NameHash{i});
+      ASSERT_TRUE(s.confirm(slot, suspected_at + step * 1s, NameHash{7}));
+      ASSERT_EQ(s.started(slot), suspected_at + step * 1s);
     }
     running[i] = !running[i];
     ASSERT_EQ(s.size(), static_cast<std::uint32_t>(running[0]) + running[1]);

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/node/row_digest.h"
+#include "core/state/row_digest.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/node_pair.h"
 

@@ -5,8 +5,8 @@
 
 #include "core/membership/membership.h"
 #include "core/membership/status.h"
-#include "core/node/row_digest.h"
 #include "core/shard/shard_messages_in.h"
+#include "core/state/row_digest.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"

@@ -1,0 +1,116 @@
+// GET /v1/stream: server-sent events for web pages, `curl -N` and shell scripts.
+//
+// A client subscribes to topics and gets its own StreamTopic for each. A topic first sends its
+// initial state, in batches and as fast as the client reads. It then sends changes until the client
+// disconnects. There is no gap between the initial state and the changes, and buffers do not grow
+// with the cluster. To add a topic, derive from StreamTopic, register a callback with the event
+// source (node/member/base/callback_list.h), and add the topic in Servers.
+//
+// Bounds: streams_max clients, and waiting_bytes_max buffered for each. On overflow the buffer is
+// dropped, the client receives a `reload` event, and the stream ends. A client that reconnects
+// receives the initial state again; there is no replay. User events do not count towards that
+// bound. Backpressure limits them, and a `gap` event reports any that the client missed. Control
+// thread only.
+#pragma once
+
+#include <expected>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "agent/api/http/exchange.h"
+#include "agent/base/event_loop.h"
+#include "agent/handlers/backpressure.h"
+
+namespace starling::agent {
+
+// The output buffer of one client.
+class StreamOutput {
+ public:
+  static constexpr std::size_t waiting_bytes_max = std::size_t{1} << 20;
+
+  explicit StreamOutput(Backpressure& backpressure) : consumer_(backpressure, "http") {}
+
+  // Queues an event; may be called at any time. `data` is JSON or other text without line breaks.
+  void send(std::string_view event, std::string_view data);
+  // Returns true if a user event with a payload of `bytes` may be sent. Otherwise counts it as
+  // missed.
+  bool admit_user_event(std::size_t bytes);
+  void send_user_event(std::string_view data);
+  // Reports `count` user events that the agent did not receive. `sender` may be empty.
+  void send_gap(std::string_view sender, std::uint64_t count);
+  // Returns false once the client lags too far. It then receives only a final `reload` event.
+  bool open() const { return !overflowed_; }
+  // Drops the buffered events and ends the stream with a `reload` event. Use it when a client is
+  // too slow or too expensive to serve.
+  void end_with_reload();
+
+ private:
+  friend class EventStreams;
+  void comment();  // keeps proxy connections open and detects a disconnected client
+  void wake();
+
+  void append(std::string_view event, std::string_view data);
+  void take(std::string& chunk);
+  std::size_t buffered() const { return waiting_.size() - taken_; }
+
+  Backpressure::Consumer consumer_;
+  std::string waiting_;
+  std::size_t taken_ = 0;       // bytes at the front of waiting_ that the server has read
+  std::size_t user_bytes_ = 0;  // at least the bytes of user events and gaps that are buffered
+  std::uint64_t missed_ = 0;    // user events that no gap has reported yet
+  bool overflowed_ = false;
+  std::function<void()> wake_;
+};
+
+// One client's subscription to one topic. It exists for the duration of the connection.
+class StreamTopic {
+ public:
+  virtual ~StreamTopic() = default;
+  // Sends the next batch of the initial state: tens of KiB, or well under a millisecond of work.
+  // Called when the client has consumed the previous batch. Returns false after the last batch.
+  virtual bool send_initial_batch() { return false; }
+};
+
+class EventStreams {
+ public:
+  static constexpr std::size_t streams_max = 16;
+  // The open streams share this much buffer space for user events, in equal parts.
+  static constexpr std::size_t user_event_bytes_max = streams_max * 2 * Backpressure::full_bytes;
+  static constexpr Duration comment_interval = std::chrono::seconds(15);
+  static constexpr std::string_view content_type = "text/event-stream";
+  // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
+  static constexpr std::string_view preamble = "retry: 2000\n\n";
+
+  EventStreams(EventLoop& loop, Backpressure& backpressure)
+      : loop_(loop), backpressure_(backpressure) {}
+  ~EventStreams() { loop_.cancel(comment_timer_); }
+  EventStreams(const EventStreams&) = delete;
+  EventStreams& operator=(const EventStreams&) = delete;
+
+  // Creates a topic. `request` provides query parameters for filters and is valid only during the
+  // call. `out` outlives the topic. An error is returned to the client with status 400.
+  using MakeTopic = std::function<std::expected<std::unique_ptr<StreamTopic>, std::string>(
+      const HttpRequest& request, StreamOutput& out)>;
+  void add(std::string_view topic, MakeTopic make) { topics_.emplace(topic, std::move(make)); }
+
+  // The handler of GET /v1/stream.
+  void open(const HttpRequest& request, const HttpDone& done);
+  std::size_t streams() const;
+
+ private:
+  class Stream;
+  void comment_all();
+
+  EventLoop& loop_;
+  Backpressure& backpressure_;
+  std::map<std::string, MakeTopic, std::less<>> topics_;
+  // Shared with the streams, which may outlive this object in the server.
+  std::shared_ptr<std::map<const void*, StreamOutput*>> open_ =
+      std::make_shared<std::map<const void*, StreamOutput*>>();
+  EventLoop::TimerId comment_timer_ = 0;
+};
+
+}  // namespace starling::agent

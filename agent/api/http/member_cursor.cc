@@ -1,0 +1,25 @@
+#include "agent/api/http/member_cursor.h"
+
+#include <utility>
+
+namespace starling::agent {
+
+std::expected<MemberCursor, std::string> MemberCursor::from(const HttpRequest& request,
+                                                            const MembersMirror& members) {
+  MembersFilteredRequest criteria{.name = std::string(request.argument("name")),
+                                  .status = std::string(request.argument("status")),
+                                  .tags = {}};
+  for (const auto& [key, value] : request.arguments) {
+    if (key != "tag") continue;
+    const std::size_t equals = value.find('=');
+    if (equals == std::string::npos)
+      return std::unexpected("invalid tag filter: expected KEY=EXPRESSION");
+    criteria.tags[value.substr(0, equals)] = value.substr(equals + 1);
+  }
+  auto filter = MemberFilter::from(criteria);
+  if (!filter) return std::unexpected("regular expression is invalid or too large");
+  const std::uint64_t row = request.number("from", 0, UINT32_MAX);
+  return MemberCursor(std::move(*filter), members, static_cast<std::uint32_t>(row));
+}
+
+}  // namespace starling::agent

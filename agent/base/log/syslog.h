@@ -1,0 +1,50 @@
+// Sends log lines to syslog. protocol/serf section 16.6.
+//
+// Implements the local syslog protocol directly, to control the tag and facility and to report a
+// missing daemon at startup. Sends never block. A message that the daemon does not accept is
+// counted as lost, and a broken connection is reopened. Owned by the agent; control thread only.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/base/log/log.h"
+#include "io/file.h"
+
+namespace starling::agent {
+
+// Returns the code of a facility such as "LOCAL0" (16) or "DAEMON" (3), not yet multiplied by 8 as
+// in a message's priority. Case-insensitive.
+std::optional<int> syslog_facility_from(std::string_view text);
+// Maps a log level to a syslog severity: TRACE 7, DEBUG 6, INFO 5, WARN 4, ERR 3.
+int syslog_severity(LogLevel level);
+
+class Syslog {
+ public:
+  // Connects to the first of `sockets` that accepts a connection. The error text matches Serf's.
+  static std::expected<Syslog, std::string> open(std::string_view facility,
+                                                 std::vector<std::string> sockets = {
+                                                     "/dev/log", "/var/run/syslog",
+                                                     "/var/run/log"});
+
+  // Sends `line` without its time and level prefix.
+  void write(const LogLine& line);
+  std::uint64_t lost() const { return lost_; }
+
+ private:
+  Syslog(int facility, std::vector<std::string> sockets)
+      : facility_(facility), sockets_(std::move(sockets)) {}
+  bool connect();
+
+  int facility_;
+  std::vector<std::string> sockets_;
+  io::File socket_;
+  bool stream_ = false;
+  std::uint64_t lost_ = 0;
+};
+
+}  // namespace starling::agent

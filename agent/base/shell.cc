@@ -1,0 +1,144 @@
+#include "agent/base/shell.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <set>
+#include <string_view>
+#include <utility>
+
+namespace starling::agent {
+
+namespace {
+
+struct Pipe {
+  io::File read_end, write_end;
+};
+
+// Both ends are above descriptor 2, so that dup2 in the child cannot overwrite one of them.
+std::expected<Pipe, int> make_pipe() {
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return std::unexpected(errno);
+  Pipe pipe{io::File(ends[0]), io::File(ends[1])};
+  for (io::File* end : {&pipe.read_end, &pipe.write_end}) {
+    if (end->descriptor() > 2) continue;
+    io::File higher(::fcntl(end->descriptor(), F_DUPFD_CLOEXEC, 3));
+    if (!higher.open()) return std::unexpected(errno);
+    *end = std::move(higher);
+  }
+  return pipe;
+}
+
+void set_nonblocking(const io::File& file) {
+  ::fcntl(file.descriptor(), F_SETFL, ::fcntl(file.descriptor(), F_GETFL) | O_NONBLOCK);
+}
+
+// Keeps only the last entry of a duplicate name, because programs differ in which one they use.
+std::vector<char*> environment_pointers(const std::vector<std::string>& environment) {
+  std::vector<char*> pointers;
+  std::set<std::string_view> names;
+  for (auto entry = environment.rbegin(); entry != environment.rend(); ++entry) {
+    const std::string_view text = *entry;
+    if (names.insert(text.substr(0, text.find('='))).second) {
+      pointers.push_back(const_cast<char*>(entry->c_str()));
+    }
+  }
+  std::reverse(pointers.begin(), pointers.end());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+// `standard` becomes the descriptors 0 to 2 of the shell. Returns 0 or an errno.
+int spawn_shell(std::string command, char* const* environment, std::array<int, 3> standard,
+                pid_t& pid) {
+  posix_spawn_file_actions_t actions;
+  posix_spawnattr_t attributes;
+  if (const int error = ::posix_spawn_file_actions_init(&actions)) return error;
+  if (const int error = ::posix_spawnattr_init(&attributes)) {
+    ::posix_spawn_file_actions_destroy(&actions);
+    return error;
+  }
+  ::posix_spawn_file_actions_adddup2(&actions, standard[0], 0);
+  ::posix_spawn_file_actions_adddup2(&actions, standard[1], 1);
+  ::posix_spawn_file_actions_adddup2(&actions, standard[2], 2);
+  ::posix_spawn_file_actions_addclosefrom_np(&actions, 3);
+
+  sigset_t none, all;
+  ::sigemptyset(&none);
+  ::sigfillset(&all);
+  ::posix_spawnattr_setsigmask(&attributes, &none);
+  ::posix_spawnattr_setsigdefault(&attributes, &all);
+  ::posix_spawnattr_setpgroup(&attributes, 0);
+  ::posix_spawnattr_setflags(
+      &attributes,
+      static_cast<short>(POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF));
+
+  std::string shell = "sh", option = "-c";
+  const std::array<char*, 4> arguments = {shell.data(), option.data(), command.data(), nullptr};
+  const int error =
+      ::posix_spawn(&pid, "/bin/sh", &actions, &attributes, arguments.data(), environment);
+  ::posix_spawnattr_destroy(&attributes);
+  ::posix_spawn_file_actions_destroy(&actions);
+  return error;
+}
+
+}  // namespace
+
+std::vector<std::string> own_environment() {
+  std::vector<std::string> environment;
+  for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+    environment.emplace_back(*entry);
+  }
+  return environment;
+}
+
+std::expected<ShellProcess, int> start_shell(const std::string& command,
+                                             const std::vector<std::string>& environment,
+                                             ErrorOutput error_output) {
+  auto input = make_pipe();
+  if (!input) return std::unexpected(input.error());
+  auto output = make_pipe();
+  if (!output) return std::unexpected(output.error());
+  ShellProcess process{.input = std::move(input->write_end), .output = std::move(output->read_end)};
+  set_nonblocking(process.input);
+  set_nonblocking(process.output);
+  io::File errors_write_end;
+  if (error_output == ErrorOutput::separate) {
+    auto errors = make_pipe();
+    if (!errors) return std::unexpected(errors.error());
+    process.errors = std::move(errors->read_end);
+    errors_write_end = std::move(errors->write_end);
+    set_nonblocking(process.errors);
+  }
+  const std::array standard{
+      input->read_end.descriptor(), output->write_end.descriptor(),
+      (errors_write_end.open() ? errors_write_end : output->write_end).descriptor()};
+  const std::vector<char*> pointers = environment_pointers(environment);
+  if (const int error = spawn_shell(command, pointers.data(), standard, process.pid)) {
+    return std::unexpected(error);
+  }
+  return process;
+}
+
+void drain_in_background(io::File output) {
+  // The reader shares the pipe's flags and needs blocking reads.
+  ::fcntl(output.descriptor(), F_SETFL, ::fcntl(output.descriptor(), F_GETFL) & ~O_NONBLOCK);
+  const io::File dev_null(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  if (!dev_null.open()) return;
+  pid_t pid = -1;
+  // The shell starts `cat` in the background and exits, so this process need not reap `cat`. `&`
+  // redirects standard input to /dev/null, so the pipe is passed as descriptor 3.
+  const std::string command = "exec 3<&0; trap '' HUP INT TERM; cat <&3 3<&- &";
+  const std::array standard{output.descriptor(), dev_null.descriptor(), dev_null.descriptor()};
+  if (spawn_shell(command, environ, standard, pid) != 0) return;
+  while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
+  }
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,62 @@
+// Directories: sends an agent's lookups to the directories of the fleet, and streams long
+// responses.
+//
+// Control thread only.
+#pragma once
+
+#include "agent/base/chunk_source.h"
+#include "agent/base/member_names.h"
+#include "node/fleet/node.h"
+
+namespace starling::agent {
+
+class Directories {
+ public:
+  // Covers several attempts, and is shorter than the timeout of a DNS client.
+  static constexpr Duration accept_timeout = std::chrono::seconds(2);
+
+  // `node` must outlive this object and its calls.
+  explicit Directories(fleet::Node& node) : node_(node) {}
+
+  fleet::Channels& channels() { return node_.channels; }
+  // Returns whether the agent itself stores all members that match this subscription.
+  bool stores(std::string_view subscription) const;
+  bool stores_all() const { return node_.topology.options().directory && node_.view.complete(); }
+  bool stores_service(std::string_view name) const;
+  // Calls the nearest directory that is ready. Sets `accept_timeout`, and `servers` unless given.
+  std::unique_ptr<fleet::Call> call(fleet::Call::Options options);
+
+ private:
+  fleet::Node& node_;
+};
+
+// The response of a directory that uses send_body(). It buffers about one window of the call.
+class RemoteBody final : public ChunkSource {
+ public:
+  RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
+             std::vector<Endpoint> servers = {});
+
+  // The first response, which is not part of the body. `wake` reports its arrival.
+  const std::optional<std::string>& head() const { return head_; }
+  const std::optional<Endpoint>& server() const { return call_->server(); }
+  // An error begins with no_directory_error.
+  Then read(std::string& out) override;
+  void on_wake(std::function<void()> wake) override { wake_ = std::move(wake); }
+
+ private:
+  std::optional<std::string> head_;
+  std::string received_;
+  std::optional<std::string> outcome_;  // the error at the end of the call
+  std::function<void()> wake_ = [] {};
+  fleet::Timer notify_;  // so that the reader may destroy this object
+  std::unique_ptr<fleet::Call> call_;
+};
+
+struct BodyParts {
+  std::string head = {}, first_chunk = {};
+  std::unique_ptr<ChunkSource> rest;  // may be null
+};
+// Sends a body as fast as the RemoteBody is read, and finishes the call.
+void send_body(Context& context, fleet::Reply& reply, BodyParts parts);
+
+}  // namespace starling::agent

@@ -1,0 +1,136 @@
+#include "agent/discovery/remote/dns_lookup.h"
+
+#include "node/member/base/go_text.h"
+
+namespace starling::agent {
+namespace {
+
+constexpr std::size_t answer_header_bytes = 12;
+
+struct DnsLookup {
+  std::string question, agent, client_address;
+  std::uint16_t bytes_max = 0;
+  bool stream = false;
+  static auto fields(auto& self) {
+    return std::tie(self.question, self.agent, self.client_address, self.bytes_max, self.stream);
+  }
+};
+
+DnsOutcome outcome_of(Bytes answer) {
+  return static_cast<DnsOutcome>(answer[3] & std::byte{0xf});
+}
+
+bool has_records(Bytes answer) {
+  return Reader(answer.subspan(6)).u16() > 0;
+}
+
+// Ignores the id, the case of the name and the EDNS options, which resolvers randomize.
+std::string cache_key(const DnsQuestion& question, DnsLookup lookup) {
+  lookup.question = to_lower(question.name);
+  return fleet::encode_fields(std::tuple(lookup, question.type, question.of_class, question.flags,
+                                         question.answer_bytes_max.value_or(0)));
+}
+
+// Copies the id and the name's case from `packet` into a cached answer.
+std::vector<std::byte> addressed_to(Bytes packet, const DnsQuestion& question,
+                                    std::vector<std::byte> answer) {
+  std::ranges::copy(packet.first(2), answer.begin());
+  if (answer.size() >= answer_header_bytes + question.section.size())
+    std::ranges::copy(question.section, answer.begin() + answer_header_bytes);
+  return answer;
+}
+
+std::vector<std::byte> server_failure(const DnsQuestion& question) {
+  DnsAnswer answer(question, 512, 0);
+  answer.set(DnsOutcome::server_failure);
+  answer.set_extended_error(DnsExtendedError::not_ready);
+  return std::move(answer).finish();
+}
+
+}  // namespace
+
+bool DnsForwarder::needs_directory(const DnsQuestion& question, const Message& local) const {
+  if (question.outcome != DnsOutcome::fine || outcome_of(local) == DnsOutcome::refused)
+    return false;
+  const std::string name = to_lower(question.name);
+  if (name.ends_with(".service." + config_.dns_domain)) {
+    const std::size_t start = name.starts_with('_') && name.contains("._") ? 1 : 0;
+    return !directories_.stores_service(name.substr(start, name.find('.') - start));
+  }
+  if (name.ends_with(".node." + config_.dns_domain)) return !has_records(local);
+  return name.ends_with(".arpa") && outcome_of(local) != DnsOutcome::fine;
+}
+
+void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Requester& requester,
+                          DnsServer::Done done) {
+  Message fallback = local.answer(packet, requester);
+  const auto question = read_dns_question(packet);
+  if (!question || requester.refer_to_stream || !needs_directory(*question, fallback))
+    return done(std::move(fallback));
+  if (!has_records(fallback)) fallback = server_failure(*question);
+  const DnsLookup lookup{std::string(as_text(packet)), config_.node_name,
+                         std::string(as_text(requester.address.bytes())),
+                         static_cast<std::uint16_t>(requester.bytes_max), requester.stream};
+  const std::string key = cache_key(*question, lookup);
+  Context& context = directories_.channels().context();
+  if (const auto found = by_key_.find(key); found != by_key_.end()) {
+    Message cached = addressed_to(packet, *question, found->second->answer);
+    if (context.host.now() < found->second->expires) return done(std::move(cached));
+    if (has_records(cached)) fallback = std::move(cached);
+  }
+  if (lookups_.size() >= lookups_max) {
+    context.log.refused("limit:dns_lookups").warn("agent.dns: Too many lookups in progress");
+    return done(std::move(fallback));
+  }
+  const auto result = std::make_shared<Message>(std::move(fallback));
+  const auto add = [this, key, result, bytes_max = requester.bytes_max](Bytes response) {
+    // A directory with another dns_domain refuses the question.
+    if (response.size() < answer_header_bytes || response.size() > bytes_max ||
+        outcome_of(response) == DnsOutcome::refused)
+      return;
+    result->assign(response.begin(), response.end());
+    store(key, *result);
+  };
+  const auto entry = lookups_.emplace(lookups_.end());
+  const auto end = [this, entry, result, done = std::move(done)](std::string_view) {
+    lookups_.erase(entry);
+    done(std::move(*result));
+  };
+  *entry = directories_.call({.kind = fleet::ChannelKind::dns_lookup,
+                              .request = fleet::encode_fields(lookup),
+                              .response_timeout = Directories::accept_timeout,
+                              .on_response = add,
+                              .on_end = end});
+}
+
+void DnsForwarder::store(const std::string& key, Message answer) {
+  if (const auto earlier = by_key_.find(key); earlier != by_key_.end()) evict(earlier->second);
+  const Instant expires = directories_.channels().context().host.now() + config_.dns_ttl;
+  const auto entry = cache_.insert(cache_.end(), {key, std::move(answer), expires});
+  by_key_[entry->key] = entry;
+  cache_bytes_ += entry->bytes();
+  while (cache_bytes_ > cache_bytes_max) evict(cache_.begin());
+}
+
+void DnsForwarder::evict(std::list<Cached>::iterator entry) {
+  cache_bytes_ -= entry->bytes();
+  by_key_.erase(entry->key);
+  cache_.erase(entry);
+}
+
+fleet::CallServer::Options dns_lookups(DnsAnswers& answers) {
+  const auto serve = [&answers](Bytes message, const std::shared_ptr<fleet::Reply>& reply) {
+    const auto lookup = fleet::decode_fields<DnsLookup>(message);
+    if (!lookup || lookup->bytes_max < 512 || lookup->client_address.size() > 16)
+      return reply->finish("invalid request");
+    reply->send(as_text(answers.answer(as_bytes(lookup->question),
+                                       {.address = IpAddress(as_bytes(lookup->client_address)),
+                                        .bytes_max = lookup->bytes_max,
+                                        .stream = lookup->stream,
+                                        .agent = lookup->agent})));
+    reply->finish();
+  };
+  return {.kind = fleet::ChannelKind::dns_lookup, .calls_max = 4096, .handler = serve};
+}
+
+}  // namespace starling::agent

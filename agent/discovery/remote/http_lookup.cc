@@ -1,0 +1,180 @@
+#include "agent/discovery/remote/http_lookup.h"
+
+#include "agent/api/http/event_stream.h"
+#include "node/member/base/go_text.h"
+
+namespace starling::agent {
+namespace {
+
+constexpr std::string_view stream_route = "/v1/stream";
+constexpr std::array<std::string_view, 7> directory_routes{
+    "/v1/members",       "/v1/members/NAME",  "/v1/summary", "/v1/services",
+    "/v1/services/NAME", "/v1/sd/prometheus", stream_route};
+// A directory cannot make another agent serve HTML.
+constexpr std::array<std::string_view, 3> directory_types{json_type, "application/x-ndjson",
+                                                          EventStreams::content_type};
+
+struct HttpLookup {
+  HttpRequest request;
+  static auto fields(auto& self) {
+    return std::tie(self.request.path, self.request.arguments, self.request.accept);
+  }
+};
+struct HttpLookupHead {
+  unsigned status = 0;
+  std::string type;
+  bool stale = false;
+  static auto fields(auto& self) { return std::tie(self.status, self.type, self.stale); }
+};
+
+bool is_directory_route(const HttpRoute& route) {
+  return route.method == "GET" && std::ranges::count(directory_routes, route.path) > 0;
+}
+
+// Returns the stream request with only the topics that a directory serves, or only the others.
+HttpRequest with_topics(HttpRequest request, bool of_directory) {
+  std::string topics;
+  for (const std::string& topic : split(request.argument("topics"), ',')) {
+    if ((topic == "map" || topic == "members") == of_directory)
+      topics += (topics.empty() ? "" : ",") + topic;
+  }
+  request.arguments.emplace_back("topics", topics);
+  return request;
+}
+
+HttpResponse response_of(std::unique_ptr<RemoteBody> body) {
+  if (!body->head()) {
+    std::string error;
+    body->read(error);
+    return http_busy(error);
+  }
+  const auto head =
+      fleet::decode_fields<HttpLookupHead>(as_bytes(*body->head())).value_or(HttpLookupHead{});
+  const auto type = std::ranges::find(directory_types, head.type);
+  if (type == directory_types.end() || head.status < 200 || head.status > 599)
+    return http_error(502, "invalid response from a directory");
+  HttpResponse response{.status = head.status, .type = *type, .rest = std::move(body)};
+  if (head.stale) response.headers.emplace_back("Starling-Stale", "true");
+  return response;
+}
+
+class MergedEventStreams final : public ChunkSource {
+ public:
+  explicit MergedEventStreams(std::array<std::unique_ptr<ChunkSource>, 2> streams)
+      : streams_(std::move(streams)) {}
+
+  // Changes to the other stream only between two events.
+  Then read(std::string& out) override {
+    bool more = false;
+    for (int turn = 0; turn < 2; ++turn) {
+      const Then then = streams_[current_]->read(out);
+      if (then == Then::end || then == Then::failed) return then;
+      more |= then == Then::more || !out.empty();
+      for (const char each :
+           std::string_view(out).substr(out.size() - std::min<std::size_t>(out.size(), 2)))
+        line_ends_ = each == '\n' ? line_ends_ + 1 : 0;
+      if (line_ends_ >= 2) current_ = 1 - current_;
+      if (!out.empty()) break;
+    }
+    return more ? Then::more : Then::wait;
+  }
+  void on_wake(std::function<void()> wake) override {
+    for (const auto& stream : streams_) stream->on_wake(wake);
+  }
+
+ private:
+  std::array<std::unique_ptr<ChunkSource>, 2> streams_;
+  std::size_t current_ = 0;
+  std::size_t line_ends_ = 2;  // at the end of the output so far
+};
+
+}  // namespace
+
+std::unique_ptr<ChunkSource> merge_event_streams(
+    std::array<std::unique_ptr<ChunkSource>, 2> streams) {
+  return std::make_unique<MergedEventStreams>(std::move(streams));
+}
+
+HttpForwarder::HttpForwarder(Directories& directories, const MembersMirror& cell,
+                             HttpRoutes& routes)
+    : directories_(directories), cell_(cell) {
+  for (HttpRoute& route : routes.all()) {
+    if (!is_directory_route(route)) continue;
+    route.handler = [this, path = route.path, local = route.handler](const HttpRequest& request,
+                                                                     HttpDone done) {
+      if (is_local(path, request)) return local(request, std::move(done));
+      if (path == stream_route) return forward_stream(request, local, std::move(done));
+      forward(request, std::move(done));
+    };
+  }
+}
+
+bool HttpForwarder::is_local(std::string_view route, const HttpRequest& request) const {
+  if (directories_.stores_all() || request.argument("scope") == "cell") return true;
+  if (route == "/v1/members/NAME") {
+    // A member that has left may have moved to another cell.
+    const auto member = cell_.find(request.name);
+    return member && member->status != MemberStatus::left;
+  }
+  if (route == "/v1/services/NAME") return directories_.stores_service(request.name);
+  if (route == "/v1/sd/prometheus") return directories_.stores_service(request.argument("service"));
+  return route == stream_route && with_topics(request, true).argument("topics").empty();
+}
+
+void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
+  // A row number is valid only at the directory that returned it.
+  const bool continues = request.number("from", 0, UINT32_MAX) > 0;
+  std::vector<Endpoint> servers;
+  if (continues && last_directory_) servers.push_back(*last_directory_);
+  const auto entry = pending_.insert(
+      pending_.end(),
+      std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
+                                   fleet::encode_fields(HttpLookup{request}), servers));
+  (*entry)->on_wake([this, entry, done = std::move(done)] {
+    std::unique_ptr<RemoteBody> body = std::move(*entry);
+    pending_.erase(entry);
+    body->on_wake([] {});
+    if (body->server()) last_directory_ = body->server();
+    done(response_of(std::move(body)));
+  });
+}
+
+void HttpForwarder::forward_stream(const HttpRequest& request, const HttpHandler& local,
+                                   HttpDone done) {
+  forward(with_topics(request, true), [own = with_topics(request, false), local,
+                                       done](HttpResponse remote) {
+    if (remote.status != 200 || own.argument("topics").empty()) return done(std::move(remote));
+    // EventStreams::open() responds during the call.
+    local(own, [&](HttpResponse response) {
+      if (response.rest)
+        response.rest = merge_event_streams({std::move(remote.rest), std::move(response.rest)});
+      done(std::move(response));
+    });
+  });
+}
+
+fleet::CallServer::Options http_lookups(Context& context, const HttpRoutes& routes) {
+  const auto serve = [&context, &routes](Bytes message,
+                                         const std::shared_ptr<fleet::Reply>& reply) {
+    auto lookup = fleet::decode_fields<HttpLookup>(message);
+    if (!lookup) return reply->finish("invalid request");
+    HttpRequest request = with_topics(std::move(lookup->request), true);
+    request.method = "GET";
+    const HttpRoutes::Found found = routes.find(request.method, request.path);
+    if (found.route == nullptr || !is_directory_route(*found.route))
+      return reply->finish("unknown route");
+    request.name = found.name;
+    found.route->handler(request, [&context, weak = std::weak_ptr(reply)](HttpResponse response) {
+      const auto open = weak.lock();
+      if (!open) return;
+      const bool stale = std::ranges::any_of(
+          response.headers, [](const auto& header) { return header.first == "Starling-Stale"; });
+      const HttpLookupHead head{response.status, std::string(response.type), stale};
+      send_body(context, *open,
+                {fleet::encode_fields(head), std::move(response.body), std::move(response.rest)});
+    });
+  };
+  return {.kind = fleet::ChannelKind::http_lookup, .calls_max = 128, .handler = serve};
+}
+
+}  // namespace starling::agent

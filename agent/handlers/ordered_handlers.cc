@@ -1,0 +1,192 @@
+#include "agent/handlers/ordered_handlers.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/hash.h"
+
+namespace starling::agent {
+namespace {
+
+// A handler that skips this many deliveries lets the event loop run.
+constexpr int skipped_deliveries_max = 256;
+constexpr Duration script_retry_delay = std::chrono::seconds(1);
+
+// Hashes, because a command may be long, or contain a line break or a secret.
+std::string handler_key(std::string_view filter, std::string_view command) {
+  return fmt::format("{:016x}-{:016x}", std::to_underlying(hash_name(filter)),
+                     std::to_underlying(hash_name(command)));
+}
+
+// Returns the keys of `handlers` that have the same filter as `key`.
+template <class Map>
+std::vector<std::string> keys_with_filter_of(const std::string& key, const Map& handlers) {
+  std::vector<std::string> keys;
+  for (const auto& [other, handler] : handlers) {
+    if (other.starts_with(key.substr(0, key.find('-')))) keys.push_back(other);
+  }
+  return keys;
+}
+
+}  // namespace
+
+struct OrderedHandlers::Handler {
+  struct Definition {
+    std::string key, filter, topic, command;
+    bool ordered = false;     // runs for events and gaps
+    bool optimistic = false;  // runs for tentative and void events
+  };
+  Definition definition;
+  std::string cursor;  // after the last finished delivery; empty until the first subscription
+  std::unique_ptr<order::Consumer> consumer;
+  std::shared_ptr<const HandlerEvent> running;
+
+  bool runs_for(const order::Delivery& delivery) const {
+    using enum order::Delivery::Kind;
+    if (delivery.kind == progress) return false;
+    const bool is_final = delivery.kind == event || delivery.kind == gap;
+    return is_final ? definition.ordered : definition.optimistic;
+  }
+};
+
+OrderedHandlers::OrderedHandlers(Parts parts, const std::map<std::string, std::string>& cursors)
+    : parts_(std::move(parts)) {
+  for (const auto& [key, cursor] : cursors) {
+    handlers_[key] = std::make_shared<Handler>();
+    handlers_[key]->cursor = cursor;
+  }
+}
+
+OrderedHandlers::Handlers OrderedHandlers::handlers_of(const std::vector<EventScript>& scripts) {
+  Handlers handlers;
+  for (const auto& [filter, command] : scripts) {
+    if (!filter.needs_consumer()) continue;
+    const auto has = [&](const char* kind) {
+      return std::ranges::count(scripts, EventScript{{kind, filter.name}, command}) > 0;
+    };
+    std::string text = has("ordered") ? "ordered" : "optimistic";
+    if (!filter.name.empty()) text += ":" + filter.name;
+    const std::string key = handler_key(text, command);
+    handlers[key] = std::make_shared<Handler>();
+    handlers[key]->definition = {.key = key,
+                                 .filter = text,
+                                 .topic = filter.name,
+                                 .command = command,
+                                 .ordered = has("ordered"),
+                                 .optimistic = has("optimistic")};
+  }
+  return handlers;
+}
+
+void OrderedHandlers::set_scripts(const std::vector<EventScript>& scripts) {
+  const Handlers before = std::exchange(handlers_, handlers_of(scripts));
+  for (auto& [key, handler] : handlers_) {
+    const std::vector<std::string> earlier = keys_with_filter_of(key, before);
+    const bool is_only = earlier.size() == 1 && keys_with_filter_of(key, handlers_).size() == 1;
+    if (const auto kept = before.find(is_only ? earlier.front() : key); kept != before.end()) {
+      std::swap(kept->second->definition, handler->definition);
+      handler = kept->second;
+    }
+    if (!handler->consumer) subscribe(handler);
+    parts_.store(key, handler->cursor);
+  }
+  // Last, so that a crash in between cannot lose the cursor of a handler whose key has changed.
+  for (const auto& [key, handler] : before) {
+    if (!handlers_.contains(key)) parts_.store(key, "");
+  }
+  for (const auto& [key, handler] : handlers_) pull(handler);
+}
+
+void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
+  const Handler::Definition& definition = handler->definition;
+  // Always optimistic, because a reload can add that filter to a running handler.
+  order::Subscription subscription{.topic = definition.topic, .optimistic = true};
+  subscription.on_ready = [this, weak = std::weak_ptr(handler)] { pull(weak.lock()); };
+  if (auto after = order::parse_cursor(handler->cursor); after && !handler->cursor.empty()) {
+    subscription.after = std::move(*after);
+  } else if (!handler->cursor.empty()) {
+    parts_.log.warn("agent: Invalid handler cursor, starting at the oldest event: filter={}",
+                    definition.filter);
+    subscription.oldest = true;
+  }
+  auto consumer = parts_.ordering.subscribe(order_now(), std::move(subscription));
+  if (!consumer) {
+    return parts_.log.err("agent: Failed to start handler: filter={} error={}", definition.filter,
+                          consumer.error());
+  }
+  handler->consumer = std::move(*consumer);
+  if (handler->cursor.empty()) handler->cursor = order::to_text(handler->consumer->cursor());
+}
+
+void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
+  if (!handler || !handler->consumer || handler->running || stopping_) return;
+  for (int skipped = 0; skipped < skipped_deliveries_max; ++skipped) {
+    const order::Delivery* const delivery = handler->consumer->next();
+    if (delivery != nullptr && !handler->runs_for(*delivery)) {
+      handler->cursor = order::to_text(handler->consumer->cursor());
+      continue;
+    }
+    parts_.store(handler->definition.key, handler->cursor);
+    if (delivery == nullptr) return;
+    const auto event = std::make_shared<HandlerEvent>();
+    assign(*delivery, handler->consumer.get(), *event);
+    handler->running = event;
+    return run(handler);
+  }
+  parts_.loop.post([this, weak = std::weak_ptr(handler)] {
+    if (const auto locked = weak.lock()) pull(locked);
+  });
+}
+
+void OrderedHandlers::run(const std::shared_ptr<Handler>& handler) {
+  parts_.runner.run_concurrently(
+      handler->running, parts_.self(), handler->definition.command,
+      [this, &loop = parts_.loop, weak = std::weak_ptr(handler)](const ScriptResult& result) {
+        loop.post([this, weak, result] {
+          if (const auto locked = weak.lock()) on_end(locked, result);
+        });
+      });
+}
+
+void OrderedHandlers::on_end(const std::shared_ptr<Handler>& handler, const ScriptResult& result) {
+  if (result.end == ScriptResult::End::not_started) {
+    // E2BIG means that the event's name is too long for the environment. Other errors, such as a
+    // lack of memory or of descriptors, are temporary.
+    if (result.status != E2BIG) {
+      parts_.loop.after(script_retry_delay, [this, weak = std::weak_ptr(handler)] {
+        if (const auto locked = weak.lock(); locked && !stopping_) run(locked);
+      });
+      return;
+    }
+    ++dropped_;
+  }
+  handler->running.reset();
+  handler->cursor = order::to_text(handler->consumer->cursor());
+  parts_.store(handler->definition.key, handler->cursor);
+  pull(handler);
+}
+
+void OrderedHandlers::stop(Duration limit) {
+  stopping_ = true;
+  const auto is_running = [](const auto& entry) { return entry.second->running != nullptr; };
+  const Instant until = EventLoop::now() + limit;
+  while (std::ranges::any_of(handlers_, is_running) && EventLoop::now() < until) {
+    parts_.loop.run_once(std::chrono::milliseconds(10));
+  }
+  handlers_.clear();
+}
+
+HandlerLags OrderedHandlers::lags() const {
+  HandlerLags lags;
+  for (const auto& [key, handler] : handlers_) {
+    if (!handler->consumer) continue;
+    std::uint64_t& lag = lags[handler->definition.filter];
+    lag = std::max(lag, handler->consumer->lag() + (handler->running ? 1 : 0));
+  }
+  return lags;
+}
+
+}  // namespace starling::agent

@@ -1,0 +1,82 @@
+#include "agent/handlers/pipeline.h"
+
+#include <algorithm>
+
+namespace starling::agent {
+
+EventPipeline::EventPipeline(EventLoop& loop, Sink sink, Limits limits)
+    : loop_(loop),
+      sink_(std::move(sink)),
+      members_(limits.periods, {.members_max = limits.members_max}),
+      users_(limits.periods, limits.user_events_max),
+      user_bytes_max_(limits.user_bytes_max) {}
+
+EventPipeline::~EventPipeline() {
+  loop_.cancel(timer_);
+}
+
+void EventPipeline::member(MemberEventKind change, MemberInfo member, Duration wait) {
+  const std::string name = member.name;
+  const Instant now = EventLoop::now();
+  if (!members_.add(change, name, member, now, wait)) {
+    flush_members();
+    members_.add(change, name, std::move(member), now, wait);
+  }
+  schedule();
+}
+
+void EventPipeline::user(const HandlerEvent& event, bool coalesce, std::uint64_t sender) {
+  if (!coalesce) return sink_(event, false);
+  const Instant now = EventLoop::now();
+  const bool was_scheduled = users_.due().has_value();
+  if (!users_.add(event.time, event.name, event, now, sender)) {
+    flush_users();
+    users_.add(event.time, event.name, event, now, sender);
+  }
+  user_bytes_ += event.name.size() + event.payload.size();
+  if (user_bytes_ >= user_bytes_max_) flush_users();
+  // A further event only postpones the deadline, and a timer that fires early is set again.
+  if (!was_scheduled) schedule();
+}
+
+void EventPipeline::deliver_members(MemberEventKind change, std::vector<MemberInfo>&& members) {
+  HandlerEvent event;
+  event.kind = HandlerEvent::Kind::member;
+  event.change = change;
+  event.members = std::move(members);
+  sink_(event, false);
+}
+
+void EventPipeline::flush_members() {
+  members_.flush(std::bind_front(&EventPipeline::deliver_members, this));
+}
+
+void EventPipeline::flush_users() {
+  user_bytes_ = 0;
+  users_.flush([&](HandlerEvent&& event) { sink_(event, true); });
+}
+
+void EventPipeline::flush() {
+  flush_members();
+  flush_users();
+  schedule();
+}
+
+void EventPipeline::schedule() {
+  loop_.cancel(timer_);
+  timer_ = 0;
+  const auto member_due = members_.due();
+  const auto user_due = users_.due();
+  if (!member_due && !user_due) return;
+  const Instant due =
+      std::min(member_due.value_or(Instant::max()), user_due.value_or(Instant::max()));
+  timer_ = loop_.at(due, [this] {
+    timer_ = 0;
+    const Instant now = EventLoop::now();
+    members_.flush_due(now, std::bind_front(&EventPipeline::deliver_members, this));
+    if (const auto at = users_.due(); at && *at <= now) flush_users();
+    schedule();
+  });
+}
+
+}  // namespace starling::agent

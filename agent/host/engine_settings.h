@@ -1,0 +1,55 @@
+// Builds EngineOptions from the agent's configuration, the files that it names, and the snapshot of
+// the previous run. All functions are stateless.
+#pragma once
+
+#include <expected>
+#include <string>
+#include <vector>
+
+#include "agent/config/config.h"
+#include "agent/config/hosted_members.h"
+#include "agent/host/snapshot/recovery.h"
+#include "core/api/options.h"
+#include "node/kv/kv_file_format.h"
+
+namespace starling::agent {
+
+// Settings that are, or can be, loaded from files named in the configuration.
+struct NamedFiles {
+  Tags tags;
+  Keyring keyring;                         // excludes the configured encrypt_key
+  std::vector<HostedSpec> hosted;          // excludes the local member
+  std::optional<kv::MapFile> map = {};     // the saved KV store, if any
+  std::optional<std::string> policy = {};  // valid text
+};
+// Returns the validated text of `policy_file`, nullopt if it is not set, or an error.
+std::expected<std::optional<std::string>, std::string> read_policy_file(const Config& config);
+// The error is a message for the user.
+std::expected<NamedFiles, std::string> read_named_files(const Config& config);
+
+// Returns incarnation_at() of the current wall clock time.
+Incarnation clock_incarnation();
+
+struct EngineInputs {
+  const Config& config;
+  const NamedFiles& files;
+  const Recovered* earlier = nullptr;  // state recovered from the snapshot, if any
+  Endpoint advertise;
+  std::uint16_t bind_port = 0;
+  std::uint64_t seed = 0;
+  Entropy entropy{};
+  unsigned cores = 1;  // for `-shards auto`
+  Incarnation clock_incarnation{};
+};
+
+// The error is a message for the user.
+std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in);
+
+// Returns the configured broadcast timeout, extended if the agent hosts many members, since each of
+// them adds broadcasts. A long timeout does not delay a broadcast that finishes earlier.
+Duration broadcast_timeout(const Config& config, std::size_t hosted);
+
+// Returns the tags to persist, omitting those that the agent generates itself.
+Tags tags_for_file(Tags tags, const Config& config);
+
+}  // namespace starling::agent

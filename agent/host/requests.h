@@ -1,0 +1,197 @@
+// Protocol-independent requests to an agent, and their responses.
+//
+// agent/api/rpc/messages.h defines their RPC encoding. Control thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/base/member_names.h"
+#include "node/member/keys/key_change.h"
+#include "node/member/mirror/info.h"
+
+namespace starling::agent {
+
+struct EventRequest {
+  std::string name;
+  std::optional<std::string> payload;
+  bool coalesce = false;
+  std::string gossip = {};     // the stop rule; empty uses the agent's configured rule
+  bool starling_only = false;  // accept an event that is too large for Serf members
+  bool benchmark = false;      // test load, which no stream or handler receives
+  bool cell_only = false;      // do not send it to other cells
+};
+// An EventRequest that does not own its bytes.
+struct EventView {
+  std::string_view name, payload;
+  bool coalesce = false;
+  std::string_view gossip = {};
+  bool starling_only = false, benchmark = false, cell_only = false;
+};
+inline EventView view_of(const EventRequest& request) {
+  return {.name = request.name,
+          .payload = request.payload ? std::string_view(*request.payload) : std::string_view(),
+          .coalesce = request.coalesce,
+          .gossip = request.gossip,
+          .starling_only = request.starling_only,
+          .benchmark = request.benchmark,
+          .cell_only = request.cell_only};
+}
+
+struct ForceLeaveRequest {
+  std::string node;
+  bool prune = false;
+};
+
+struct JoinRequest {
+  std::vector<std::string> existing;
+  bool replay = false;
+};
+
+struct MembersFilteredRequest {
+  std::string name;
+  std::string status;
+  Tags tags;
+  bool cell_only = false;  // list only the agent's own cell
+};
+// Begins the error of a lookup that no directory has served.
+inline constexpr std::string_view no_directory_error = "no directory is available";
+
+struct CellStatus {
+  std::string name, zone;
+  std::uint64_t alive = 0, failed = 0;  // members; up to a minute old
+  std::uint64_t bridges = 0;            // 0: the cell is unreachable
+};
+struct CellsResponse {
+  std::string cell;               // of this agent; empty in a flat cluster
+  std::vector<CellStatus> cells;  // sorted by name
+};
+
+struct TagsRequest {
+  Tags tags;
+  std::vector<std::string> delete_tags;
+};
+
+struct HostMemberRequest {
+  std::string name;
+  Tags tags;
+  std::string advertise;  // ip or ip:port; empty: the agent's address
+  std::uint64_t pid = 0;  // the member fails when this process exits; 0: none
+};
+
+struct UnhostMemberRequest {
+  std::string name;
+};
+
+// The result of a TTL check.
+struct CheckUpdateRequest {
+  std::string id;      // the id of a local service instance
+  std::string status;  // "passing" or "critical"
+  std::string output;  // logged if the state changes
+};
+
+struct MemberTagsRequest {
+  std::string member;
+  Tags tags;
+  std::vector<std::string> delete_tags;
+};
+
+struct QueryRequest {
+  std::string name;
+  std::optional<std::string> payload;
+  std::vector<std::string> nodes;
+  std::optional<Tags> tags;
+  std::int64_t timeout_ns = 0;
+  std::uint8_t relay_factor = 0;
+  bool want_acks = false;
+  bool cell_only = false;  // do not send it to other cells
+};
+
+struct CoordinateRequest {
+  std::string node;
+};
+
+struct ExplainRequest {
+  std::string node;
+};
+
+struct TraceEventRequest {
+  std::string name;          // event name; empty lists the newest events on this agent
+  std::uint64_t sample = 0;  // number of members to query, or of events to list
+};
+
+// How one member received and forwarded an event. Counts saturate at 255.
+struct MemberDelivery {
+  std::string member;     // empty if no known member has the responding address
+  bool received = false;  // whether the event was received; if not, the other fields are unset
+  std::int64_t age_us = 0;
+  std::uint64_t within_us = 0;  // uncertainty of the age
+  // how it arrived: "sent" (originated here), "push", "asked", "push/pull" or "repair"
+  std::string source;
+  std::uint8_t hops = 0, copies = 0, ids = 0;
+  std::uint8_t served = 0;  // times the member sent the event on request
+  std::uint8_t sent = 0;    // unsolicited messages sent about the event
+};
+struct TracedEvent {
+  std::string name;
+  std::uint64_t time = 0, payload_bytes = 0;
+  std::string gossip;  // the stop rule
+  MemberDelivery own;  // this agent's own report
+};
+struct EventTrace {
+  std::vector<TracedEvent> events;      // the traced event, or a list with the newest first
+  std::uint64_t members = 0;            // live starling members, including this agent
+  std::uint64_t asked = 0;              // members queried, excluding this agent
+  std::vector<MemberDelivery> reports;  // one per member that responded
+};
+
+// A request to the KV store.
+struct KvRequest {
+  std::string operation;  // "get", "set" or "delete" a key; "list" or "sum" a key prefix
+  std::string key;
+  std::string value = {};   // for set
+  std::int64_t ttl_ns = 0;  // for set; 0: the key does not expire
+  bool stale = false;       // for reads: read even if the replica is not ready
+};
+struct KvEntry {
+  std::string key;
+  std::string value;
+  std::string writer;       // member name
+  std::uint64_t id = 0;     // unique, increasing write time in microseconds since 1970
+  std::int64_t ttl_ns = 0;  // time until the key expires; 0: never
+  std::int64_t ttl_ms() const {
+    return (ttl_ns - 1) / 1'000'000 + 1;
+  }  // rounded up; for ttl_ns > 0
+};
+struct KvResponse {
+  std::vector<KvEntry> entries;
+  // For sum: the total of the integer values, their count, and the count of other values.
+  std::int64_t total = 0;
+  std::uint64_t numbers = 0, others = 0;
+  bool ready = false;  // whether the replica was ready
+};
+// A record of a watch: an entry exists, or was written, was deleted or has expired.
+struct KvChange {
+  std::string key;
+  std::string value;
+  std::string writer;
+  std::uint64_t id = 0;
+  std::int64_t ttl_ns = 0;
+  bool deleted = false;
+  // Marks a record without an entry: the earlier records are the content of a ready replica.
+  bool live = false;
+
+  static KvChange of(const KvEntry& entry, bool deleted = false) {
+    return {entry.key, entry.value, entry.writer, entry.id, entry.ttl_ns, deleted};
+  }
+  KvEntry entry() const { return {key, value, writer, id, ttl_ns}; }
+};
+
+// Sections of string keys and values.
+using Stats = std::map<std::string, Tags>;
+
+}  // namespace starling::agent

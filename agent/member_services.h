@@ -1,0 +1,60 @@
+// The agent's services on top of its member: ordered events and the KV store.
+//
+// Configures both, and connects them to the journal, the tags and the handlers. Owned by the agent;
+// control thread only.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "agent/handlers/event.h"
+#include "agent/host/engine_runner.h"
+#include "agent/host/kv_manager.h"
+#include "node/member/services/order_service.h"
+
+namespace starling::agent {
+
+class MemberServices {
+ public:
+  // All references must outlive this object.
+  struct Parts {
+    const Config& config;
+    EngineRunner& engine;
+    Log& log;
+    // Receives each ordered event once, for the clients and handlers of ordinary user events.
+    std::function<void(const HandlerEvent& event)> on_ordered;
+    KvManager::OnChange on_change;
+    bool rejoins = false;  // see KvManager::Parts
+    std::uint64_t seed = 0;
+  };
+  MemberServices(Parts parts, const EngineOptions& engine, std::optional<kv::MapFile> map);
+  MemberServices(const MemberServices&) = delete;
+  MemberServices& operator=(const MemberServices&) = delete;
+
+  order::Ordering& ordering() { return order_.ordering(); }
+  // See Backend::on_ordering_space.
+  void on_ordering_space(std::function<void()> callback) {
+    order_.wait_for_space(std::move(callback));
+  }
+  // Sets the function that applies order::Host::advertise(). Call before the event loop runs.
+  void on_advertise(std::function<void(const TagsRequest&)> change_tags) {
+    change_tags_ = std::move(change_tags);
+  }
+  KvManager& map() { return map_; }
+  void add_stats(Tags& numbers) const;
+  // Flushes the KV store to disk. Idempotent.
+  void stop() { map_.stop(); }
+
+ private:
+  void advertise(std::string_view topics, std::uint64_t since);
+  void deliver(const order::Delivery& delivery);
+
+  const Parts parts_;
+  std::function<void(const TagsRequest&)> change_tags_;
+  HandlerEvent delivered_;                   // reused, so that an event needs no allocation
+  std::unique_ptr<order::Journal> journal_;  // null unless the agent is a sequencer
+  OrderService order_;
+  KvManager map_;
+};
+
+}  // namespace starling::agent

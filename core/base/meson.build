@@ -1,1 +1,0 @@
-core_sources += files('keystream.cc', 'ring.cc', 'slab.cc', 'wheel.cc')

@@ -1,4 +1,0 @@
-core_sources += files(
-  'coordinate_cache.cc',
-  'coordinates.cc',
-)

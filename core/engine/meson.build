@@ -1,5 +1,0 @@
-core_control_sources += files(
-  'engine.cc',
-  'shard.cc',
-  'memory_budget.cc',
-)

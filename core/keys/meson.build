@@ -1,3 +1,0 @@
-core_control_sources += files(
-  'keys.cc',
-)

@@ -1,0 +1,38 @@
+// LiveRow is a scope guard that keeps the live member counts correct while one row changes.
+//
+// Construct it before changing a row's state, hosted status or abilities. Scopes must not nest.
+#pragma once
+
+#include "core/state/shard_state.h"
+#include "core/swim/rules.h"
+#include "core/swim/versions.h"
+
+namespace starling {
+
+class LiveRow {
+ public:
+  LiveRow(ShardState& shard, Slot slot) : shard_(shard), slot_(slot) {
+    count(static_cast<std::uint32_t>(-1));
+  }
+  ~LiveRow() { count(1); }
+  LiveRow(const LiveRow&) = delete;
+  LiveRow& operator=(const LiveRow&) = delete;
+
+ private:
+  void count(std::uint32_t change) const {
+    if (shard_.is_self(slot_) || !is_exposed(shard_.members.state(slot_))) return;
+    shard_.live_others += change;
+    if (speaks_extensions(shard_.members.versions(slot_))) shard_.live_starling_peers += change;
+    if (has_service(shard_.members.versions(slot_), ability_lacks_kv))
+      shard_.live_kv_peers += change;
+    if (has_service(shard_.members.versions(slot_), ability_lacks_ordering))
+      shard_.live_ordering_peers += change;
+    if ((shard_.members.versions(slot_).abilities & ability_logs) != 0)
+      shard_.live_log_peers += change;
+  }
+
+  ShardState& shard_;
+  Slot slot_;
+};
+
+}  // namespace starling

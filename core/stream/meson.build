@@ -1,5 +1,0 @@
-core_control_sources += files(
-  'compress_reader.cc',
-  'inbound.cc',
-  'message_reader.cc',
-)

@@ -1,0 +1,181 @@
+#include "lib/c/config.h"
+
+#include <cstring>
+
+#include "io/environment.h"
+#include "node/member/base/format.h"
+#include "node/member/mirror/tag_text.h"
+
+namespace starling::capi {
+namespace {
+
+// A managed node has the agent's capacities. A polled node typically has a small cluster and little
+// memory.
+Settings defaults_for(NodeKind kind) {
+  Settings settings;
+  EngineOptions& engine = settings.engine;
+  CapacityOptions& capacity = engine.capacity;
+  engine.environment = io::system_environment();
+  capacity.hosted_max = 1;
+  engine.messages.bytes_max = 4u << 20;
+  capacity.reserve_largest_rows = kind == NodeKind::managed;
+  if (kind == NodeKind::managed) return settings;
+  engine.serf.coordinates = false;
+  engine.messages.bytes_max = 1u << 20;
+  capacity.members_max = 1'024;
+  capacity.queue_slab_bytes = 1u << 19;
+  capacity.event_slab_bytes = 1u << 18;
+  capacity.event_ring_bytes = 1u << 17;  // all of a ring becomes resident over time
+  capacity.command_ring_bytes = 1u << 17;
+  capacity.log_store_bytes = 2u << 20;
+  capacity.log_ring_bytes = 1u << 17;
+  capacity.stream_compress_bytes_max = 1u << 16;
+  capacity.relays_max = 128;
+  capacity.open_queries_max = 16;
+  capacity.answerable_queries_max = 64;
+  return settings;
+}
+
+void derive_polled_capacity(EngineOptions& engine) {
+  CapacityOptions& capacity = engine.capacity;
+  // One log per member, and one for its previous run.
+  capacity.logs_max = std::clamp(2 * capacity.members_max, 16u, capacity.logs_max);
+  capacity.streams_max = engine.swim.streams ? 8 : 4;
+  // An encrypted push/pull state or message must be buffered completely before it can be decrypted.
+  const std::size_t frame =
+      (std::size_t{capacity.members_max} + 256) * 1'024 + engine.messages.bytes_max;
+  capacity.stream_frame_bytes_max = std::min(frame, capacity.stream_frame_bytes_max);
+  if (!engine.swim.streams) {
+    // Leaving the stream buffers untouched is not enough: with huge pages, they would be resident.
+    capacity.stream_frame_bytes_max = engine.state_limits.bytes_max = 1u << 16;
+    engine.messages.bytes_max = std::min(engine.messages.bytes_max, engine.swim.udp_bytes_max());
+  }
+  capacity.stream_frames_bytes_max = 2 * capacity.stream_frame_bytes_max;
+}
+
+void restore(const SavedState& saved, Settings& settings) {
+  SerfOptions& serf = settings.engine.serf;
+  serf.member_clock = LamportTime{saved.member_time};
+  serf.event_clock = LamportTime{saved.event_time};
+  serf.query_clock = LamportTime{saved.query_time};
+  serf.event_minimum = LamportTime{saved.event_time + 1};
+  serf.query_minimum = LamportTime{saved.query_time + 1};
+  settings.engine.earlier_incarnation = Incarnation{saved.incarnation};
+  if (!saved.keyring.empty()) settings.engine.keyring = saved.keyring;
+  settings.earlier_peers = saved.peers;
+}
+
+Result<void> apply_option(const Option& option, std::string_view value, Settings& settings) {
+  const std::string error = option.apply(settings, value);
+  if (error.empty()) return {};
+  return invalid(member::format_text("invalid value for \"{}\": {}", option.key, error));
+}
+
+Result<std::string> initial_meta(const starling_config& config, const Settings& settings) {
+  if (settings.engine.plain_memberlist()) {
+    if (config.kv != nullptr || config.ordering != nullptr || !settings.tags.empty() ||
+        !settings.option_tags.empty() || settings.engine.swim.detect_others) {
+      return invalid("memberlist mode has no tags, zone, detection time, KV store or ordering");
+    }
+    return config.meta.value_or("");
+  }
+  if (config.meta || config.callbacks.admit.function != nullptr) {
+    return invalid("raw metadata and admission need \"protocol\" = \"memberlist\"");
+  }
+  return encode_own_tags(settings.tags, settings);
+}
+
+}  // namespace
+
+Result<std::string> encode_own_tags(member::Tags tags, const Settings& settings) {
+  tags.insert(settings.option_tags.begin(), settings.option_tags.end());
+  auto meta = member::metadata_of(tags, settings.engine.versions.delegate_current);
+  if (!meta) return std::unexpected(Failure{STARLING_ETOOLARGE, meta.error()});
+  return std::move(*meta);
+}
+
+Result<Settings> settings_of(const starling_config& config, NodeKind kind) {
+  if (config.first_failure) return std::unexpected(*config.first_failure);
+  Settings settings = defaults_for(kind);
+  for (const auto& [option, value] : config.values) {
+    const Result<void> applied = apply_option(*option, value, settings);
+    if (!applied) return std::unexpected(applied.error());
+  }
+  if (config.saved) restore(*config.saved, settings);
+  const Result<std::string> meta = initial_meta(config, settings);
+  if (!meta) return std::unexpected(meta.error());
+  EngineOptions& engine = settings.engine;
+  engine.meta = *meta;
+  engine.services = {.kv = config.kv != nullptr, .ordering = config.ordering != nullptr};
+  engine.memberlist.state_bytes_max = engine.messages.bytes_max;
+  if (kind == NodeKind::polled) derive_polled_capacity(engine);
+  return settings;
+}
+
+}  // namespace starling::capi
+
+using namespace starling;
+using namespace starling::capi;
+
+int starling_config::reject(Failure failure) {
+  const int code = fail(failure);
+  if (!first_failure) first_failure = std::move(failure);
+  return code;
+}
+
+starling_config* starling_config_new(void) {
+  return new (std::nothrow) starling_config;
+}
+
+void starling_config_free(starling_config* config) {
+  if (config == nullptr) return;
+  for (auto& [option, value] : config->values) wipe(std::as_writable_bytes(std::span(value)));
+  delete config;
+}
+
+int starling_config_set(starling_config* config, const char* key, const char* value) {
+  if (config == nullptr) return fail_null();
+  const int code = guarded([&]() -> int {
+    const std::string name(text_or_empty(key));
+    const auto option = std::ranges::find(options(), name, &Option::key);
+    if (option == options().end()) {
+      return config->reject({STARLING_EUNSUPPORTED, "unknown option \"" + name + "\""});
+    }
+    if (value == nullptr) return config->reject({.text = "the value of \"" + name + "\" is NULL"});
+    Settings scratch;
+    const Result<void> applied = apply_option(*option, value, scratch);
+    if (!applied) return config->reject(applied.error());
+    config->values.emplace(&*option, value);
+    return STARLING_OK;
+  });
+  return code == STARLING_ENOMEM ? config->reject({.code = code}) : code;
+}
+
+int starling_config_restore(starling_config* config, const void* state, size_t bytes) {
+  if (config == nullptr) return fail_null();
+  return guarded([&]() -> int {
+    config->saved = decode_state(bytes_at(state, state == nullptr ? 0 : bytes));
+    if (config->saved) return STARLING_OK;
+    return config->reject({.text = "the saved state is damaged or from a later version"});
+  });
+}
+
+int starling_config_set_tag_matcher(starling_config* config, starling_tag_matcher matcher,
+                                    void* context) {
+  if (config == nullptr) return fail_null();
+  config->callbacks.match_tag = {matcher, context};
+  return STARLING_OK;
+}
+
+int starling_config_set_entropy(starling_config* config, const uint8_t* entropy) {
+  if (config == nullptr || entropy == nullptr) return fail_null();
+  std::memcpy(config->entropy.emplace().data(), entropy, sizeof(Entropy));
+  return STARLING_OK;
+}
+
+int starling_config_set_wall_clock(starling_config* config, uint64_t (*clock)(void* context),
+                                   void* context) {
+  if (config == nullptr) return fail_null();
+  config->callbacks.wall_clock = {clock, context};
+  return STARLING_OK;
+}

@@ -1,0 +1,55 @@
+// starling_config, and the Settings that it yields for each kind of node.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "lib/c/base.h"
+#include "lib/c/options.h"
+#include "lib/c/saved_state.h"
+
+namespace starling::capi {
+
+// A function of the application and its argument.
+template <class Function>
+struct Callback {
+  Function function = nullptr;
+  void* context = nullptr;
+};
+struct Callbacks {
+  Callback<starling_tag_matcher> match_tag;
+  Callback<starling_admission> admit;
+  Callback<std::uint64_t (*)(void*)> wall_clock;
+};
+
+// The KV store or ordering within a node. Only starling_config_enable_*() refers to an
+// implementation, so a static link omits the unused ones.
+class OptionalService {
+ public:
+  virtual ~OptionalService() = default;
+};
+class Node;
+using ServiceFactory = std::unique_ptr<OptionalService> (*)(Node& node);
+
+enum class NodeKind : std::uint8_t { managed, polled };
+
+// Returns the settings without the advertised endpoint and the entropy, and so not yet validated.
+Result<Settings> settings_of(const starling_config& config, NodeKind kind);
+
+// Encodes `tags`, together with the tags of options.
+Result<std::string> encode_own_tags(member::Tags tags, const Settings& settings);
+
+}  // namespace starling::capi
+
+struct starling_config {
+  // Remembers the first failure, and returns the code.
+  int reject(starling::capi::Failure failure);
+
+  std::multimap<const starling::capi::Option*, std::string> values;  // in order of application
+  std::optional<starling::capi::Failure> first_failure;
+  std::optional<starling::capi::SavedState> saved;
+  std::optional<starling::Entropy> entropy;
+  std::optional<std::string> meta;
+  starling::capi::Callbacks callbacks;
+  starling::capi::ServiceFactory kv = nullptr, ordering = nullptr;
+};

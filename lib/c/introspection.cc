@@ -1,0 +1,133 @@
+// The functions of lib/include/starling/requests.h that read the node's own state.
+#include <bit>
+
+#include "core/api/explanation.h"
+#include "core/serf/coordinate.h"
+#include "lib/c/node.h"
+#include "wire/ping_payload.h"
+
+using namespace starling;
+using namespace starling::capi;
+using namespace std::chrono_literals;
+
+namespace {
+
+// The refutations and tag changes that may follow a save without reaching the saved incarnation.
+constexpr std::uint32_t incarnation_reserve = 64;
+
+Pairs explain(const Explanation& known, const MemberList& members) {
+  Pairs pairs;
+  const auto add = [&](const char* key, std::string_view value) { pairs.emplace_back(key, value); };
+  add("status", to_text(known.status));
+  constexpr std::array states{"alive", "suspect", "dead", "left"};
+  add("state", states[std::to_underlying(known.state)]);
+  add("state_age_ms", std::to_string((known.now - known.state_changed) / 1ms));
+  add("incarnation", std::to_string(to_number(known.incarnation)));
+  if (known.suspicion) {
+    std::string names;
+    for (const NameHash accuser : std::span(known.accusers).first(1 + known.confirmations)) {
+      names += (names.empty() ? "" : ",") + members.name_of(to_number(accuser));
+    }
+    add("accusers", names);
+  }
+  if (known.observed) {
+    add("path", to_text(known.path));
+    add("detect_ms", std::to_string(known.detect_in_effect / 1ms));
+    add("rtt_us", std::to_string(known.round_trip / 1us));
+  }
+  if (known.voters > 0) add("voters_responded", std::to_string(known.voters_responded));
+  return pairs;
+}
+
+using OnCoordinate = std::function<void(const Decoded<Coordinate>&)>;
+void request_coordinate(Node* node, std::string_view name, OnCoordinate done) {
+  node->member().commands().send(
+      commands::Coordinate{.name = name},
+      [done = std::move(done)](const auto& answer) { done(decode_ping_payload(answer.payload)); });
+}
+
+// Completes the request, with an RTT from network coordinates if both are known.
+void complete_with_estimate(Node* node, starling_request id, const std::string& name, Pairs pairs) {
+  request_coordinate(node, name, [=](const Decoded<Coordinate>& peer) {
+    request_coordinate(node, node->member().name(), [=](const Decoded<Coordinate>& own) {
+      OwnedEvent event{.pairs = pairs};
+      if (peer && own)
+        event.pairs.emplace_back("rtt_us", std::to_string(distance(*own, *peer) / 1us));
+      node->requests.complete(id, std::move(event));
+    });
+  });
+}
+
+starling_request request_stats(starling_node* node, OwnedEvent (*convert)(Node&, const Stats&)) {
+  return request(node, [&](starling_request id) {
+    node->member().commands().request_stats([=](const Stats* stats) {
+      if (stats != nullptr) return node->requests.complete(id, convert(*node, *stats));
+      node->requests.complete(id, STARLING_EBUSY, "too many requests for counters or state");
+    });
+    return STARLING_OK;
+  });
+}
+
+OwnedEvent counters_event(Node& node, const Stats& stats) {
+  const auto values = std::bit_cast<std::array<std::uint64_t, counter_count>>(stats.counters);
+  OwnedEvent event{.pairs = node.transport_counters()};
+  const auto add = [&](std::string_view name, std::uint64_t value) {
+    event.pairs.emplace_back(name, std::to_string(value));
+  };
+  for (std::size_t i = 0; i < counter_count; ++i) add(counter_texts[i].name, values[i]);
+  add("broadcasts_dropped", stats.broadcasts_dropped);
+  add("direct_messages_dropped", node.member().commands().best_effort_dropped());
+  add("commands_denied", node.member().context().gate.denied());
+  add("event_queue_dropped", node.pending.dropped());
+  return event;
+}
+
+OwnedEvent state_event(Node& node, const Stats& stats) {
+  const auto seen = [](std::uint64_t clock) { return clock > 0 ? clock - 1 : 0; };
+  const std::uint32_t highest = earlier_incarnation_max - incarnation_reserve;
+  SavedState state{.incarnation = std::min(stats.incarnation, highest) + incarnation_reserve,
+                   .member_time = seen(stats.member_time),
+                   .event_time = seen(stats.event_time),
+                   .query_time = seen(stats.query_time),
+                   .keyring = node.member().keys().keyring()};
+  // Reservoir sampling. Failed members count too, because this member may be the one cut off.
+  std::uint64_t candidates = 0;
+  member::MembersMirror::Walk walk;
+  node.members().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& peer) {
+    if (peer.status == MemberStatus::left || peer.name == node.member().name()) return;
+    if (peer.endpoint.address.empty()) return;
+    if (++candidates <= SavedState::peers_max) return state.peers.push_back(peer.endpoint);
+    const std::uint64_t place = node.random() % candidates;
+    if (place < state.peers.size()) state.peers[place] = peer.endpoint;
+  });
+  if (state.peers.empty()) state.peers = node.settings().earlier_peers;
+  return {.payload = encode_state(state)};
+}
+
+}  // namespace
+
+starling_request starling_explain(starling_node* node, const char* name) {
+  if (name == nullptr) return fail_null();
+  return request(node, [&](starling_request id) {
+    const auto done = [node, id, subject = std::string(name)](const events::Done& answer) {
+      if (answer.result != CommandResult::ok) return node->requests.complete(id, answer);
+      const auto known = decode_explanation(answer.payload);
+      if (!known || !known->known) {
+        return node->requests.complete(id, STARLING_ENOTFOUND, "no such member: " + subject);
+      }
+      Pairs pairs = explain(*known, node->members());
+      if (!known->observed) return complete_with_estimate(node, id, subject, std::move(pairs));
+      node->requests.complete(id, OwnedEvent{.pairs = std::move(pairs)});
+    };
+    node->member().commands().send(commands::Explain{.name = name}, done);
+    return STARLING_OK;
+  });
+}
+
+starling_request starling_counters(starling_node* node) {
+  return request_stats(node, counters_event);
+}
+
+starling_request starling_save_state(starling_node* node) {
+  return request_stats(node, state_event);
+}

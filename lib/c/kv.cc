@@ -1,0 +1,128 @@
+// The functions of lib/include/starling/kv.h.
+#include "lib/c/node.h"
+#include "node/member/services/kv_service.h"
+
+using namespace starling;
+using namespace starling::capi;
+
+namespace {
+
+kv::KvReplica::Options replica_options(Node& node) {
+  const Settings& settings = node.settings();
+  return {.name = settings.engine.name,
+          .limits = settings.kv,
+          .expects_join = !settings.start_join.empty() || !settings.retry_join.empty() ||
+                          !settings.earlier_peers.empty(),
+          .seed = node.random()};
+}
+
+void report_change(Node* node, const kv::MapEntry& entry) {
+  node->report({.fields = {.kind = entry.deleted ? STARLING_KV_DELETED : STARLING_KV_SET},
+                .name = std::string(entry.key),
+                .sender = member::writer_text(entry.writer),
+                .payload = std::string(entry.value)});
+}
+
+struct Store final : OptionalService {
+  explicit Store(Node& node)
+      : service(node.member(), replica_options(node),
+                {.on_change = std::bind_front(report_change, &node)}) {}
+  member::KvService service;
+};
+
+int fail_with(const kv::Error& error) {
+  switch (error.kind) {
+    case kv::Error::Kind::invalid:
+      return fail(STARLING_EINVAL, error.text);
+    case kv::Error::Kind::not_found:
+      return fail(STARLING_ENOTFOUND, error.text);
+    case kv::Error::Kind::not_ready:
+      return fail(STARLING_ENOTREADY, error.text);
+    case kv::Error::Kind::busy:
+      return fail(STARLING_EBUSY, error.text);
+    case kv::Error::Kind::full:
+    case kv::Error::Kind::denied:
+      break;
+  }
+  return fail(STARLING_EFAILED, error.text);
+}
+
+int call_store(starling_node* node, Body<member::KvService&> body) {
+  return call_node(node, [&]() -> std::int64_t {
+    if (node->kv) return body(static_cast<Store&>(*node->kv).service);
+    return fail(STARLING_EUNSUPPORTED, "the KV store is off; call starling_config_enable_kv()");
+  });
+}
+
+int write_store(starling_node* node, kv::LwwMap::Write write) {
+  return call_store(node, [&](member::KvService& store) -> int {
+    if (node->leaving()) return fail(STARLING_ESTOPPED);
+    std::string signed_value;
+    if (const auto signer = node->signer()) {
+      const auto kind =
+          write.deletes ? member::CommandKind::kv_delete : member::CommandKind::kv_set;
+      const auto ttl_us = static_cast<std::uint64_t>(write.ttl / std::chrono::microseconds(1));
+      write.value = signed_value = signer->sign_kv({kind, write.key, {}, write.value}, ttl_us);
+    }
+    const auto written = store.write(write);
+    return written ? STARLING_OK : fail_with(written.error());
+  });
+}
+
+int read_store(starling_node* node, Body<const kv::LwwMap&> body) {
+  return call_store(node, [&](member::KvService& store) {
+    const auto ready = store.prepare_read();
+    return ready ? body(store.replica().map()) : fail_with(ready.error());
+  });
+}
+
+}  // namespace
+
+int starling_config_enable_kv(starling_config* config) {
+  if (config == nullptr) return fail_null();
+  config->kv = [](Node& node) -> std::unique_ptr<OptionalService> {
+    return std::make_unique<Store>(node);
+  };
+  return STARLING_OK;
+}
+
+int starling_kv_set(starling_node* node, const char* key, const void* value, size_t bytes,
+                    uint64_t ttl_ms) {
+  if (key == nullptr || (value == nullptr && bytes > 0)) return fail_null();
+  if (std::cmp_greater(ttl_ms, kv::lifetime_max / std::chrono::milliseconds(1))) {
+    return fail(STARLING_EINVAL, "ttl_ms exceeds ten years");
+  }
+  return write_store(node, {.key = key,
+                            .value = as_text(bytes_at(value, bytes)),
+                            .ttl = std::chrono::milliseconds(ttl_ms)});
+}
+
+int starling_kv_delete(starling_node* node, const char* key) {
+  return key == nullptr ? fail_null() : write_store(node, {.key = key, .deletes = true});
+}
+
+int starling_kv_get(starling_node* node, const char* key, char* buffer, size_t buffer_size) {
+  if (key == nullptr) return fail_null();
+  return read_store(node, [&](const kv::LwwMap& map) {
+    const auto entry = map.find(key);
+    if (!entry || entry->deleted) return fail_with(kv::key_not_found(key));
+    return copy_text(entry->value, buffer, buffer_size);
+  });
+}
+
+int starling_kv_list(starling_node* node, const char* prefix, starling_pair** entries) {
+  if (prefix == nullptr || entries == nullptr) return fail_null();
+  *entries = nullptr;
+  return read_store(node, [&](const kv::LwwMap& map) {
+    std::size_t count = 0, text_bytes = 0;
+    map.list(prefix, [&](const kv::MapEntry& entry) {
+      ++count;
+      text_bytes += entry.key.size() + entry.value.size() + 2;
+    });
+    ListBlock block(count * sizeof(starling_pair), text_bytes);
+    starling_pair* next = *entries = static_cast<starling_pair*>(block.arrays());
+    map.list(prefix,
+             [&](const kv::MapEntry& entry) { *next++ = block.add(entry.key, entry.value); });
+    return static_cast<int>(count);
+  });
+}

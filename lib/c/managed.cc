@@ -1,0 +1,380 @@
+// The managed node (lib/include/starling/managed.h).
+//
+// Each shard has a thread, which never takes the lock, so the application cannot delay an ack. A
+// control thread polls the member::Member. The application's threads make requests under the lock.
+#include <unistd.h>
+
+#include <condition_variable>
+#include <csignal>
+#include <mutex>
+
+#include "io/advertise.h"
+#include "io/host_names.h"
+#include "io/sockets/transport.h"
+#include "io/thread/doorbell.h"
+#include "io/thread/run_shard.h"
+#include "io/thread/thread.h"
+#include "lib/c/node.h"
+
+using namespace starling;
+using namespace starling::capi;
+
+namespace {
+
+using Transports = std::vector<std::unique_ptr<io::Transport>>;
+
+constexpr std::size_t events_per_poll = 256;
+// An application that reads nothing for this long no longer slows down senders.
+constexpr Duration stall_timeout = std::chrono::seconds(1);
+
+std::unexpected<Failure> system_failure(std::string text) {
+  return std::unexpected(Failure{STARLING_ESYSTEM, std::move(text)});
+}
+
+// A thread inherits its creator's signal mask.
+std::expected<io::Thread, std::string> start_without_signals(std::function<void()> body) {
+  sigset_t all, before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  auto thread = io::Thread::start(std::move(body));
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  return thread;
+}
+
+std::vector<io::Transport*> pointers_to(const Transports& transports) {
+  std::vector<io::Transport*> pointers;
+  for (const auto& transport : transports) pointers.push_back(transport.get());
+  return pointers;
+}
+
+class ManagedNode final : public starling_node {
+ public:
+  ManagedNode(Settings settings, Transports transports)
+      : starling_node(NodeKind::managed, std::move(settings)), transports_(std::move(transports)) {}
+  ~ManagedNode() override;
+
+  // These take the lock themselves.
+  Result<void> start_threads();
+  Result<void> join_at_start();
+  int leave_within(Duration timeout);
+  int next_event(starling_event& event, int timeout_ms) override;
+
+  // The caller holds the lock.
+  void hold_senders(Duration time) {
+    held_until_ = now() + time;
+    work_.ring();
+  }
+  int event_descriptor() const { return readable_.descriptor(); }
+
+ private:
+  // Shared with the threads of name lookups, which cannot be canceled and may outlive the node.
+  struct Shared {
+    std::mutex mutex;    // the node's lock
+    bool ended = false;  // the node is being destroyed
+  };
+
+  void run_control();
+  Instant poll_member();
+  bool reader_is_behind() const { return pending.bytes() >= settings().event_queue_bytes / 32; }
+  Instant senders_wait_until();
+  void wake_shards();
+
+  bool lock() override {
+    shared_->mutex.lock();
+    return true;
+  }
+  void unlock() override;
+  Pairs transport_counters() const override;
+  Instant now() override { return io::MonotonicClock::now(); }
+  void wake_shard() override { transports_.front()->wake(); }
+  void request_poll(Instant) override {
+    if (!polling_) work_.ring();
+  }
+  void resolve(member::Lookup lookup) override;
+  void on_name_lost(const std::string& name) override {
+    starling_node::on_name_lost(name);
+    wake_shards();
+  }
+
+  const Transports transports_;
+  io::ShardWakeups wakeups_{pointers_to(transports_)};
+  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
+  io::Doorbell work_;      // wakes the control thread
+  io::Doorbell readable_;  // rung while events are pending
+  std::condition_variable polled_;
+  std::atomic<bool> reading_ = false;
+  std::vector<io::Thread> threads_;
+
+  bool polling_ = false, was_readable_ = false, out_of_memory_ = false;
+  Instant unread_since_{};  // the last read, or the arrival of an event in an empty queue
+  Instant held_until_{};    // see starling_hold_senders()
+  std::optional<std::string> join_error_;  // empty after a successful "start_join"
+  std::optional<CommandResult> leave_result_;
+};
+
+ManagedNode::~ManagedNode() {
+  {
+    const std::lock_guard guard(shared_->mutex);
+    shared_->ended = stopped_ = true;
+  }
+  wake_shards();
+  work_.ring();
+  threads_.clear();
+  destroy_member();
+}
+
+void ManagedNode::wake_shards() {
+  for (const auto& transport : transports_) transport->wake();
+}
+
+Pairs ManagedNode::transport_counters() const {
+  using io::TransportStats;
+  const auto total = [this](std::uint64_t TransportStats::*field) {
+    std::uint64_t sum = 0;
+    for (const auto& transport : transports_) sum += transport->stats().*field;
+    return std::to_string(sum);
+  };
+  return {{"transport_send_failed", total(&TransportStats::send_failed)},
+          {"transport_accept_failed", total(&TransportStats::accept_failed)},
+          {"transport_socket_drops", total(&TransportStats::socket_drops)}};
+}
+
+Result<void> ManagedNode::start_threads() {
+  if (!work_.open() || !readable_.open()) return system_failure("failed to create an eventfd");
+  std::vector<std::function<void()>> bodies{[this] { run_control(); }};
+  for (std::size_t i = 0; i < transports_.size(); ++i) {
+    bodies.push_back([this, i] {
+      io::run_shard(engine().shards()[i], *transports_[i], stopped_, [this] { work_.ring(); },
+                    {.wakeups = transports_.size() > 1 ? &wakeups_ : nullptr, .shard = i});
+    });
+  }
+  threads_.reserve(bodies.size());
+  for (std::function<void()>& body : bodies) {
+    auto thread = start_without_signals(std::move(body));
+    if (!thread) return system_failure(thread.error());
+    pthread_setname_np(thread->handle(), threads_.empty() ? "starling" : "starling-shard");
+    threads_.push_back(std::move(*thread));
+  }
+  return {};
+}
+
+Result<void> ManagedNode::join_at_start() {
+  std::unique_lock guard(shared_->mutex);
+  polled_.wait(guard, [this] { return members().mirror().size() > 0 || stopped_; });
+  if (!settings().start_join.empty()) {
+    join(settings().start_join, [this](std::size_t, const auto& error) { join_error_ = error; });
+    polled_.wait(guard, [this] { return join_error_ || stopped_; });
+    const std::string error = join_error_.value_or(starling_strerror(STARLING_ESTOPPED));
+    if (!error.empty()) return std::unexpected(Failure{STARLING_EFAILED, error});
+  }
+  start_background_joins();
+  return {};
+}
+
+int ManagedNode::leave_within(Duration timeout) {
+  std::unique_lock guard(shared_->mutex);
+  unread_since_ = held_until_ = {};  // the application reads no more events
+  work_.ring();
+  leave([this](CommandResult result) { leave_result_ = result; });
+  polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
+  if (stopped_ || leave_result_ == CommandResult::ok) return STARLING_OK;
+  return fail(STARLING_ETIMEOUT, "peers may not have received the leave or the last events");
+}
+
+// ---- the control thread -------------------------------------------------------------------------
+
+void ManagedNode::run_control() {
+  while (true) {
+    work_.acknowledge();
+    if (stopped_) return;
+    Instant due{};
+    lock();
+    polling_ = true;
+    try {
+      due = poll_member();
+    } catch (const std::bad_alloc&) {
+      out_of_memory_ = stopped_ = true;
+    }
+    polling_ = false;
+    unlock();
+    polled_.notify_all();
+    if (const Instant at = now(); due > at) work_.wait(due - at);
+  }
+}
+
+// Returns the end of the backpressure on user events, or Instant::max() if there is none.
+Instant ManagedNode::senders_wait_until() {
+  const Instant at = now();
+  if (at < held_until_) return held_until_;
+  if (!reader_is_behind()) return Instant::max();
+  const Instant stalls_at = (was_readable_ ? unread_since_ : at) + stall_timeout;
+  if (at < stalls_at) return stalls_at;
+  pending.enforce_limit();
+  return Instant::max();
+}
+
+// Key changes, votes and member events never wait for the application.
+Instant ManagedNode::poll_member() {
+  if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
+  // Small steps, so that large events cannot pass the limit before the backpressure applies.
+  std::size_t drained = 0;
+  Instant resume_at{};
+  for (std::size_t step = 1; step > 0 && drained < events_per_poll; drained += step) {
+    resume_at = senders_wait_until();
+    engine().events().pause_logs(resume_at != Instant::max());
+    step = member().drain(2);
+  }
+  const Instant due = member().run_timers();
+  member().commands().flush();
+  return drained >= events_per_poll ? now() : std::min(due, resume_at);
+}
+
+void ManagedNode::resolve(member::Lookup lookup) {
+  if (resolve_numeric(lookup)) return;
+  // The member runs one lookup for joins, and at most one per configured seed for auto-rejoin.
+  auto thread = start_without_signals([this, shared = shared_, lookup] {
+    guarded([&]() -> int {
+      const auto found = io::resolve_endpoints(lookup.target, lookup.default_port);
+      const std::lock_guard guard(shared->mutex);
+      if (shared->ended) return STARLING_OK;
+      work_.ring();
+      if (found) lookup.done(member::JoinTarget{.text = lookup.target, .endpoints = *found});
+      if (!found) lookup.done(std::unexpected(found.error()));
+      return STARLING_OK;
+    });
+  });
+  if (!thread) return lookup.done(std::unexpected(thread.error()));
+  thread->detach();
+}
+
+// ---- the application's events -------------------------------------------------------------------
+
+void ManagedNode::unlock() {
+  const bool readable = !pending.empty() || out_of_memory_;
+  if (std::exchange(was_readable_, readable) != readable) {
+    readable ? readable_.ring() : readable_.acknowledge();
+    unread_since_ = now();
+  }
+  // Read by MessageInbox. A message that the engine has acked must not be dropped later.
+  const bool full = pending.bytes() >= settings().event_queue_bytes / 2 || now() < held_until_;
+  messages_paused_.store(full, std::memory_order_relaxed);
+  shared_->mutex.unlock();
+}
+
+int ManagedNode::next_event(starling_event& event, int timeout_ms) {
+  if (forked()) return fail(STARLING_EFORK);
+  const ExclusiveCall exclusive(reading_);
+  if (!exclusive.entered()) return fail(STARLING_ECONCURRENT, "another thread is reading events");
+  const Instant start = now();
+  const Instant until =
+      timeout_ms < 0 ? Instant::max() : start + std::chrono::milliseconds(timeout_ms);
+  for (Instant at = start;; at = now()) {
+    const int result = call_node(this, [&] {
+      if (pending.empty()) return out_of_memory_ ? fail(STARLING_ENOMEM) : 0;
+      const bool was_behind = reader_is_behind();
+      event = pending.pop();
+      unread_since_ = at;
+      if (was_behind && !reader_is_behind()) work_.ring();
+      return 1;
+    });
+    if (result != 0 || at >= until) return result;
+    readable_.wait(until - at);
+  }
+}
+
+// ---- starting -----------------------------------------------------------------------------------
+
+Result<Transports> open_transports(const Settings& settings) {
+  const auto bind = io::resolve_endpoint(settings.bind, default_port);
+  if (!bind) return invalid("invalid value for \"bind\": " + bind.error());
+  // The options size the sockets' buffers, and the real address is known only after the bind.
+  EngineOptions engine = settings.engine;
+  engine.advertise = {IpAddress::v4(127, 0, 0, 1), default_port};
+  if (const auto valid = Node::footprint(engine); !valid) return std::unexpected(valid.error());
+  io::TransportOptions options{.bind = *bind,
+                               .shards = engine.shards,
+                               .tx_buffer_bytes = engine.tx_buffer_bytes(),
+                               .streams_max = engine.capacity.streams_max};
+  Transports transports;
+  for (; options.shard < options.shards; ++options.shard) {
+    auto sockets = io::bind_sockets(options);
+    if (!sockets) return system_failure(sockets.error());
+    options.bind = sockets->bound;
+    auto transport = io::SocketTransport::create(options, std::move(*sockets));
+    if (!transport) return system_failure(transport.error());
+    transports.push_back(std::move(*transport));
+  }
+  return transports;
+}
+
+std::expected<io::Advertised, std::string> choose_advertised(const Settings& settings,
+                                                             const Endpoint& bound) {
+  if (settings.advertise.empty()) return io::advertised(bound, io::interface_addresses());
+  const auto given = io::resolve_endpoint(settings.advertise, bound.port);
+  if (!given) return std::unexpected("invalid value for \"advertise\": " + given.error());
+  return io::Advertised{.endpoint = *given};
+}
+
+int start_node(starling_config& config, starling_node*& node) {
+  Result<Settings> settings = settings_of(config, NodeKind::managed);
+  if (!settings) return fail(settings.error());
+  EngineOptions& engine = settings->engine;
+  if (std::array<char, 256> host{}; engine.name.empty()) {
+    if (gethostname(host.data(), host.size() - 1) == 0) engine.name = host.data();
+  }
+  Result<Transports> transports = open_transports(*settings);
+  if (!transports) return fail(transports.error());
+  const Endpoint bound = transports->front()->bound();
+  const auto advertised = choose_advertised(*settings, bound);
+  if (!advertised) return fail(STARLING_EINVAL, advertised.error());
+  engine.advertise = advertised->endpoint;
+  // Seeds without a port get this one, so it must not be one that the kernel has chosen.
+  engine.bind_port_or_zero = settings->bind.ends_with(":0") ? default_port : bound.port;
+
+  auto managed = std::make_unique<ManagedNode>(std::move(*settings), std::move(*transports));
+  if (const auto made = managed->create(config, {}); !made) return fail(made.error());
+  if (!advertised->warning.empty()) managed->member().context().log.warn("{}", advertised->warning);
+  if (const auto started = managed->start_threads(); !started) return fail(started.error());
+  if (const auto joined = managed->join_at_start(); !joined) return fail(joined.error());
+  node = managed.release();
+  return STARLING_OK;
+}
+
+int check_managed(const starling_node* node) {
+  if (node == nullptr) return fail_null();
+  if (node->kind != NodeKind::managed) return fail(STARLING_EUNSUPPORTED, "not a managed node");
+  return node->forked() ? fail(STARLING_EFORK) : STARLING_OK;
+}
+
+}  // namespace
+
+int starling_start(starling_config* config, starling_node** node) {
+  if (node != nullptr) *node = nullptr;
+  if (config == nullptr || node == nullptr) return fail_null();
+  return guarded([&] { return start_node(*config, *node); });
+}
+
+int starling_event_fd(starling_node* node) {
+  if (const int code = check_managed(node)) return code;
+  return static_cast<ManagedNode*>(node)->event_descriptor();
+}
+
+int starling_hold_senders(starling_node* node, int milliseconds) {
+  if (const int code = check_managed(node)) return code;
+  const Duration time = std::chrono::milliseconds(milliseconds);
+  if (milliseconds < 0 || time > stall_timeout)
+    return fail(STARLING_EINVAL, "expected 0 to 1000 ms");
+  return call_node(node, [&] {
+    static_cast<ManagedNode*>(node)->hold_senders(time);
+    return STARLING_OK;
+  });
+}
+
+int starling_stop(starling_node* node, int leave_timeout_ms) {
+  if (node == nullptr) return STARLING_OK;
+  if (const int code = check_managed(node)) return code;
+  const std::unique_ptr<ManagedNode> managed(static_cast<ManagedNode*>(node));
+  if (leave_timeout_ms <= 0) return STARLING_OK;
+  return guarded(
+      [&] { return managed->leave_within(std::chrono::milliseconds(leave_timeout_ms)); });
+}

@@ -1,0 +1,114 @@
+#include "lib/c/member_list.h"
+
+#include "core/engine/engine.h"
+
+namespace starling::capi {
+namespace {
+
+starling_event_kind kind_of(MemberEventKind change) {
+  switch (change) {
+    case MemberEventKind::join:
+      return STARLING_MEMBER_JOIN;
+    case MemberEventKind::leave:
+      return STARLING_MEMBER_LEAVE;
+    case MemberEventKind::failed:
+      return STARLING_MEMBER_FAILED;
+    case MemberEventKind::update:
+      return STARLING_MEMBER_UPDATE;
+    case MemberEventKind::reap:
+      break;
+  }
+  return STARLING_MEMBER_REAP;
+}
+
+starling_state state_of(MemberStatus status) {
+  if (member::is_live_status(status)) return STARLING_STATE_ALIVE;
+  return status == MemberStatus::left ? STARLING_STATE_LEFT : STARLING_STATE_FAILED;
+}
+
+Pairs pairs_of(const member::Tags& tags) {
+  return {tags.begin(), tags.end()};
+}
+
+}  // namespace
+
+MemberList::MemberList(Arena& arena, const EngineOptions& options, std::uint64_t secret)
+    : raw_meta_(options.plain_memberlist()),
+      mirror_(options.capacity.members_max, secret),
+      table_(arena, Engine::member_index_limit(options)) {}
+
+std::size_t MemberList::footprint(const EngineOptions& options) {
+  return SharedTable::footprint(Engine::member_index_limit(options));
+}
+
+std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
+  const std::string meta(as_text(event.meta));
+  const std::optional<std::uint32_t> row = mirror_.row_of(event.name);
+  if (row) {
+    hashes_.resize(mirror_.rows());
+    hashes_[*row] = to_number(hash_name(event.name));
+    indexes_.resize(mirror_.rows());
+    indexes_[*row] = event.number;
+    metas_.resize(raw_meta_ ? mirror_.rows() : 0);
+    if (raw_meta_) metas_[*row] = meta;
+  }
+  if (!event.change) return std::nullopt;
+  const starling_event fields{.kind = kind_of(*event.change),
+                              .address = address_of(event.endpoint),
+                              .member_index = event.number,
+                              .state = row ? state_of(event.status) : STARLING_STATE_NONE};
+  table_.set(fields.member_index, fields.state, fields.address);
+  OwnedEvent owned{.fields = fields, .name = std::string(event.name), .payload = meta};
+  owned.pairs = raw_meta_ ? Pairs{{"meta", meta}} : pairs_of(member::member_of(event).tags);
+  return owned;
+}
+
+std::string MemberList::name_of(std::uint64_t hash) const {
+  std::string name;
+  const auto has_sender = [&](std::uint32_t row) {
+    if (hashes_[row] != hash) return false;
+    member::MembersMirror::Walk walk(last_found_ = row);
+    mirror_.visit_more(walk, 1, [&](const member::MemberView& member) { name = member.name; });
+    return !name.empty();
+  };
+  if (hash == 0 || hashes_.empty() || has_sender(last_found_)) return name;
+  for (std::uint32_t row = 0; row < hashes_.size(); ++row) {
+    if (has_sender(row)) break;
+  }
+  return name;
+}
+
+Pairs MemberList::tags_of(const member::MemberView& member) const {
+  if (raw_meta_) return {{"meta", metas_[*mirror_.row_of(member.name)]}};
+  return pairs_of(member::decode_tags(member.tags));
+}
+
+int MemberList::snapshot(starling_member** members) const {
+  std::map<std::string_view, std::pair<member::MemberView, Pairs>> sorted;
+  std::size_t tag_count = 0, text_bytes = 0;
+  member::MembersMirror::Walk walk;
+  mirror_.visit_more(walk, SIZE_MAX, [&](const member::MemberView& member) {
+    Pairs tags = tags_of(member);
+    tag_count += tags.size();
+    text_bytes += member.name.size() + 1;
+    for (const auto& [key, value] : tags) text_bytes += key.size() + value.size() + 2;
+    sorted[member.name] = {member, std::move(tags)};
+  });
+  ListBlock block(sorted.size() * sizeof(starling_member) + tag_count * sizeof(starling_pair),
+                  text_bytes);
+  starling_member* next = *members = static_cast<starling_member*>(block.arrays());
+  auto* next_tag = reinterpret_cast<starling_pair*>(next + sorted.size());
+  for (const auto& [name, entry] : sorted) {
+    const auto& [member, tags] = entry;
+    *next++ = {.name = block.add(name),
+               .address = address_of(member.endpoint),
+               .state = state_of(member.status),
+               .member_index = indexes_[*mirror_.row_of(name)],
+               .tags = next_tag,
+               .tag_count = tags.size()};
+    for (const auto& [key, value] : tags) *next_tag++ = block.add(key, value);
+  }
+  return static_cast<int>(sorted.size());
+}
+
+}  // namespace starling::capi

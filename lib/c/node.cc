@@ -1,0 +1,454 @@
+#include "lib/c/node.h"
+
+#include <unistd.h>
+
+#include "core/serf/event_limits.h"
+#include "io/address.h"
+#include "io/errno_text.h"
+#include "node/member/base/go_text.h"
+#include "node/member/log/trace_log.h"
+#include "node/order/cursor.h"
+
+namespace starling::capi {
+namespace {
+
+// No further payload is copied for the engine while the copies total this size.
+constexpr std::size_t borrowed_bytes_max = 16u << 20;
+// Differs from the purposes of the engine's keystreams, which share the entropy.
+constexpr std::uint32_t seed_purpose = 0x63617069;
+
+bool ask_admission(void* context, const Applicant& applicant) {
+  const auto& admit = static_cast<const Callbacks*>(context)->admit;
+  const starling_address address = address_of(applicant.endpoint);
+  return admit.function(admit.context, applicant.name.data(), applicant.name.size(), &address,
+                        applicant.meta.data(), applicant.meta.size()) != 0;
+}
+
+static_assert(std::to_underlying(StampKind::fifo) == STARLING_ORDER_FIFO &&
+              std::to_underlying(StampKind::time) == STARLING_ORDER_TIME);
+
+OwnedEvent gap_event(const events::Gap& gap) {
+  return {.fields = {.kind = STARLING_USER_EVENT_GAP, .count = gap.count},
+          .sender = std::string(gap.name)};
+}
+
+}  // namespace
+
+// Matches the results of user events, which arrive in order, with their requests.
+class Node::Broadcasts final : public member::EventSender {
+ public:
+  explicit Broadcasts(Node& node) : node_(node) {}
+
+  bool takes_result(const events::Done& done) override {
+    if (done.result == CommandResult::ok && done.number != 0) {
+      node_.requests.complete(ids.front(), OwnedEvent{.fields = {.count = done.number},
+                                                      .name = std::string(done.text)});
+    } else {
+      node_.requests.complete(ids.front(), done);
+    }
+    ids.pop_front();
+    --node_.unsent_events;
+    return true;
+  }
+  void on_done(std::string_view, std::string_view) override {}
+  void on_space() override {}  // the application retries
+
+  std::deque<starling_request> ids;
+
+ private:
+  Node& node_;
+};
+
+Node::Node(NodeKind its_kind, Settings settings)
+    : kind(its_kind),
+      pending(settings.event_queue_bytes),
+      settings_(std::move(settings)),
+      broadcasts_(std::make_shared<Broadcasts>(*this)) {}
+
+Node::~Node() = default;
+
+void Node::destroy_member() {
+  kv.reset();
+  ordering.reset();
+  member_.reset();
+}
+
+Result<std::size_t> Node::footprint(EngineOptions options) {
+  const Bytes address = options.advertise.address.bytes();
+  if (std::ranges::count(address, std::byte{}) == std::ssize(address)) {
+    return invalid("\"advertise\" must be a specific address that peers can reach");
+  }
+  options.entropy.fill(std::byte{1});  // create() supplies the real one
+  if (auto error = validate(options)) return invalid(std::move(*error));
+  return round_up(Engine::footprint(options), cache_line_bytes) + MemberList::footprint(options);
+}
+
+Result<void> Node::create(starling_config& config, MutableBytes memory) {
+  EngineOptions& options = settings_.engine;
+  const Result<std::size_t> bytes = footprint(options);
+  if (!bytes) return std::unexpected(bytes.error());
+  options.environment.context = this;
+  options.environment.wall_us = [](void* node, Instant) {
+    return static_cast<Node*>(node)->wall_us();
+  };
+  if (config.entropy) {
+    options.environment.entropy = nullptr;
+    options.entropy = *std::exchange(config.entropy, std::nullopt);
+  } else if (getentropy(options.entropy.data(), options.entropy.size()) != 0) {
+    return std::unexpected(Failure{STARLING_ESYSTEM, "getentropy: " + io::errno_text(errno)});
+  }
+  random_.emplace(options.entropy, seed_purpose, 0);
+  options.seed = random();
+  options.traces = wanted_traces();
+  options.messages.paused = &messages_paused_;
+  callbacks_ = config.callbacks;
+  options.clock_incarnation = incarnation_at(wall_us());
+  if (callbacks_.admit.function != nullptr) options.memberlist.admit = ask_admission;
+  options.memberlist.admit_context = &callbacks_;
+  if (memory.empty()) {
+    auto mapped = io::MappedMemory::map({.bytes = *bytes});
+    if (!mapped) return std::unexpected(Failure{STARLING_ENOMEM, mapped.error()});
+    mapping_ = std::move(*mapped);
+    memory = mapping_.bytes();
+  }
+  Arena arena(memory);
+  auto created = Engine::create(options, arena.bytes(Engine::footprint(options)), now());
+  if (!created) return invalid(created.error());
+  engine_ = std::move(*created);
+  members_.emplace(arena, options, random());
+  const bool votes = settings_.resolve_name_conflicts && !options.plain_memberlist();
+  member_.emplace(
+      *engine_, options, members_->mirror(), *this,
+      member::MemberOptions{.resolve_name_conflicts = votes, .key_queries = settings_.key_queries});
+  if (settings_.policy) member_->set_policy(*member::Policy::parse(*settings_.policy));
+  if (config.kv != nullptr) kv = config.kv(*this);
+  if (config.ordering != nullptr) ordering = config.ordering(*this);
+  return {};
+}
+
+std::optional<member::CommandSigner> Node::signer() {
+  if (!settings_.sign_key) return std::nullopt;
+  signed_us_ = std::max(wall_us(), signed_us_ + 1);  // a KV write needs a higher timestamp
+  return member::CommandSigner{*settings_.sign_key, settings_.sign_domain, signed_us_, random()};
+}
+
+std::uint64_t Node::random() {
+  std::uint64_t number = 0;
+  random_->fill(std::as_writable_bytes(std::span(&number, 1)));
+  return number;
+}
+
+std::int64_t Node::call(Body<> body) {
+  if (forked()) return fail(STARLING_EFORK);
+  if (!lock()) return fail(STARLING_ECONCURRENT);
+  const std::int64_t result = guarded([&] {
+    const std::int64_t returned = body();
+    member_->commands().flush();
+    return returned;
+  });
+  unlock();
+  return result;
+}
+
+// ---- joining and leaving ------------------------------------------------------------------------
+
+bool Node::resolve_numeric(const member::Lookup& lookup) {
+  const auto parsed = io::endpoint_from(lookup.target, lookup.default_port);
+  if (!parsed || parsed->endpoint.port == 0) return false;
+  lookup.done(member::JoinTarget{.text = lookup.target, .endpoints = {parsed->endpoint}});
+  return true;
+}
+
+void Node::start_background_joins() {
+  if (!settings_.retry_join.empty()) {
+    member_->start_retry_join(
+        {.targets = settings_.retry_join,
+         .replay = settings_.replay_on_join,
+         .interval = settings_.retry_interval,
+         .seed = random()},
+        [this](std::size_t reached, const std::string&) { joined_ |= reached > 0; }, {});
+  }
+  if (!settings_.auto_rejoin) return;
+  std::vector<std::string> seeds = settings_.retry_join;
+  seeds.insert(seeds.end(), settings_.start_join.begin(), settings_.start_join.end());
+  member_->start_auto_rejoin({.configured = std::move(seeds),
+                              .earlier = settings_.earlier_peers,
+                              .default_port = settings_.engine.bind_port(),
+                              .replay = settings_.replay_on_join,
+                              .pause_alone_max = settings_.retry_interval,
+                              .remembered_for = settings_.engine.serf.reconnect_timeout,
+                              .seed = random()});
+}
+
+void Node::join(std::vector<std::string> seeds, member::Joiner::Done done) {
+  // A later join must not skip the events that were sent since the first.
+  member_->joiner().join(std::move(seeds), joined_ || settings_.replay_on_join,
+                         [this, done = std::move(done)](std::size_t reached, const auto& error) {
+                           joined_ |= reached > 0;
+                           done(reached, error);
+                         });
+}
+
+void Node::leave(std::function<void(CommandResult)> done) {
+  leaving_ = true;
+  after_leave_.push_back(std::move(done));
+  if (after_leave_.size() == 1) leave_when_sent();
+}
+
+void Node::leave_when_sent() {
+  if (unsent_events > 0) {
+    member_->context().timers.after(std::chrono::milliseconds(10), [this] { leave_when_sent(); });
+    return;
+  }
+  member_->leave([this](const events::Done& left) {
+    const auto finish = [this, first = left.result](const events::Done& finished) {
+      const CommandResult result = first == CommandResult::ok ? finished.result : first;
+      for (const auto& done : std::exchange(after_leave_, {})) done(result);
+    };
+    member_->commands().send(commands::FinishEvents{}, finish);
+  });
+}
+
+// ---- requests -----------------------------------------------------------------------------------
+
+int Node::broadcast(starling_request id, commands::UserEvent event) {
+  if (leaving_) return fail(STARLING_ESTOPPED);
+  member::CommandParts parts{member::CommandKind::event, event.name, {}, as_text(event.payload)};
+  std::string signed_payload;
+  if (const auto own = signer()) parts.payload = signed_payload = own->sign(parts);
+  event.payload = as_bytes(parts.payload);
+  const std::string denial = member_->context().gate.check(parts);
+  if (!denial.empty()) return fail(STARLING_EFAILED, denial);
+  if (!member_->user_events().submit(event, broadcasts_)) return fail(STARLING_EBUSY);
+  broadcasts_->ids.push_back(id);
+  ++unsent_events;
+  return STARLING_OK;
+}
+
+int Node::send(starling_request id, const commands::Any& command) {
+  member_->commands().send(command,
+                           [this, id](const events::Done& done) { requests.complete(id, done); });
+  return STARLING_OK;
+}
+
+int Node::send_borrowing(starling_request id, Bytes payload,
+                         const std::function<commands::Any(Bytes copy)>& command) {
+  if (borrowed_bytes_ >= borrowed_bytes_max) return fail(STARLING_EBUSY);
+  const auto copy = std::make_shared<std::string>(as_text(payload));
+  borrowed_bytes_ += copy->size();
+  member_->commands().send(command(as_bytes(*copy)), [this, id, copy](const events::Done& done) {
+    borrowed_bytes_ -= copy->size();
+    requests.complete(id, done);
+  });
+  return STARLING_OK;
+}
+
+int call_node(starling_node* node, Body<> body) {
+  return node == nullptr ? fail_null() : static_cast<int>(node->call(body));
+}
+
+starling_request request(starling_node* node, Body<starling_request> start) {
+  if (node == nullptr) return fail_null();
+  return node->call([&] {
+    const starling_request id = node->requests.open();
+    if (id < 0) return id;
+    const std::int64_t code = guarded([&] { return start(id); });
+    if (code == STARLING_OK) return id;
+    node->requests.cancel(id);
+    return code;
+  });
+}
+
+starling_request request(starling_node* node, ClusterProtocol protocol,
+                         Body<starling_request> start) {
+  if (node == nullptr || node->settings().engine.protocol == protocol) return request(node, start);
+  return fail(STARLING_EUNSUPPORTED, to_text(CommandResult::wrong_protocol));
+}
+
+// Converts the output of a node's member::Member to the application's events.
+
+std::uint64_t Node::wall_us() {
+  const auto& clock = callbacks_.wall_clock;
+  if (clock.function != nullptr) return clock.function(clock.context);
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(since_1970 / std::chrono::microseconds(1));
+}
+
+member::TagCompiler Node::tag_compiler() {
+  const auto matcher = callbacks_.match_tag;
+  if (matcher.function == nullptr) return Host::tag_compiler();
+  return [matcher](std::string_view expression) {
+    const auto match = [matcher, pattern = std::string(expression)](std::string_view value) {
+      return matcher.function(matcher.context, pattern.c_str(), std::string(value).c_str()) != 0;
+    };
+    return member::TagExpression{.partial_match = match, .size = expression.size()};
+  };
+}
+
+// ---- log lines ----------------------------------------------------------------------------------
+
+bool Node::admit_log(std::string_view log_kind, unsigned lines_per_second) {
+  return log_limiter_.admit(log_kind, now(), lines_per_second);
+}
+
+void Node::log(member::LogLevel level, std::string_view text) {
+  if (level < settings_.log_level) return;
+  report({.fields = {.kind = STARLING_LOG},
+          .name = std::string(member::log_level_names[std::to_underlying(level)]),
+          .payload = member::printable_lines(text)});
+}
+
+void Node::log_suppressed_later() {
+  member_->context().timers.after(std::chrono::seconds(1), [this] {
+    log_limiter_.report_suppressed([this](std::string_view log_kind, std::uint64_t lines) {
+      member_->context().log.warn("Suppressed {} log lines: kind={}", lines, log_kind);
+    });
+  });
+}
+
+// The frequent kinds yield only debug lines.
+TraceSet Node::wanted_traces() const {
+  if (settings_.log_level < member::LogLevel::info) return all_traces;
+  using enum TraceKind;
+  TraceSet traces = all_traces;
+  for (const TraceKind frequent : {probe, probe_acked, member_alive, query_seen, query_for_others,
+                                   reply_received, reply_relayed, sync_ended}) {
+    traces &= ~trace_bit(frequent);
+  }
+  return traces;
+}
+
+void Node::on_trace(const events::Trace& trace) {
+  const bool suspect = trace.kind == TraceKind::suspect_started;
+  if (suspect || trace.kind == TraceKind::member_refused) {
+    report({.fields = {.kind = suspect ? STARLING_MEMBER_SUSPECT : STARLING_MEMBER_REFUSED},
+            .name = std::string(trace.name),
+            .sender = std::string(trace.from)});
+  }
+  const member::TraceLine line = member::trace_line(trace, settings_.engine.name);
+  if (line.level < settings_.log_level) return;
+  if (admit_log(to_text(trace.kind), member::lines_per_second(trace.kind))) {
+    log(line.level, line.text);
+  }
+}
+
+// ---- events -------------------------------------------------------------------------------------
+
+void Node::on_event(const Event& event) {
+  if (const auto* user = event.as<events::User>()) return on_user_event(*user);
+  if (const auto* trace = event.as<events::Trace>()) return on_trace(*trace);
+  if (const auto* gap = event.as<events::Gap>()) return report(gap_event(*gap));
+  if (const auto* conflict = event.as<events::Conflict>()) {
+    report({.fields = {.kind = STARLING_NAME_CONFLICT, .address = address_of(conflict->endpoint)},
+            .name = std::string(conflict->name)});
+  } else if (const auto* message = event.as<events::Message>()) {
+    report({.fields = {.kind = STARLING_MESSAGE, .address = address_of(message->at)},
+            .sender = std::string(message->from),
+            .payload = std::string(as_text(message->payload))});
+  } else if (const auto* state = event.as<events::PeerState>()) {
+    report({.fields = {.kind = STARLING_PEER_STATE,
+                       .address = address_of(state->at),
+                       .flags = state->join ? std::uint32_t{STARLING_EVENT_JOIN} : 0},
+            .payload = std::string(as_text(state->payload))});
+  }
+}
+
+void Node::on_member(const Event& event, MemberStatus) {
+  if (auto changed = members_->apply(*event.as<events::Member>())) report(std::move(*changed));
+}
+
+// A stamped event arrives here only if its service is not enabled.
+void Node::on_user_event(const events::User& user) {
+  if (user.auxiliary && !user.stamp.empty() && stamp_kind(user.stamp) == StampKind::batch) {
+    return report_batch(user);
+  }
+  if (user.benchmark || user.auxiliary || user.repeated) return;
+  // Like Serf, the engine does not limit the size of a gossiped event, and a small compressed
+  // datagram can carry a very large one.
+  if (user.sender == 0 && user.name.size() + user.payload.size() > user_event_bytes_sane) {
+    return report(gap_event({.count = 1}));
+  }
+  OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT, .lamport_time = to_number(user.time)},
+                   .name = std::string(user.name),
+                   .sender = members_->name_of(user.sender),
+                   .payload = std::string(as_text(user.payload))};
+  event.set_signer(member_->context().gate.signer());
+  if (user.coalesce) event.fields.flags |= STARLING_EVENT_COALESCE;
+  if (const auto stamp = decode_stamp(user.stamp); stamp && stamp->kind <= StampKind::time) {
+    event.fields.flags |= STARLING_EVENT_UNORDERED;
+    event.fields.order = static_cast<starling_order>(stamp->kind);
+    event.fields.timestamp_us = stamp->timestamp;
+    event.topic = stamp->topic;
+    event.id = std::to_string(stamp->timestamp);
+  }
+  report(std::move(event));
+}
+
+void Node::report_batch(const events::User& user) {
+  const Decoded<BatchStamp> stamp = decode_batch_stamp(user.stamp);
+  const Decoded<Batch> batch = decode_batch(user.payload);
+  if (!stamp || !batch) {
+    return member_->context().log.refused("batch").warn("Dropped a malformed batch of events");
+  }
+  Reader in(batch->entries);
+  for (Position at{batch->epoch, batch->previous.counter + 1}; in.left() > 0; ++at.counter) {
+    const BatchEntry entry = read_entry(in);
+    OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT,
+                                .lamport_time = to_number(user.time),
+                                .flags = STARLING_EVENT_UNORDERED,
+                                .order = STARLING_ORDER_TOTAL,
+                                .timestamp_us = batch->timestamp},
+                     .name = std::string(entry.name),
+                     .sender = std::string(entry.sender),
+                     .payload = std::string(as_text(entry.payload)),
+                     .topic = std::string(entry.topic)};
+    order::append_id(order::group_of(stamp->topics), at, event.id);
+    report(std::move(event));
+  }
+}
+
+void Node::on_query(member::SeenQuery query) {
+  const auto left_ms = (query.deadline - now()) / std::chrono::milliseconds(1);
+  OwnedEvent event{
+      .fields = {.kind = STARLING_QUERY,
+                 .count = static_cast<std::uint64_t>(std::max<std::int64_t>(left_ms, 0)),
+                 .query_id = query.number,
+                 .lamport_time = to_number(query.time)},
+      .name = std::move(query.name),
+      .sender = std::move(query.from),
+      .payload = std::move(query.payload)};
+  event.set_signer(query.signer);
+  report(std::move(event));
+}
+
+std::expected<void, std::string> Node::on_keyring(const Keyring& keyring) {
+  OwnedEvent event{.fields = {.kind = STARLING_KEYS_CHANGED}};
+  for (const AesKey& key : keyring.keys()) {
+    event.pairs.emplace_back(member::base64_encode(as_text(key.bytes())),
+                             key == keyring.primary() ? "primary" : "installed");
+  }
+  report(std::move(event));
+  return {};
+}
+
+void Node::on_name_lost(const std::string& name) {
+  if (stopped_.exchange(true)) return;
+  report({.fields = {.kind = STARLING_NAME_LOST}, .name = name});
+  requests.stop();
+}
+
+}  // namespace starling::capi
+
+using namespace starling::capi;
+
+int starling_next_event(starling_node* node, starling_event* event, int timeout_ms) {
+  if (node == nullptr || event == nullptr) return fail_null();
+  if (event->size < offsetof(starling_event, result)) {
+    return fail(STARLING_EINVAL, "the event's `size` is not set to sizeof(starling_event)");
+  }
+  starling_event next{};
+  const int result = node->next_event(next, timeout_ms);
+  next.size = event->size;
+  if (result >= 0) std::memcpy(event, &next, std::min(event->size, sizeof next));
+  return result;
+}

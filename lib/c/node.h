@@ -1,0 +1,174 @@
+// starling_node: the part that the managed and the polled node share.
+//
+// It drives a member::Member, and converts its output to the application's events.
+// A subclass supplies the clock, the lock and name resolution, and polls the shards. Unless stated
+// otherwise, callers hold the lock.
+#pragma once
+
+#include "io/mapped_memory.h"
+#include "lib/c/config.h"
+#include "lib/c/member_list.h"
+#include "lib/c/open_requests.h"
+#include "node/member/log/limiter.h"
+#include "node/member/member.h"
+
+namespace starling::capi {
+
+inline constexpr std::uint16_t default_port = 7946;
+
+// A reference to a lambda that returns a code or a request id. Unlike std::function, it never
+// allocates, so a C function can create one outside guarded().
+template <class... Arguments>
+class Body {
+ public:
+  template <class Lambda>
+  Body(const Lambda& lambda)
+      : lambda_(&lambda), call_([](const void* target, Arguments... arguments) -> std::int64_t {
+          return (*static_cast<const Lambda*>(target))(arguments...);
+        }) {}
+  std::int64_t operator()(Arguments... arguments) const { return call_(lambda_, arguments...); }
+
+ private:
+  const void* lambda_;
+  std::int64_t (*call_)(const void*, Arguments...);
+};
+
+class Node : public member::Host {
+ public:
+  Node(NodeKind its_kind, Settings settings);
+  ~Node() override;
+
+  // Returns the size of the memory block for `options`, or why they are invalid.
+  static Result<std::size_t> footprint(EngineOptions options);
+  // Creates the engine in `memory`, or in a new mapping if that is empty. Consumes the entropy of
+  // `config`.
+  Result<void> create(starling_config& config, MutableBytes memory);
+  // Starts "retry_join" and auto-rejoin.
+  void start_background_joins();
+
+  // Runs `body` under the lock and returns its result, or an error without running it. Any thread.
+  std::int64_t call(Body<> body);
+  // See starling_next_event(). Takes the lock itself.
+  virtual int next_event(starling_event& event, int timeout_ms) = 0;
+
+  void join(std::vector<std::string> seeds, member::Joiner::Done done);
+  // Waits for unsent events, leaves, and calls `done` with the first failure, if there is one.
+  void leave(std::function<void(CommandResult)> done);
+  // Returns true if the node is leaving, has left or has lost its name.
+  bool leaving() const { return leaving_ || stopped_; }
+  // Return a code. With STARLING_OK, the engine's result completes the request.
+  int broadcast(starling_request id, commands::UserEvent event);
+  int send(starling_request id, const commands::Any& command);
+  // Like send(), for a command that borrows a copy of `payload` until it completes.
+  int send_borrowing(starling_request id, Bytes payload,
+                     const std::function<commands::Any(Bytes copy)>& command);
+
+  // Queues an event for the application.
+  void report(OwnedEvent event) { pending.push(std::move(event)); }
+  // Returns the counters of the node's own sockets, if it has any.
+  virtual Pairs transport_counters() const { return {}; }
+  std::uint64_t random();
+  // Returns the signer for one command, or nullopt without "sign_key".
+  std::optional<member::CommandSigner> signer();
+
+  member::Member& member() { return *member_; }
+  MemberList& members() { return *members_; }
+  // These need no lock.
+  const Settings& settings() const { return settings_; }
+  const SharedTable& table() const { return members_->table(); }
+  bool forked() const { return generation_ != fork_generation(); }
+
+  const NodeKind kind;
+  PendingEvents pending;
+  OpenRequests requests{pending};
+  std::unique_ptr<OptionalService> kv, ordering;  // null unless enabled
+  std::size_t unsent_events = 0;                  // broadcasts and publications without a result
+
+ protected:
+  // Returns false instead of waiting if the node does not allow concurrent calls.
+  virtual bool lock() = 0;
+  virtual void unlock() = 0;
+
+  Engine& engine() { return *engine_; }
+  // Destroys the parts that call the subclass. Its destructor must call this function.
+  void destroy_member();
+  // Completes `lookup` and returns true if its target is a numeric address.
+  static bool resolve_numeric(const member::Lookup& lookup);
+  void on_name_lost(const std::string& name) override;
+
+  // Once set, the shards must not be polled. Any thread may read it; it guards no other data.
+  std::atomic<bool> stopped_ = false;
+  std::atomic<bool> messages_paused_ = false;  // see MessageOptions::paused
+
+ private:
+  class Broadcasts;
+
+  std::uint64_t wall_us() override;
+  bool admit_log(std::string_view log_kind, unsigned lines_per_second) override;
+  void log(member::LogLevel level, std::string_view text) override;
+  void on_event(const Event& event) override;
+  void on_member(const Event& event, MemberStatus before) override;
+  void on_query(member::SeenQuery query) override;
+  std::expected<void, std::string> on_keyring(const Keyring& keyring) override;
+  member::TagCompiler tag_compiler() override;
+
+  TraceSet wanted_traces() const;
+  void on_trace(const events::Trace& trace);
+  void on_user_event(const events::User& user);
+  void report_batch(const events::User& user);
+  void log_suppressed_later();
+  void leave_when_sent();
+
+  Settings settings_;
+  std::uint64_t signed_us_ = 0;  // the last issue time
+  Callbacks callbacks_;
+  const unsigned generation_ = fork_generation();
+  std::optional<Keystream> random_;
+  member::LogLimiter log_limiter_{[this] { log_suppressed_later(); }};
+  io::MappedMemory mapping_;
+  std::optional<Engine> engine_;
+  std::optional<MemberList> members_;
+  std::optional<member::Member> member_;
+
+  std::shared_ptr<Broadcasts> broadcasts_;
+  std::size_t borrowed_bytes_ = 0;
+  bool joined_ = false, leaving_ = false;
+  std::vector<std::function<void(CommandResult)>> after_leave_;
+};
+
+}  // namespace starling::capi
+
+struct starling_node : starling::capi::Node {
+  using Node::Node;
+};
+
+namespace starling::capi {
+
+// Like Node::call(), for a node that may be NULL and a body that returns a code.
+int call_node(starling_node* node, Body<> body);
+
+// Makes a request. `start` receives the id under the lock. It returns an error, or STARLING_OK if
+// it will complete the request.
+starling_request request(starling_node* node, Body<starling_request> start);
+// Like request(), but fails unless the node uses `protocol`.
+starling_request request(starling_node* node, ClusterProtocol protocol,
+                         Body<starling_request> start);
+
+// A flag that marks a call which only one thread at a time may make.
+class ExclusiveCall {
+ public:
+  // The exchange pairs with the store of the previous caller's destructor.
+  explicit ExclusiveCall(std::atomic<bool>& busy)
+      : busy_(busy.exchange(true, std::memory_order_acquire) ? nullptr : &busy) {}
+  ~ExclusiveCall() {
+    if (busy_ != nullptr) busy_->store(false, std::memory_order_release);
+  }
+  ExclusiveCall(const ExclusiveCall&) = delete;
+  ExclusiveCall& operator=(const ExclusiveCall&) = delete;
+  bool entered() const { return busy_ != nullptr; }
+
+ private:
+  std::atomic<bool>* busy_;
+};
+
+}  // namespace starling::capi

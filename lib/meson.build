@@ -1,0 +1,53 @@
+# libstarling. The shared library exports only the C API; the static library also serves the C++ headers. See
+# docs/guides/embedding.md.
+subdir('include/starling')
+
+capi_sources = files(
+  'c/base.cc',
+  'c/config.cc',
+  'c/introspection.cc',
+  'c/kv.cc',
+  'c/managed.cc',
+  'c/member_list.cc',
+  'c/memberlist.cc',
+  'c/members.cc',
+  'c/node.cc',
+  'c/open_requests.cc',
+  'c/options.cc',
+  'c/ordering.cc',
+  'c/pending_events.cc',
+  'c/polled.cc',
+  'c/requests.cc',
+  'c/saved_state.cc',
+)
+capi_lib = static_library('starling_capi', capi_sources, include_directories: [root, public_include],
+  dependencies: xxhash, cpp_args: [engine_arguments, version_argument], gnu_symbol_visibility: 'hidden')
+
+# The programs link the same objects. No part may depend on `wire`, which would add the programs' backends.
+library_parts = [capi_lib, io_base_lib, node_lib, core_lib, wire_lib]
+library_dependencies = [openssl, threads]
+if get_option('accelerated_library')
+  library_parts += backends_lib
+  library_dependencies += [ipsec_mb, isal]
+else
+  library_parts += portable_backends_lib
+endif
+
+libstarling = shared_library('starling', link_whole: library_parts, dependencies: library_dependencies,
+  version: meson.project_version().split('-')[0],
+  # The thread of a name lookup can outlive its node, so dlclose() must not unload the code.
+  link_args: ['-Wl,--gc-sections', '-Wl,-z,nodelete',
+    '-Wl,--version-script=' + meson.current_source_dir() / 'c/starling.map'],
+  link_depends: 'c/starling.map', install: true)
+# Meson 1.0 fails to merge static libraries if the sources of one exactly fill its last unity unit. The parts are thin
+# archives, so `ar t` prints the paths of their objects.
+merge_archives = 'ar=$0 out=$1; shift; rm -f "$out"; for part; do "$ar" t "$part"; done | xargs "$ar" qcsD "$out"'
+libstarling_static = custom_target(input: library_parts, output: 'libstarling.a',
+  command: ['sh', '-c', merge_archives, find_program('ar'), '@OUTPUT@', '@INPUT@'],
+  install: true, install_dir: get_option('libdir'), install_tag: 'devel')
+
+capi = declare_dependency(link_with: libstarling, include_directories: public_include)
+capi_static = declare_dependency(link_with: libstarling_static, link_args: '-Wl,--gc-sections',
+  sources: cpp_headers, include_directories: public_include, dependencies: [library_dependencies, xxhash])
+
+subdir('c/packaging')

@@ -1,0 +1,148 @@
+#include "node/fleet/calls.h"
+
+#include <algorithm>
+
+#include "node/fleet/fields.h"
+
+namespace starling::fleet {
+
+namespace {
+
+// The first byte of each message. Append only: the values are part of the wire protocol.
+enum class CallPart : char { accepted = 1, request = 2, response = 3, consumed = 4, end = 5 };
+
+void send_part(Channel& channel, CallPart part, std::string_view body = {}) {
+  channel.send(std::string(1, std::to_underlying(part)).append(body));
+}
+
+}  // namespace
+
+Call::Call(Channels& channels, Options options)
+    : channels_(channels),
+      options_(std::move(options)),
+      deadline_(channels.context().host.now() + options_.accept_timeout),
+      attempt_(channels.context(), [this] { attempt(); }) {
+  attempt_.after({});
+}
+
+void Call::attempt() {
+  if (!options_.on_end) return;
+  if (server_)
+    return channels_.context().host.now() < deadline_ ? attempt_.at(deadline_) : end("timed out");
+  if (options_.request.size() > 64u << 10) return end("the request exceeds 64 KiB");
+  if (options_.servers.empty()) return end("none is alive");
+  if (channels_.context().host.now() >= deadline_) {
+    server_ = failed_server_;
+    return end(server_ ? std::string(failure_) : refused_ ? "not ready, or busy" : "no response");
+  }
+  attempt_.after(attempt_interval);
+  const std::size_t server = attempts_++ % options_.servers.size();
+  std::shared_ptr<Channel>& channel = open_[server];
+  if (channel) return;
+  channel = channels_.open(options_.servers[server], options_.kind);
+  channel->on_message = [this, server](Bytes message) { on_message(server, message); };
+  channel->on_closed = [this, server] {
+    if (server_) return end("the connection was lost");
+    refused_ = true;
+    open_.erase(server);
+    if (attempts_ < options_.servers.size()) attempt_.after({});
+  };
+}
+
+void Call::on_message(std::size_t server, Bytes message) {
+  const auto part = static_cast<CallPart>(message.front());
+  const Bytes body = message.subspan(1);
+  deadline_ = channels_.context().host.now() + options_.response_timeout;
+  if (!server_) {
+    if (part != CallPart::accepted) return end("invalid response");
+    server_ = options_.servers[server];
+    std::erase_if(open_, [&](const auto& entry) { return entry.first != server; });
+    return send_part(*open_[server], CallPart::request,
+                     std::string(as_text(body)) + options_.request);
+  }
+  if (part == CallPart::end) {
+    const std::string error(as_text(body).substr(0, 1024));
+    return options_.failover && !error.empty() && unconsumed_ == 0 ? fail_over(error) : end(error);
+  }
+  unconsumed_ += message.size();
+  if (unconsumed_ > options_.response_bytes_max) return end("the response is too large");
+  if (part == CallPart::response) options_.on_response(body);
+}
+
+void Call::resume() {
+  if (open_.empty() || unconsumed_ < Reply::window_bytes / 4) return;
+  send_part(*open_.begin()->second, CallPart::consumed,
+            encode_fields(std::exchange(unconsumed_, 0)));
+}
+
+void Call::fail_over(std::string error) {
+  std::erase(options_.servers, *server_);
+  if (options_.servers.empty()) return end(error);
+  failure_ = std::move(error);
+  failed_server_ = std::exchange(server_, std::nullopt);
+  open_.clear();
+  attempts_ = 0;
+  deadline_ = channels_.context().host.now() + options_.accept_timeout;
+  attempt_.after({});
+}
+
+void Call::end(std::string_view error) {
+  open_.clear();
+  std::exchange(options_.on_end, nullptr)(error);
+}
+
+void Reply::send(std::string_view response) {
+  unconsumed_ += 1 + response.size();
+  send_part(*channel_, CallPart::response, response);
+}
+
+void Reply::finish(std::string_view error) {
+  send_part(*channel_, CallPart::end, error.substr(0, Call::message_bytes_max));
+}
+
+CallServer::CallServer(Channels& channels, Options options)
+    : channels_(channels), options_(std::move(options)) {
+  channels.listen(options_.kind, [this](const auto& channel) { accept(channel); });
+}
+
+void CallServer::accept(const std::shared_ptr<Channel>& channel) {
+  if (!options_.available()) return;
+  const Instant now = channels_.context().host.now();
+  if (replies_.size() >= options_.calls_max) {
+    channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");
+    const auto idlest = std::ranges::min_element(replies_, {}, &Reply::active_at_);
+    if (now < (*idlest)->active_at_ + eviction_time) return;
+    replies_.erase(idlest);
+  }
+  const auto entry = replies_.insert(replies_.end(), std::make_shared<Reply>(channel, now));
+  const std::string nonce = encode_fields(channels_.nonce());
+  channel->on_closed = [this, entry] { replies_.erase(entry); };
+  channel->on_message = [this, entry, nonce](Bytes message) {
+    if (!on_message(*entry, nonce, message)) replies_.erase(entry);
+  };
+  send_part(*channel, CallPart::accepted, nonce);
+}
+
+bool CallServer::on_message(const std::shared_ptr<Reply>& reply, std::string_view nonce,
+                            Bytes message) {
+  const auto part = static_cast<CallPart>(message.front());
+  const Bytes body = message.subspan(1);
+  if (!std::exchange(reply->requested_, true)) {
+    if (part != CallPart::request || !as_text(body).starts_with(nonce) || !options_.available())
+      return false;
+    options_.handler(body.subspan(nonce.size()), reply);
+    return true;
+  }
+  if (part != CallPart::consumed) return true;
+  const std::uint64_t consumed = decode_fields<std::uint64_t>(body).value_or(0);
+  // An honest client cannot consume unsent bytes, so its backlog stays near the window.
+  if (consumed < Reply::window_bytes / 4 || consumed > reply->unconsumed_ ||
+      reply->channel_->unsent_bytes() > 8 * Reply::window_bytes)
+    return false;
+  reply->unconsumed_ -= consumed;
+  reply->active_at_ = channels_.context().host.now();
+  reply->on_space();
+  return true;
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,114 @@
+// Calls: one request and a stream of responses over a channel.
+//
+// A client opens channels to its servers in turn, and sends the request only to the first that
+// accepts. The request echoes that server's nonce, so even a replay cannot execute it twice.
+// Control thread only.
+#pragma once
+
+#include <list>
+
+#include "node/fleet/channels.h"
+
+namespace starling::fleet {
+
+// The client's end. Destroying it cancels the call; only `on_end` may do so during a callback.
+class Call {
+ public:
+  static constexpr Duration attempt_interval = std::chrono::milliseconds(200);
+  static constexpr std::size_t message_bytes_max = Channel::message_bytes_max - 1;
+
+  struct Options {
+    ChannelKind kind{};
+    std::vector<Endpoint> servers;  // gossip addresses, in order of preference
+    std::string request = {};
+    bool failover = false;  // if a server returns only an error, the call tries the others
+    Duration accept_timeout = std::chrono::seconds(6);
+    Duration response_timeout = std::chrono::minutes(1);  // between two responses
+    // Bounds the responses, or with resume() those that the client has not consumed.
+    std::size_t response_bytes_max = 1u << 20;
+    std::function<void(Bytes)> on_response = [](Bytes) {};
+    // Called once, never during the constructor. `error` is empty if the responses are complete.
+    std::function<void(std::string_view error)> on_end;
+  };
+  // `channels` must outlive the call.
+  Call(Channels& channels, Options options);
+
+  // Reports that all responses so far are consumed; see Reply::has_space().
+  void resume();
+  // Returns the server that has accepted the call.
+  const std::optional<Endpoint>& server() const { return server_; }
+
+ private:
+  void attempt();
+  void on_message(std::size_t server, Bytes message);
+  void fail_over(std::string error);
+  void end(std::string_view error);
+
+  Channels& channels_;
+  Options options_;
+  Instant deadline_;
+  std::map<std::size_t, std::shared_ptr<Channel>> open_;  // by server
+  std::optional<Endpoint> server_, failed_server_;
+  std::string failure_;  // the error of failed_server_
+  std::size_t attempts_ = 0;
+  std::uint64_t unconsumed_ = 0;
+  bool refused_ = false;
+  Timer attempt_;
+};
+
+// The server's end of one call. It exists until the client closes its channel.
+class Reply {
+ public:
+  static constexpr std::size_t window_bytes = 256u << 10;
+  Reply(std::shared_ptr<Channel> channel, Instant now)
+      : channel_(std::move(channel)), active_at_(now) {}
+
+  // Queues a response of at most Call::message_bytes_max bytes.
+  void send(std::string_view response);
+  // Ends the call. An empty `error` means success.
+  void finish(std::string_view error = {});
+  // A server of a long stream sends only while this is true, and continues in `on_space`.
+  bool has_space() const { return unconsumed_ < window_bytes; }
+
+  std::function<void()> on_space = [] {};
+  std::shared_ptr<void> state;  // of the handler; destroyed with the reply
+
+ private:
+  friend class CallServer;
+  const std::shared_ptr<Channel> channel_;
+  std::uint64_t unconsumed_ = 0;
+  Instant active_at_;  // when the client last made progress
+  bool requested_ = false;
+};
+
+class CallServer {
+ public:
+  // At its limit, the server closes a call whose client has been idle for this long.
+  static constexpr Duration eviction_time = std::chrono::seconds(10);
+
+  struct Options {
+    ChannelKind kind{};
+    std::size_t calls_max = 1024;  // further clients retry, or use another server
+    std::function<bool()> available = [] { return true; };
+    // A handler that responds later keeps a weak pointer to the reply.
+    std::function<void(Bytes request, const std::shared_ptr<Reply>& reply)> handler;
+  };
+  // `channels` must outlive the server.
+  CallServer(Channels& channels, Options options);
+  ~CallServer() {
+    channels_.listen(options_.kind, [](const auto&) {});
+  }
+  CallServer(const CallServer&) = delete;
+  CallServer& operator=(const CallServer&) = delete;
+
+ private:
+  void accept(const std::shared_ptr<Channel>& channel);
+  // Returns false if the client has violated the protocol.
+  bool on_message(const std::shared_ptr<Reply>& reply, std::string_view nonce, Bytes message);
+
+  Channels& channels_;
+  const Options options_;
+  std::list<std::shared_ptr<Reply>> replies_;
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,49 @@
+#include "node/fleet/cell_list.h"
+
+namespace starling::fleet {
+
+CellList::CellList(Topology& topology, Channels& channels)
+    : topology_(topology),
+      channels_(channels),
+      server_(channels, {.kind = ChannelKind::cells,
+                         .calls_max = 64,
+                         .available = [this] { return topology_.connected(); },
+                         .handler =
+                             [this](Bytes, const std::shared_ptr<Reply>& reply) {
+                               for (const CellInfo& cell : topology_.cells())
+                                 reply->send(encode_fields(cell));
+                               reply->finish();
+                             }}),
+      start_(channels.context(), [this] { start(); }) {}
+
+void CellList::fetch(Done done) {
+  if (waiting_.empty()) start_.after({});
+  waiting_.push_back(std::move(done));
+}
+
+void CellList::start() {
+  if (topology_.connected()) return finish(topology_.cells());
+  const auto add = [this](Bytes response) {
+    if (auto cell = decode_fields<CellInfo>(response)) received_.push_back(std::move(*cell));
+  };
+  const auto end = [this](std::string_view error) {
+    Result result = std::exchange(received_, {});
+    if (!error.empty()) {
+      result = std::unexpected(member::format_text(
+          "no bridge of cell {} is connected to the backbone ({}); check the backbone port",
+          topology_.options().cell, error));
+    }
+    finish(result);
+  };
+  call_ = std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::cells,
+                                                          .servers = topology_.bridges(),
+                                                          .on_response = add,
+                                                          .on_end = end});
+}
+
+void CellList::finish(const Result& result) {
+  call_ = nullptr;
+  for (const Done& done : std::exchange(waiting_, {})) done(result);
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,40 @@
+// CellList: supplies the list of all cells on demand.
+//
+// A member of the backbone reads its table, and any other agent calls a bridge of its cell. No
+// agent keeps the list, so its memory does not depend on the number of cells. Control thread only.
+#pragma once
+
+#include <expected>
+
+#include "node/fleet/calls.h"
+#include "node/fleet/topology.h"
+
+namespace starling::fleet {
+
+class CellList {
+ public:
+  using Result = std::expected<std::vector<CellInfo>, std::string>;
+  using Done = std::function<void(const Result&)>;
+
+  // Both arguments must outlive the list.
+  CellList(Topology& topology, Channels& channels);
+
+  // Calls `done` once, never during this call. Concurrent requests share one result. Fails if no
+  // bridge of the cell is connected to the backbone within a few seconds.
+  void fetch(Done done);
+  std::size_t waiting() const { return waiting_.size(); }
+
+ private:
+  void start();
+  void finish(const Result& result);
+
+  Topology& topology_;
+  Channels& channels_;
+  CallServer server_;
+  Timer start_;
+  std::vector<Done> waiting_;
+  std::vector<CellInfo> received_;
+  std::unique_ptr<Call> call_;
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,108 @@
+// Channels: reliable, ordered message streams between agents of any cells.
+//
+// A channel is an order::Connection whose frames travel as direct messages with the fleet label.
+// The accepting side keeps no state until the opener has proved its address. Control thread only.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+
+#include "core/base/rng.h"
+#include "node/fleet/timer.h"
+#include "node/member/member.h"
+#include "node/order/connection.h"
+
+namespace starling::fleet {
+
+// Append only: the values are part of the wire protocol.
+enum class ChannelKind : std::uint32_t {
+  cell_feed = 1,
+  subscription = 2,
+  recent_events = 3,
+  missing_events = 4,
+  // Calls (node/fleet/calls.h).
+  cells = 5,
+  placement = 6,
+  roster = 7,
+  query = 8,
+  keys = 9,
+  force_leave = 10,
+  member_lookup = 11,
+  http_lookup = 12,
+  dns_lookup = 13,
+};
+
+class Channels;
+
+// One end of a channel. Its single owner closes it by releasing it, also from its callbacks.
+class Channel {
+ public:
+  // The receiver closes a channel whose incomplete message exceeds this size.
+  static constexpr std::size_t message_bytes_max = 65u << 10;
+  using Key = std::pair<std::uint64_t, bool>;  // the connection, and whether this side accepted it
+  Channel(Channels& channels, Key key, Instant now)
+      : channels_(channels), key_(key), connection_(now), written_at_(now) {}
+  ~Channel();
+
+  // Queues a message of 1 to message_bytes_max bytes. The queue has no bound, so
+  // the caller must watch unsent_bytes().
+  void send(std::string_view message);
+  std::size_t unsent_bytes() const { return connection_.unsent_bytes(); }
+
+  std::function<void(Bytes)> on_message = [](Bytes) {};  // the bytes are valid during the call
+  std::function<void()> on_frame = [] {};   // a frame has arrived, which may have freed space
+  std::function<void()> on_closed = [] {};  // the peer has closed the channel or timed out
+
+ private:
+  friend class Channels;
+  Channels& channels_;
+  const Key key_;
+  Instant due_ = Instant::max();
+  order::Connection connection_;
+  Instant written_at_;
+  ReplyTo peer_;
+  ChannelKind kind_{};
+  bool closed_ = false;  // by the peer or a timeout
+};
+
+class Channels {
+ public:
+  static constexpr Duration keepalive_interval = std::chrono::seconds(2);
+  static constexpr Duration timeout = std::chrono::seconds(7);
+  static constexpr std::size_t channels_max = 16'384;  // further openers are refused
+  using Accept = std::function<void(std::shared_ptr<Channel>)>;
+
+  // `cell` must outlive this object, and this object its channels. `seed` differs at each start.
+  Channels(member::Member& cell, std::uint64_t seed);
+  ~Channels();
+
+  member::Context& context() { return cell_.context(); }
+  // Returns a number that no earlier channel has used.
+  std::uint64_t nonce() { return rng_.next(); }
+  // Opens a channel to the agent with the gossip address `to`. A failure calls on_closed.
+  std::shared_ptr<Channel> open(const Endpoint& to, ChannelKind kind);
+  // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.
+  void listen(ChannelKind kind, Accept accept) { listeners_[kind] = std::move(accept); }
+
+ private:
+  friend class Channel;
+  using Key = Channel::Key;
+  std::shared_ptr<Channel> add(Key key, const ReplyTo& peer, ChannelKind kind);
+  std::shared_ptr<Channel> accept(const ReplyTo& from, const order::Frame& frame);
+  void receive(const ReplyTo& from, const order::Frame& frame);
+  void send(const ReplyTo& to, const order::Frame& frame);
+  void schedule(Channel& channel, Instant due);
+  void flush_due();
+  void flush(Instant now, Channel& channel);
+
+  member::Member& cell_;
+  Rng rng_;
+  Timer flush_;
+  std::map<ChannelKind, Accept> listeners_;
+  std::map<Key, std::weak_ptr<Channel>> channels_;
+  std::set<std::pair<Instant, Key>> due_;          // one entry for each channel
+  std::vector<std::pair<ReplyTo, Key>> released_;  // their peers need a reset
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,68 @@
+// FeedServer: sends the rows of a mirror to clients once, and then each change once.
+//
+// A client's first message is the list of its subscriptions. With an empty list it receives all
+// rows. Each later message grants credit in bytes, and the server sends a message only while
+// credit remains. A client that falls backlog_bytes_max behind is disconnected, and starts again
+// with a snapshot. Control thread only.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <set>
+
+#include "node/fleet/channels.h"
+#include "node/fleet/messages.h"
+
+namespace starling::fleet {
+
+// Returns whether MemberView::tags match a subscription. KEY matches that key and the keys below
+// it, such as svc.web.2 below svc.web. KEY=VALUE ignores the case of the value.
+bool has_subscribed_tag(std::string_view tags, std::string_view subscription);
+
+class FeedServer {
+ public:
+  static constexpr std::size_t backlog_bytes_max = 4u << 20;
+  static constexpr std::size_t subscriptions_max = 256;
+
+  // Both arguments must outlive the server.
+  FeedServer(member::Context& context, member::MembersMirror& rows);
+  // Refuses the channel if the server already has `clients_max` clients.
+  void accept(std::shared_ptr<Channel> channel, std::size_t clients_max);
+  // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
+  void before_change(std::string_view tags) { earlier_subscribers_ = subscribers_of(tags); }
+
+ private:
+  using ClientId = std::uint64_t;
+  struct Client {
+    std::shared_ptr<Channel> channel;
+    bool requested = false;
+    std::vector<std::string> keys;
+    member::MembersMirror::Walk walk;
+    std::int64_t credit_bytes = 0;    // the last message may exceed it
+    std::deque<std::string> backlog;  // messages that wait for credit
+    std::size_t backlog_bytes = 0;
+
+    void send(std::string message);
+    void flush();
+  };
+  bool read_request(ClientId id, Bytes message);
+  bool read_credit(ClientId id, Bytes message);
+  void remove(ClientId id);
+  std::vector<ClientId> subscribers_of(std::string_view tags) const;  // sorted
+  void continue_snapshots();
+  void on_change(const member::MembersMirror::Change& change);
+  void send_change(ClientId id, const std::string& message);
+
+  member::Context& context_;
+  member::MembersMirror& rows_;
+  Timer continue_;
+  ClientId last_id_ = 0;
+  std::map<ClientId, Client> clients_;
+  std::set<ClientId> loading_, unfiltered_;
+  // By tag key. The text is empty, or '=' and the value in lower case.
+  std::map<std::string, std::set<std::pair<std::string, ClientId>>, std::less<>> subscriptions_;
+  std::vector<ClientId> earlier_subscribers_;  // of the row that is changing
+  member::CallbackHandle changes_;
+};
+
+}  // namespace starling::fleet

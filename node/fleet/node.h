@@ -1,0 +1,57 @@
+// Node: the duties of an agent in a fleet of cells; see docs/concepts/cells.md. Sans-I/O; control
+// thread only.
+#pragma once
+
+#include "node/fleet/event_relay.h"
+#include "node/fleet/placement.h"
+#include "node/fleet/requests.h"
+#include "node/fleet/view.h"
+
+namespace starling::fleet {
+
+class Node final : member::FleetLink {
+ public:
+  // Create the node before the first poll of `cell`, whose engine needs the labels_of() `options`.
+  // `cell` and `host` must outlive it, and `cell` must not be polled afterwards.
+  Node(member::Member& cell, BackboneHost& host, const FleetOptions& options)
+      : topology(cell, host, options), channels(cell, ~options.seed) {
+    cell.context().fleet = this;
+  }
+  ~Node() override { channels.context().fleet = nullptr; }
+
+  Topology topology;
+  Channels channels;
+  Roster roster{topology, channels};
+  View view{topology, channels, roster};
+  EventRelay events{topology, channels};
+  CellList cells{topology, channels};
+  Requests requests{topology, channels, cells};
+
+ private:
+  bool submit(const commands::UserEvent& event,
+              const std::shared_ptr<member::EventSender>& sender) override {
+    return events.submit(event, sender);
+  }
+  std::optional<Endpoint> address_of(std::string_view name) override {
+    return roster.address_of(name);
+  }
+  bool is_cell_only(std::string_view name) override {
+    const auto row = topology.cell().mirror().find(name);
+    return row && !topology.can_bridge(*row);
+  }
+  bool has_remote_peers() override {
+    return topology.backbone() != nullptr && topology.backbone()->mirror().living() > 1;
+  }
+  std::optional<Endpoint> random_remote_peer() override {
+    if (++peers_chosen_ % 2 == 0 && topology.cell().mirror().living() > 1) return std::nullopt;
+    const std::optional<Contact> contact = topology.random_contact();
+    return contact ? std::optional(contact->gossip) : std::nullopt;
+  }
+  bool elects_on_backbone() override { return topology.options().sequencer; }
+
+  PlacementServer placement_{topology, channels, cells};
+  RequestServer request_server_{topology, channels};
+  unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,151 @@
+#include "node/fleet/placement.h"
+
+#include <algorithm>
+#include <cctype>
+
+namespace starling::fleet {
+
+namespace {
+
+// Longer than the interval between two summaries of a cell on a backbone of 3,000.
+constexpr Duration placement_lifetime = std::chrono::seconds(90);
+// A founder that has not appeared on the backbone within this time has probably failed.
+constexpr Duration founder_lifetime = std::chrono::seconds(10);
+constexpr std::size_t recent_cells_max = 4096;
+
+std::string conflict_between(const PlacementRequest& request, const CellInfo& cell) {
+  if (cell.summary.serf != request.serf) {
+    return member::format_text("cell {} runs {} -cell-serf; do the same, or use another name",
+                               cell.name, cell.summary.serf ? "with" : "without");
+  }
+  if (request.serf || cell.zone == request.zone) return "";
+  return member::format_text("cell {} is in zone '{}', not '{}'; use another cell name", cell.name,
+                             cell.zone, request.zone);
+}
+
+}  // namespace
+
+bool is_valid_cell_name(std::string_view name) {
+  return !name.empty() && name.size() <= 63 && std::ranges::all_of(name, [](unsigned char each) {
+    return std::isalnum(each) != 0 || each == '-' || each == '_' || each == '.';
+  });
+}
+
+bool is_assigned_in(std::string_view cell, std::string_view zone) {
+  return cell.size() > zone.size() + 1 && cell.starts_with(zone) && cell[zone.size()] == '-' &&
+         cell.find_first_not_of("0123456789", zone.size() + 1) == std::string_view::npos;
+}
+
+std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
+                                        std::vector<Endpoint> seeds, PlacementDone done) {
+  const auto placement = std::make_shared<Placement>();
+  const PlacementRequest request{options.cell, options.zone, options.serf, options.cell_size,
+                                 options.advertise};
+  // The seeds of a Serf cell may be Serf agents, which never respond.
+  const Duration timeout = std::chrono::seconds(options.serf ? 1 : 5);
+  const Duration attempts = std::ssize(seeds) * Call::attempt_interval;
+  return std::make_unique<Call>(
+      channels,
+      Call::Options{.kind = ChannelKind::placement,
+                    .servers = std::move(seeds),
+                    .request = encode_fields(request),
+                    .failover = true,
+                    .accept_timeout = timeout + std::min(attempts, timeout),
+                    .on_response =
+                        [placement](Bytes response) {
+                          *placement = decode_fields<Placement>(response).value_or(Placement{});
+                        },
+                    .on_end =
+                        [placement, done = std::move(done)](std::string_view error) {
+                          if (!error.empty()) return done(std::unexpected(std::string(error)));
+                          if (!is_valid_cell_name(placement->cell) || placement->members.empty() ||
+                              placement->members.size() > Topology::bridges_per_cell + 1)
+                            return done(std::unexpected("invalid response"));
+                          done(*placement);
+                        }});
+}
+
+PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellList& cells)
+    : topology_(topology),
+      cells_(cells),
+      context_(channels.context()),
+      server_(channels,
+              {.kind = ChannelKind::placement,
+               .available = [this] { return cells_.waiting() < recent_cells_max; },
+               .handler =
+                   [this](Bytes message, const std::shared_ptr<Reply>& reply) {
+                     const auto request = decode_fields<PlacementRequest>(message);
+                     if (!request || request->cell_size == 0 || request->zone.size() > 512 ||
+                         !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
+                       return reply->finish("invalid request");
+                     serve(*request, reply);
+                   }}) {}
+
+void PlacementServer::serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply) {
+  // A join within the seed's own cell does not depend on the backbone.
+  if (const FleetOptions& own = topology_.options(); request.cell == own.cell) {
+    const CellSummary summary{.serf = own.serf, .alive = topology_.cell().mirror().living()};
+    return respond(request, {{own.cell, own.zone, summary, {own.advertise}}}, *reply.lock());
+  }
+  cells_.fetch([this, request, reply](const CellList::Result& cells) {
+    if (const auto open = reply.lock())
+      cells ? respond(request, *cells, *open) : open->finish(cells.error());
+  });
+}
+
+std::string PlacementServer::assign(const PlacementRequest& request,
+                                    const std::vector<CellInfo>& cells) {
+  std::map<std::string, std::uint64_t> sizes;
+  for (const auto& [name, recent] : recent_) sizes[name] = recent.alive;
+  for (const CellInfo& cell : cells) {
+    // An unreachable cell counts as empty, so that a zone keeps its names after a power failure.
+    if (cell.bridges.empty()) continue;
+    const bool usable = conflict_between(request, cell).empty();
+    sizes[cell.name] = std::max(sizes[cell.name], usable ? cell.summary.alive : UINT64_MAX);
+  }
+  std::string chosen;
+  for (const auto& [name, size] : sizes) {
+    if (size >= request.cell_size || !is_assigned_in(name, request.zone)) continue;
+    if (chosen.empty() || size > sizes.at(chosen)) chosen = name;
+  }
+  for (unsigned number = 1; chosen.empty(); ++number) {
+    const std::string name = member::format_text("{}-{}", request.zone, number);
+    if (!sizes.contains(name)) chosen = name;
+  }
+  recent_[chosen].alive = sizes[chosen] + 1;
+  recent_[chosen].expires = context_.host.now() + placement_lifetime;
+  return chosen;
+}
+
+void PlacementServer::respond(const PlacementRequest& request, const std::vector<CellInfo>& cells,
+                              Reply& reply) {
+  const Instant now = context_.host.now();
+  std::erase_if(recent_, [&](const auto& entry) { return entry.second.expires <= now; });
+  if (recent_.size() >= recent_cells_max) return reply.finish("too many new cells; retry later");
+  Placement placement{.cell = request.cell.empty() ? assign(request, cells) : request.cell,
+                      .seed_cell = topology_.options().cell};
+  const auto cell = std::ranges::find(cells, placement.cell, &CellInfo::name);
+  if (cell != cells.end() && !cell->bridges.empty()) {
+    if (const std::string error = conflict_between(request, *cell); !error.empty())
+      return reply.finish(error);
+    placement.alive = cell->summary.alive;
+    placement.members = cell->bridges;
+  } else if (request.cell.empty()) {
+    placement.members = {request.gossip};  // its engine has not started yet
+  } else {
+    Recent& recent = recent_[placement.cell];
+    if (recent.founders.empty() || now >= recent.founded + founder_lifetime) {
+      recent.founders.clear();
+      recent.founded = now;
+      recent.expires = std::max(recent.expires, now + founder_lifetime);
+    }
+    placement.members = recent.founders;
+    if (std::ranges::count(recent.founders, request.gossip) == 0)
+      placement.members.push_back(request.gossip);
+    if (placement.members.size() <= Topology::bridges_per_cell) recent.founders = placement.members;
+  }
+  reply.send(encode_fields(placement));
+  reply.finish();
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,66 @@
+// Placement: tells a joining agent its cell, and some members of that cell.
+//
+// Any agent serves as a seed. It assigns the fullest of the cells ZONE-1, ZONE-2 and so on that has
+// capacity. Summaries lag behind a burst of joins, so the seed also counts its recent assignments.
+// Seeds do not coordinate, so a burst through several of them can overfill a cell. Control thread
+// only.
+#pragma once
+
+#include "node/fleet/cell_list.h"
+
+namespace starling::fleet {
+
+struct PlacementRequest {
+  std::string cell;  // empty: the seed assigns one
+  std::string zone;
+  bool serf = false;
+  std::uint32_t cell_size = 0;
+  Endpoint gossip;
+  static auto fields(auto& self) {
+    return std::tie(self.cell, self.zone, self.serf, self.cell_size, self.gossip);
+  }
+};
+
+struct Placement {
+  std::string cell, seed_cell;
+  std::uint64_t alive = 0;        // in the cell; 0 if it is new or unreachable
+  std::vector<Endpoint> members;  // to join. For a new cell, they include the requester.
+  static auto fields(auto& self) {
+    return std::tie(self.cell, self.seed_cell, self.alive, self.members);
+  }
+};
+
+// Accepts 1 to 63 letters, digits, '-', '_' and '.'.
+bool is_valid_cell_name(std::string_view name);
+// Returns whether `cell` is a name that a seed assigns in `zone`.
+bool is_assigned_in(std::string_view cell, std::string_view zone);
+
+// Asks the first of `seeds` that responds. `done` is called once, and may destroy the call.
+using PlacementDone = std::function<void(const std::expected<Placement, std::string>&)>;
+std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
+                                        std::vector<Endpoint> seeds, PlacementDone done);
+
+class PlacementServer {
+ public:
+  // The arguments must outlive the server.
+  PlacementServer(Topology& topology, Channels& channels, CellList& cells);
+
+ private:
+  // The recent placements in one cell.
+  struct Recent {
+    std::uint64_t alive = 0;         // the cell's size if all of them have joined
+    std::vector<Endpoint> founders;  // the first requesters of a new cell
+    Instant founded{}, expires{};
+  };
+  void serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply);
+  std::string assign(const PlacementRequest& request, const std::vector<CellInfo>& cells);
+  void respond(const PlacementRequest& request, const std::vector<CellInfo>& cells, Reply& reply);
+
+  Topology& topology_;
+  CellList& cells_;
+  member::Context& context_;
+  std::map<std::string, Recent> recent_;
+  CallServer server_;
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,171 @@
+#include "node/fleet/request_server.h"
+
+#include <algorithm>
+
+#include "node/member/commands/command_error.h"
+
+namespace starling::fleet {
+
+namespace {
+
+constexpr std::size_t key_requests_max = 16, key_messages_max = 8, key_fingerprints_max = 64;
+
+std::string split_error(const Topology& topology) {
+  return topology.is_split() ? "the cell is split, and only one part has received the request" : "";
+}
+
+// Sends the results of one query to its caller. Destroying it cancels the query.
+struct QueryForwarder {
+  ~QueryForwarder() {
+    member::Member& cell = topology.cell();
+    cell.queries().forget(ticket);
+    // Sent later, because the engine may be gone if the whole node is being destroyed.
+    cell.context().timers.after(
+        {}, [&cell, id = ticket] { cell.commands().send(commands::EndQuery{id}, {}); });
+  }
+  void add(const CellQueryResult& result) {
+    const std::string encoded = encode_fields(result);
+    if (encoded.size() >= bytes_left) {
+      ++(result.ack ? acks_omitted : responses_omitted);
+      return;
+    }
+    bytes_left -= encoded.size() + 1;
+    reply.send(encoded);
+  }
+  void finish() {
+    if (acks_omitted + responses_omitted == 0) return reply.finish(split_error(topology));
+    reply.finish(member::format_text(
+        "{} further acks and {} further responses exceed the size limit; use a filter",
+        acks_omitted, responses_omitted));
+  }
+
+  Topology& topology;
+  Reply& reply;
+  std::size_t bytes_left;
+  member::QueryTicket ticket = 0;
+  std::size_t acks_omitted = 0, responses_omitted = 0;
+};
+
+CellKeyResult result_of(const member::KeyOutcome& outcome) {
+  CellKeyResult result{.members = static_cast<std::uint32_t>(outcome.num_nodes),
+                       .responses = static_cast<std::uint32_t>(outcome.num_resp),
+                       .failures = static_cast<std::uint32_t>(outcome.num_err)};
+  for (const auto& message : outcome.messages) {
+    if (result.messages.size() < key_messages_max) result.messages.insert(message);
+  }
+  if (!outcome.keys) return result;
+  for (const auto& [text, count] : *outcome.keys) {
+    const auto key = member::decode_key(text);
+    const std::string name = result.keys.size() >= key_fingerprints_max ? "other"
+                             : key ? member::key_fingerprint(*key)
+                                   : text.substr(0, 64);
+    result.keys[name] += static_cast<std::uint32_t>(count);
+  }
+  return result;
+}
+
+// Returns the members of `cluster` to which the request applies.
+std::vector<std::string> members_to_remove(member::Member& cluster, const CellForceLeave& request) {
+  std::vector<std::string> names;
+  member::MembersMirror::Walk walk;
+  cluster.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    if (request.on_backbone && row.status != MemberStatus::failed) return;
+    const bool in_named_cell =
+        request.on_backbone && request.name.starts_with(cell_name_prefix) &&
+        find_tag(row.tags, cell_tag) == request.name.substr(cell_name_prefix.size());
+    if (row.name == request.name || in_named_cell) names.emplace_back(row.name);
+  });
+  return names;
+}
+
+}  // namespace
+
+void request_keys(member::Member& member, const CellKeyRequest& request,
+                  member::KeyManager::Done done) {
+  if (request.change.empty()) return member.keys().list(std::move(done), request.argument);
+  const auto change = member::key_change_from(request.change);
+  if (!change) return done({}, "unknown key operation");
+  member.keys().change(*change, request.argument, std::move(done));
+}
+
+template <class Request>
+CallServer::Options RequestServer::options_for(ChannelKind kind) {
+  return {.kind = kind,
+          .calls_max = 128,
+          .available = [this] { return topology_.connected() && topology_.has_cell_table(); },
+          .handler =
+              [this](Bytes message, const std::shared_ptr<Reply>& reply) {
+                auto request = decode_fields<Request>(message);
+                request ? serve(std::move(*request), reply) : reply->finish("invalid request");
+              }};
+}
+
+RequestServer::RequestServer(Topology& topology, Channels& channels)
+    : topology_(topology),
+      queries_(channels, options_for<CellQuery>(ChannelKind::query)),
+      keys_(channels, options_for<CellKeyRequest>(ChannelKind::keys)),
+      leaves_(channels, options_for<CellForceLeave>(ChannelKind::force_leave)) {}
+
+void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) {
+  member::Member& cell = topology_.cell();
+  member::QueryParams& params = query.params;
+  if (const std::string error = member::validate_query_name(params); !error.empty())
+    return reply->finish(error);
+  const auto is_here = [&](const std::string& name) {
+    return cell.mirror().row_of(name).has_value();
+  };
+  if (!params.nodes.empty() && std::ranges::none_of(params.nodes, is_here)) return reply->finish();
+  params.timeout = Duration(query.timeout_ns);
+  const auto state = std::make_shared<QueryForwarder>(
+      topology_, *reply, std::min(query.result_bytes_max, result_bytes_max));
+  reply->state = state;
+  QueryForwarder& results = *state;
+  results.ticket = cell.queries().send_query(
+      std::move(params),
+      {.on_ack =
+           [&results](std::string_view from) {
+             results.add({true, std::string(from), {}});
+           },
+       .on_response =
+           [&results](std::string_view from, std::string_view payload) {
+             results.add({false, std::string(from), std::string(payload)});
+           },
+       .on_done = [&results] { results.finish(); }},
+      [weak = std::weak_ptr(reply)](const std::string& error) {
+        if (const auto open = weak.lock(); open && !error.empty()) open->finish(error);
+      });
+}
+
+void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<Reply>& reply) {
+  if (key_requests_ >= key_requests_max) return reply->finish("too many key requests in progress");
+  ++key_requests_;
+  request_keys(topology_.cell(), request,
+               [this, weak = std::weak_ptr(reply)](const member::KeyOutcome& outcome,
+                                                   const std::string& error) {
+                 --key_requests_;
+                 const auto open = weak.lock();
+                 if (!open) return;
+                 open->send(encode_fields(result_of(outcome)));
+                 open->finish(error.empty() ? split_error(topology_) : error);
+               });
+}
+
+// Responds with each name that it removes.
+void RequestServer::serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply) {
+  member::Member& cluster = request.on_backbone ? *topology_.backbone() : topology_.cell();
+  const std::vector<std::string> names = members_to_remove(cluster, request);
+  if (names.empty()) return reply->finish();
+  const auto pending = std::make_shared<std::size_t>(names.size());
+  for (const std::string& name : names) {
+    cluster.commands().send(commands::ForceLeave{.name = name, .prune = request.prune},
+                            [pending, name, weak = std::weak_ptr(reply)](const events::Done& done) {
+                              const std::string error = member::command_error(
+                                  done, "timed out broadcasting node removal");
+                              const auto open = weak.lock();
+                              if (open && error.empty()) open->send(name);
+                              if (open && (--*pending == 0 || !error.empty())) open->finish(error);
+                            });
+  }
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,187 @@
+#include "node/fleet/requests.h"
+
+#include <algorithm>
+
+#include "node/member/base/go_text.h"
+
+namespace starling::fleet {
+
+namespace {
+
+void add_key_result(const CellKeyResult& result, const Keyring& own, member::KeyOutcome& total) {
+  total.num_nodes += result.members;
+  total.num_resp += result.responses;
+  total.num_err += result.failures;
+  total.messages.insert(result.messages.begin(), result.messages.end());
+  if (!total.keys) return;
+  for (const auto& [fingerprint, count] : result.keys) {
+    const auto key = std::ranges::find(own.keys(), fingerprint, member::key_fingerprint);
+    const bool known = key != own.keys().end();
+    (*total.keys)[known ? member::base64_encode(as_text(key->bytes())) : fingerprint] += count;
+  }
+}
+
+bool is_unreachable(const CellInfo& cell) {
+  return cell.bridges.empty();
+}
+
+}  // namespace
+
+void Requests::call(Id id, const CellInfo& cell, std::string request) {
+  FanOut& fan_out = open_.at(id);
+  if (is_unreachable(cell)) return fan_out.on_failure(cell.name, "the cell is unreachable");
+  ++fan_out.pending;
+  const auto end = [this, id, &fan_out, name = cell.name](std::string_view error) {
+    if (!error.empty()) fan_out.on_failure(name, error);
+    finish_step(id);
+  };
+  fan_out.calls.emplace_back(
+      channels_,
+      Call::Options{.kind = fan_out.kind,
+                    .servers = cell.bridges,
+                    .request = std::move(request),
+                    .response_timeout = fan_out.timeout,
+                    .response_bytes_max = RequestServer::result_bytes_max,
+                    .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
+                    .on_end = end});
+}
+
+void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,
+                                const std::string& request) {
+  for (const CellInfo& cell : cells) {
+    if (cell.name != topology_.options().cell) call(id, cell, request);
+  }
+}
+
+void Requests::finish_step(Id id) {
+  if (--open_.at(id).pending > 0) return;
+  const auto finished = open_.extract(id);
+  if (finished.mapped().on_done) finished.mapped().on_done();
+}
+
+member::QueryTicket Requests::send_query(const member::QueryParams& params,
+                                         member::QueryCallbacks callbacks, Done asked) {
+  const Id id = ++last_id_;
+  const auto add = [callbacks](Bytes response) {
+    const auto result = decode_fields<CellQueryResult>(response);
+    if (result && result->ack && callbacks.on_ack) callbacks.on_ack(result->from);
+    if (result && !result->ack && callbacks.on_response)
+      callbacks.on_response(result->from, result->payload);
+  };
+  if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
+  open_[id] = {ChannelKind::query, add, callbacks.on_incomplete, callbacks.on_done};
+  callbacks.on_done = [this, id] { finish_step(id); };
+  // The local engine validates the query before other cells receive it.
+  const member::QueryTicket local = topology_.cell().queries().send_query(
+      params, std::move(callbacks), [this, id, params, asked](const std::string& error) {
+        if (!error.empty()) open_.erase(id);
+        if (open_.contains(id)) query_other_cells(id, params);
+        asked(error);
+      });
+  if (open_.contains(id)) open_.at(id).local_query = local;
+  return id;
+}
+
+void Requests::query_other_cells(Id id, const member::QueryParams& params) {
+  const auto is_local = [this](const std::string& name) {
+    const auto row = topology_.cell().mirror().find(name);
+    return row && member::is_live_status(row->status);
+  };
+  if (!params.nodes.empty() && std::ranges::all_of(params.nodes, is_local)) return;
+  ++open_.at(id).pending;
+  if (params.timeout > Duration::zero())
+    open_.at(id).timeout =
+        std::min<Duration>(params.timeout, std::chrono::years(1)) + Channels::timeout;
+  cells_.fetch([this, id, params](const CellList::Result& cells) {
+    if (!open_.contains(id)) return;
+    if (cells) {
+      const std::size_t share = query_result_bytes_max / std::max<std::size_t>(cells->size(), 1);
+      const CellQuery query{params, params.timeout.count(), static_cast<std::uint32_t>(share)};
+      call_other_cells(id, *cells, encode_fields(query));
+    } else {
+      open_.at(id).on_failure("*", cells.error());
+    }
+    finish_step(id);
+  });
+}
+
+void Requests::forget(member::QueryTicket ticket) {
+  const auto fan_out = open_.extract(ticket);
+  topology_.cell().queries().forget(fan_out ? fan_out.mapped().local_query : ticket);
+}
+
+void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
+  cells_.fetch([this, request, done](const CellList::Result& cells) {
+    if (!cells) return done({}, cells.error());
+    const auto lost = std::ranges::find_if(*cells, is_unreachable);
+    const auto change = member::key_change_from(request.change);
+    if (lost != cells->end() && change && change != member::KeyChange::install) {
+      return done({}, member::format_text("cell {} is unreachable, so no key was changed; wait, or "
+                                          "run 'starling force-leave {}{}' if it will not return",
+                                          lost->name, cell_name_prefix, lost->name));
+    }
+    fleet::request_keys(topology_.cell(), request,
+                        [this, request, all = *cells, done](const member::KeyOutcome& local,
+                                                            const std::string& error) {
+                          // No member of this cell has accepted the request, so it is invalid or
+                          // denied.
+                          if (local.num_err == local.num_resp) return done(local, error);
+                          request_remote_keys(request, all, local, error, done);
+                        });
+  });
+}
+
+void Requests::request_remote_keys(const CellKeyRequest& request,
+                                   const std::vector<CellInfo>& cells, member::KeyOutcome local,
+                                   const std::string& local_error, member::KeyManager::Done done) {
+  const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
+  const auto failed_cells = std::make_shared<std::size_t>();
+  const auto add = [this, total](Bytes response) {
+    if (const auto result = decode_fields<CellKeyResult>(response))
+      add_key_result(*result, topology_.cell().keys().keyring(), *total);
+  };
+  const auto fail = [total, failed_cells](std::string_view cell, std::string_view error) {
+    total->messages[std::string(cell_name_prefix).append(cell)] = error;
+    ++*failed_cells;
+  };
+  const auto finish = [total, failed_cells, done, count = cells.size()] {
+    done(*total, *failed_cells == 0
+                     ? ""
+                     : member::format_text("{}/{} cells reported failure", *failed_cells, count));
+  };
+  if (!local_error.empty()) fail(topology_.options().cell, local_error);
+  const Id id = ++last_id_;
+  open_[id] = {ChannelKind::keys, add, fail, finish};
+  call_other_cells(id, cells, encode_fields(request));
+  finish_step(id);
+}
+
+void Requests::force_leave(const std::string& name, bool prune, Done done) {
+  cells_.fetch([this, name, prune, done](const CellList::Result& cells) {
+    if (!cells) return done(cells.error());
+    const bool names_cell = name.starts_with(cell_name_prefix);
+    if (names_cell) {
+      const std::string cell = name.substr(cell_name_prefix.size());
+      const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
+      if (found == cells->end()) return done("unknown cell " + cell + "; see 'starling cells'");
+      if (!is_unreachable(*found)) return done("cell " + cell + " has live bridges");
+    }
+    // The failure of a cell matters only if no other cell lists the member.
+    const auto error = std::make_shared<std::string>();
+    const auto removed = std::make_shared<bool>();
+    const Id id = ++last_id_;
+    open_[id] = {ChannelKind::force_leave, [removed](Bytes) { *removed = true; },
+                 [error](std::string_view cell, std::string_view reason) {
+                   *error = member::format_text("cell {}: {}", cell, reason);
+                 },
+                 [error, removed, done] { done(*removed ? "" : *error); }};
+    for (const CellInfo& cell : *cells) {
+      if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune, false}));
+      if (cell.name == topology_.options().cell)
+        call(id, cell, encode_fields(CellForceLeave{name, prune, true}));
+    }
+    finish_step(id);
+  });
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,62 @@
+// Requests: runs a client's queries, key requests and forced leaves in all cells.
+//
+// The agent serves its own cell, and calls one bridge of each other cell
+// (node/fleet/request_server.h). A result names every cell that did not complete the request.
+// Control thread only.
+#pragma once
+
+#include "node/fleet/cell_list.h"
+#include "node/fleet/request_server.h"
+
+namespace starling::fleet {
+
+class Requests {
+ public:
+  // The other cells share this many bytes of a query's acks and responses equally.
+  static constexpr std::size_t query_result_bytes_max = 16u << 20;
+  using Done = std::function<void(const std::string& error)>;
+
+  // The arguments must outlive this object.
+  Requests(Topology& topology, Channels& channels, CellList& cells)
+      : topology_(topology), channels_(channels), cells_(cells) {}
+
+  // As in member::QueryManager, except that a callback must not call forget().
+  member::QueryTicket send_query(const member::QueryParams& params,
+                                 member::QueryCallbacks callbacks, Done asked);
+  void forget(member::QueryTicket ticket);
+  // As in member::KeyManager. While a cell is unreachable, `use` and `remove` fail without an
+  // effect, because they could cut that cell off permanently.
+  void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
+  // Marks a member of any cell as left. With cell_name_prefix, forgets an unreachable cell.
+  void force_leave(const std::string& name, bool prune, Done done);
+
+ private:
+  // One request to many cells.
+  struct FanOut {
+    ChannelKind kind{};
+    std::function<void(Bytes)> on_response;
+    std::function<void(std::string_view cell, std::string_view error)> on_failure;
+    std::function<void()> on_done;
+    std::list<Call> calls = {};
+    std::size_t pending = 1;  // the calls, and the caller's own steps
+    member::QueryTicket local_query = 0;
+    Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
+  };
+  using Id = std::uint64_t;
+
+  void call(Id id, const CellInfo& cell, std::string request);
+  void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
+  void finish_step(Id id);
+  void query_other_cells(Id id, const member::QueryParams& params);
+  void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
+                           member::KeyOutcome local, const std::string& local_error,
+                           member::KeyManager::Done done);
+
+  Topology& topology_;
+  Channels& channels_;
+  CellList& cells_;
+  std::map<Id, FanOut> open_;
+  Id last_id_ = Id{1} << 62;  // above the tickets of the QueryManager
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,147 @@
+#include "node/fleet/roster.h"
+
+#include "core/swim/tree_position.h"
+#include "node/order/host.h"
+
+namespace starling::fleet {
+
+namespace {
+
+// The roster fits one message, even with the largest names and tags.
+constexpr std::size_t roster_bytes_max = Call::message_bytes_max - 4096;
+
+}  // namespace
+
+Roster::Roster(Topology& topology, Channels& channels)
+    : topology_(topology),
+      channels_(channels),
+      server_(channels, {.kind = ChannelKind::roster,
+                         .available = [this] { return topology_.connected(); },
+                         .handler =
+                             [this](Bytes, const std::shared_ptr<Reply>& reply) {
+                               reply->send(encode_fields(rows_));
+                               reply->finish();
+                             }}),
+      fetch_(channels.context(), [this] { fetch(); }),
+      publish_(channels.context(), [this] { publish(); }),
+      roles_(topology.role_changes.add([this] { publish(); })) {
+  topology.cell().attach(*this);
+  backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
+    on_backbone_.clear();
+    if (backbone == nullptr) return;
+    backbone_rows_ = backbone->mirror().changes().add(
+        [this](const auto& change) { on_backbone_member(change.event); });
+  });
+  fetch_.after({});
+}
+
+std::optional<Endpoint> Roster::address_of(std::string_view name) const {
+  const auto found = rows_.find(name);
+  if (found == rows_.end()) return std::nullopt;
+  const auto contact = contact_of(*decode_row(as_bytes(found->second)));
+  if (!contact || contact->cell == topology_.options().cell) return std::nullopt;
+  return contact->gossip;
+}
+
+void Roster::on_backbone_member(const events::Member& event) {
+  if (topology_.options().sequencer && event.name != topology_.cell().name()) {
+    for (member::Service* service : topology_.cell().services()) service->on_remote_member(event);
+  }
+  const std::string name(event.name);
+  if (event.change == MemberEventKind::failed) publish_.after({});  // it may be the first bridge
+  if (on_backbone_.erase(name) > 0) publish_.after({});
+  auto row = topology_.backbone()->mirror().find(name);
+  if (!row || row->status == MemberStatus::left) return;
+  const bool directory = row->status == MemberStatus::alive && find_tag(row->tags, directory_tag);
+  if (!directory && !find_tag(row->tags, order::sequencer_tag)) return;
+  if (encode_fields(on_backbone_).size() > roster_bytes_max)
+    return channels_.context().log.refused("limit:roster").warn("fleet: The roster is full");
+  member::Tags tags = member::decode_tags(row->tags);
+  tags.erase(summary_tag);  // its changes must not reach every agent
+  const std::string encoded = member::encode_tags(tags);
+  row->tags = encoded;
+  on_backbone_[name] = encode_row(*row);
+  publish_.after({});
+}
+
+void Roster::publish() {
+  announced_ &= topology_.connected();
+  if (!topology_.connected()) return;
+  const bool changed = rows_ != on_backbone_;
+  if (changed) apply(on_backbone_);
+  const bool was_announced = std::exchange(announced_, topology_.is_first_bridge());
+  if (!announced_ || (was_announced && !changed)) return;
+  const std::array stamp{static_cast<std::byte>(StampKind::roster)};
+  const std::string payload = encode_fields(rows_);
+  topology_.cell().commands().send(
+      commands::UserEvent{.payload = as_bytes(payload), .stamp = stamp, .auxiliary = true}, {});
+}
+
+void Roster::fetch() {
+  if (topology_.connected()) return fetch_.after(refresh_interval);
+  if (topology_.cell().mirror().living() <= 1) return fetch_.after(Call::attempt_interval);
+  const auto end = [this](std::string_view error) {
+    fetch_.after(error.empty() ? refresh_interval : std::chrono::seconds(1));
+    call_ = nullptr;
+  };
+  call_ = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::roster,
+                               .servers = topology_.bridges(),
+                               .accept_timeout = 4 * Call::attempt_interval,
+                               .on_response = [this](Bytes response) { receive(response); },
+                               .on_end = end});
+}
+
+bool Roster::take(const events::User& event) {
+  if (stamp_kind(event.stamp) != StampKind::roster) return false;
+  // A pending response could be older than the broadcast.
+  if (std::exchange(call_, nullptr)) fetch_.after(refresh_interval);
+  receive(event.payload);
+  return true;
+}
+
+void Roster::receive(Bytes encoded) {
+  if (topology_.connected() || encoded.size() > Call::message_bytes_max) return;
+  if (auto rows = decode_fields<Rows>(encoded)) apply(std::move(*rows));
+}
+
+void Roster::apply(Rows rows) {
+  std::erase_if(rows, [](const auto& entry) {
+    const auto row = decode_row(as_bytes(entry.second));
+    return !row || row->name != entry.first;
+  });
+  Rows before = std::exchange(rows_, std::move(rows));
+  for (const auto& [name, row] : rows_) {
+    const auto earlier = before.extract(name);
+    if (!earlier || earlier.mapped() != row) report(row, MemberEventKind::update);
+  }
+  for (const auto& [name, row] : before) report(row, MemberEventKind::reap);
+  sort_directories();
+}
+
+void Roster::report(const std::string& encoded_row, MemberEventKind change) {
+  member::MemberView row = *decode_row(as_bytes(encoded_row));
+  const FleetOptions& options = topology_.options();
+  if (options.sequencer || find_tag(row.tags, cell_tag) == options.cell) return;
+  if (change == MemberEventKind::reap) row.status = MemberStatus::left;
+  std::string meta;
+  const events::Member event = event_of(row, change, meta);
+  for (member::Service* service : topology_.cell().services()) service->on_remote_member(event);
+}
+
+void Roster::sort_directories() {
+  const FleetOptions& options = topology_.options();
+  std::map<std::pair<bool, std::uint64_t>, Endpoint> sorted;
+  for (const auto& [name, encoded] : rows_) {
+    const member::MemberView row = *decode_row(as_bytes(encoded));
+    const auto contact = contact_of(row);
+    if (!contact || row.status != MemberStatus::alive || !find_tag(row.tags, directory_tag))
+      continue;
+    sorted[{find_tag(row.tags, zone_tag) != options.zone,
+            hash_bytes(as_bytes(name), options.seed)}] = contact->gossip;
+  }
+  directories_.clear();
+  for (const auto& [rank, gossip] : sorted) directories_.push_back(gossip);
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,53 @@
+// Roster: the directories and sequencers of the fleet, as every agent knows them.
+//
+// A member of the backbone reads them from its table. The first bridge broadcasts each change in
+// its cell. Any other agent also calls a bridge at its start and every few minutes. The roster
+// reports sequencers to the member's services. Control thread only.
+#pragma once
+
+#include <set>
+
+#include "node/fleet/calls.h"
+#include "node/fleet/topology.h"
+
+namespace starling::fleet {
+
+class Roster final : member::Service {
+ public:
+  static constexpr Duration refresh_interval = std::chrono::minutes(5);
+
+  // Both arguments must outlive the roster.
+  Roster(Topology& topology, Channels& channels);
+  ~Roster() override { topology_.cell().detach(*this); }
+
+  // Returns the gossip addresses of the live directories, those of the agent's zone first. Each
+  // agent has its own order, which spreads the load.
+  const std::vector<Endpoint>& directories() const { return directories_; }
+  // Returns the gossip address of a listed member of another cell.
+  std::optional<Endpoint> address_of(std::string_view name) const;
+
+ private:
+  using Rows = std::map<std::string, std::string, std::less<>>;  // encode_row() by name
+
+  void on_member(const events::Member&) override {}
+  bool take(const events::User& event) override;
+  void on_backbone_member(const events::Member& event);
+  void publish();
+  void fetch();
+  void receive(Bytes encoded);
+  void apply(Rows rows);
+  void report(const std::string& encoded_row, MemberEventKind change);
+  void sort_directories();
+
+  Topology& topology_;
+  Channels& channels_;
+  Rows rows_, on_backbone_;
+  std::vector<Endpoint> directories_;
+  bool announced_ = false;  // this agent is the first bridge, and has broadcast rows_
+  CallServer server_;
+  std::unique_ptr<Call> call_;
+  Timer fetch_, publish_;
+  member::CallbackHandle roles_, backbone_, backbone_rows_;
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,466 @@
+#include "node/fleet/topology.h"
+
+#include <algorithm>
+#include <array>
+
+#include "core/swim/detect_time.h"
+#include "core/swim/tree_position.h"
+#include "node/member/base/address_text.h"
+#include "node/member/base/go_text.h"
+#include "node/member/mirror/tag_text.h"
+#include "node/order/host.h"
+
+namespace starling::fleet {
+
+namespace {
+
+constexpr Duration topology_tick = std::chrono::seconds(1);
+// After this time, a new agent in a cell that stays split serves the part that it knows.
+constexpr Duration cell_merge_time_max = std::chrono::seconds(30);
+constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
+// The first request is only the kind.
+constexpr std::array repeated_contacts_request{
+    static_cast<std::byte>(DirectMessageKind::contacts_request), std::byte{1}};
+// The whole backbone examines about this many random rows per tick, whatever its size.
+constexpr std::uint32_t repairs_per_tick = 16;
+constexpr std::size_t random_contacts_max = 6, seeds_max = 64;
+// Multiplied by the backbone's size, this limits it to about 17 changed summaries per second.
+constexpr Duration summary_interval_per_member = std::chrono::milliseconds(20);
+
+std::string hashed_label(const std::string& text, std::size_t bytes) {
+  std::array<std::byte, 8> hash;
+  Writer(hash).u64(hash_bytes(as_bytes(text), 0));
+  return member::base64_encode(as_text(hash)).substr(0, bytes);
+}
+
+bool lists_alive(member::Member& cluster, std::string_view name) {
+  const auto row = cluster.mirror().find(name);
+  return row && row->status == MemberStatus::alive;
+}
+
+}  // namespace
+
+Labels labels_of(std::string_view cluster_label, const FleetOptions& options) {
+  const std::string cluster(cluster_label);
+  return {.cell = options.serf ? cluster : hashed_label("cell " + options.cell + " " + cluster, 5),
+          .backbone = hashed_label("backbone " + cluster, 4),
+          .fleet = hashed_label("fleet " + cluster, 6)};
+}
+
+Topology::Topology(member::Member& cell, BackboneHost& host, FleetOptions options)
+    : cell_(cell),
+      host_(host),
+      options_(std::move(options)),
+      started_(now()),
+      rng_(options_.seed),
+      tick_(cell.context(), [this] { tick(); }),
+      update_role_(cell.context(), [this] { update_role(); }) {
+  cell_.attach(*this);
+  // An empty response gives an unproven requester the cookie for one repeated request.
+  cell_.direct().read({DirectMessageKind::contacts_request}, [this](const ReplyTo& from,
+                                                                    Bytes request) {
+    const std::vector<Contact> contacts = from.proven ? current_contacts() : std::vector<Contact>();
+    if (contacts.empty() && request.size() > 1) return;
+    cell_.direct().reply(from, as_bytes(encode_contacts(contacts)));
+  });
+  cell_.direct().read({DirectMessageKind::contacts}, [this](const ReplyTo& from, Bytes message) {
+    auto contacts = decode_contacts(message);
+    if (!contacts || !from.proven) return;
+    if (contacts->empty()) return cell_.direct().reply(from, repeated_contacts_request);
+    on_contacts(std::move(*contacts));
+  });
+  tick_.after(std::chrono::milliseconds(rng_.below(1000)));
+}
+
+Topology::~Topology() {
+  cell_.direct().read({DirectMessageKind::contacts_request, DirectMessageKind::contacts}, {});
+  if (backbone_ != nullptr) stop_backbone();
+  cell_.detach(*this);
+}
+
+void Topology::add_seed(const Endpoint& seed) {
+  if (seed == options_.advertise || std::ranges::count(seeds_, seed) > 0) return;
+  if (seeds_.size() == seeds_max) seeds_.erase(seeds_.begin());
+  seeds_.push_back(seed);
+  next_request_ = now();
+  if (options_.sequencer || options_.directory) request_contacts(seed);
+}
+
+void Topology::end_start_delay() {
+  if (std::exchange(delayed_until_, Instant{}) != Instant{}) update_role_.after({});
+}
+
+std::vector<Endpoint> Topology::bridges() {
+  std::vector<Endpoint> all;
+  for (const auto& [hash, bridge] : bridges_) all.push_back(bridge);
+  rng_.shuffle(std::span(all));
+  return all;
+}
+
+void Topology::on_keyring(const Keyring& keyring) {
+  if (backbone_ == nullptr) return;
+  backbone_->keys().replace_local(keyring, [this](const std::string& error) {
+    if (!error.empty()) cell_.context().log.err("fleet: Failed to rekey the backbone: {}", error);
+  });
+}
+
+// Agents agree on tags, but not on abilities, which a Serf member does not pass on.
+bool Topology::can_bridge(const member::MemberView& row) const {
+  return find_tag(row.tags, cell_tag) == options_.cell;
+}
+
+std::optional<unsigned> Topology::bridge_rank() const {
+  const auto own = bridges_.find(hash_name(cell_.name()));
+  if (own == bridges_.end()) return std::nullopt;
+  return static_cast<unsigned>(std::distance(bridges_.begin(), own));
+}
+
+bool Topology::is_first_bridge() const {
+  const NameHash own = hash_name(cell_.name());
+  return bridges_.contains(own) && std::ranges::none_of(siblings_, [&](const auto& sibling) {
+           const NameHash hash = hash_name(sibling.first);
+           return hash < own && bridges_.contains(hash);
+         });
+}
+
+void Topology::on_member(const events::Member& event) {
+  if (event.name == cell_.name()) update_role_.after({});
+  const auto outranked = [this](NameHash hash) {
+    return bridges_.size() == bridges_per_cell && hash > bridges_.rbegin()->first;
+  };
+  if (outranked(hash_name(event.name))) return;
+  bridges_.clear();
+  member::MembersMirror::Walk walk;
+  cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    const NameHash hash = hash_name(row.name);
+    if (row.status != MemberStatus::alive || outranked(hash) || !can_bridge(row)) return;
+    bridges_[hash] = row.endpoint;
+    if (bridges_.size() > bridges_per_cell) bridges_.erase(std::prev(bridges_.end()));
+  });
+  update_role_.after({});
+}
+
+void Topology::on_backbone_member(std::string_view name) {
+  siblings_.erase(std::string(name));
+  lost_directories_.erase(std::string(name));
+  for (member::Service* service : cell_.services()) service->on_remote_peers();
+  const auto row = backbone_->mirror().find(name);
+  if (!row) return;
+  if (!member::is_live_status(row->status) && find_tag(row->tags, directory_tag)) {
+    if (const auto contact = contact_of(*row)) lost_directories_[contact->name] = contact->gossip;
+  }
+  if (find_tag(row->tags, cell_tag) != options_.cell) {
+    sees_other_cells_ = true;
+  } else if (const auto contact = contact_of(*row); contact && row->status == MemberStatus::alive) {
+    siblings_[contact->name] = contact->gossip;
+  }
+}
+
+CellSummary Topology::summarize() {
+  CellSummary summary{.serf = options_.serf, .alive = cell_.mirror().living()};
+  std::size_t agents = 0;
+  member::MembersMirror::Walk walk;
+  cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    summary.failed += row.status == MemberStatus::failed;
+    agents += member::is_live_status(row.status) && can_bridge(row);
+  });
+  mixed_ = agents < summary.alive;
+  return summary;
+}
+
+std::vector<CellInfo> Topology::cells() {
+  // Sorts a cell's live members before its failed ones, and each by rank.
+  std::map<std::tuple<std::string_view, bool, NameHash>, member::MemberView> rows;
+  member::MembersMirror::Walk walk;
+  backbone_->mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    const auto cell = find_tag(row.tags, cell_tag);
+    const bool failed = row.status == MemberStatus::failed;
+    if (cell && (failed || row.status == MemberStatus::alive))
+      rows[{*cell, failed, hash_name(row.name)}] = row;
+  });
+  std::vector<CellInfo> all;
+  for (const auto& [key, row] : rows) {
+    const auto [cell, failed, hash] = key;
+    if (all.empty() || all.back().name != cell) {
+      const Bytes summary = as_bytes(find_tag(row.tags, summary_tag).value_or(""));
+      all.push_back({.name = std::string(cell),
+                     .zone = std::string(find_tag(row.tags, zone_tag).value_or("")),
+                     .summary = cell == options_.cell
+                                    ? summarize()
+                                    : decode_fields<CellSummary>(summary).value_or(CellSummary{})});
+    }
+    const auto contact = contact_of(row);
+    if (contact && !failed && all.back().bridges.size() < bridges_per_cell)
+      all.back().bridges.push_back(contact->gossip);
+  }
+  return all;
+}
+
+void Topology::tick() {
+  tick_.after(topology_tick);
+  update_role();
+  if (backbone_ != nullptr) {
+    repair_backbone();
+    ping_backbone();
+    merge_cell();
+  }
+  if (now() < next_request_) return;
+  if (backbone_ != nullptr && !seeds_.empty()) return request_from_seed();
+  if (!bridges_.empty()) request_contacts(bridges().front());
+}
+
+// An isolated engine needs a minute to declare its peers failed, and then blames them.
+void Topology::ping_backbone() {
+  if (bridges_.size() <= 1 && backbone_->mirror().living() <= 1) acked_at_ = now();
+  const Duration silence = now() - acked_at_;
+  const bool was_isolated = std::exchange(isolated_, silence > isolation_time && !leaving_);
+  if (isolated_ && !was_isolated) {
+    cell_.context()
+        .log.refused("backbone")
+        .warn("fleet: No member of the backbone responds; allow UDP and TCP on the backbone port");
+  }
+  // The members of the own cell suffice, and their traffic stays in the zone.
+  const std::array ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)};
+  const bool overdue = silence > topology_tick * 3 / 2;
+  for (const auto& [name, gossip] : siblings_) {
+    if (name == cell_.name()) continue;
+    backbone_->direct().send(name, ping);
+    if (!overdue) return;
+  }
+  for (int i = 0; i < (overdue ? 8 : 1); ++i) backbone_->direct().send_to_random_peer(ping);
+}
+
+void Topology::request_from_seed() {
+  // After a restart of the fleet, most seeds may still be down.
+  if (!sees_other_cells_) {
+    for (const Endpoint& seed : seeds_) request_contacts(seed);
+    return;
+  }
+  if (!seeds_.empty()) request_contacts(seeds_[rng_.next() % seeds_.size()]);
+}
+
+void Topology::update_role() {
+  const bool permanent = options_.directory || options_.sequencer;
+  if (!permanent && now() < delayed_until_) return update_role_.at(delayed_until_);
+  if (left_) stop_backbone();
+  const bool alive = lists_alive(cell_, cell_.name());
+  if (alive && (permanent || bridge_rank())) {
+    needed_at_ = now();
+    if (backbone_ == nullptr) start_backbone();
+  } else if (backbone_ != nullptr && !leaving_ && (!alive || now() >= needed_at_ + handover_time)) {
+    // A new bridge first hands its events to the backbone. The leave of the cell takes a second.
+    const Instant earliest = backbone_started_ + std::chrono::milliseconds(400);
+    if (now() < earliest) return update_role_.at(earliest);
+    leaving_ = true;
+    backbone_->leave([this](const events::Done&) { left_ = true; });
+  }
+  if (backbone_ == nullptr || leaving_) return;
+  publish_tags();
+  update_loaded();
+  role_changes.notify();
+}
+
+void Topology::update_loaded() {
+  if (loaded_ || (sees_other_cells_ && !synchronized_ && !joining_.empty())) return;
+  const bool settled = now() >= backbone_started_ + start_delay;
+  loaded_ = backbone_->join_monitor().state() != member::JoinState::loading &&
+            (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
+}
+
+bool Topology::has_cell_table() {
+  using enum member::JoinState;
+  const member::JoinState state = cell_.join_monitor().state();
+  if (has_cell_table_ || state == loading) return has_cell_table_;
+  if (state == alone || state == own_seed)
+    return has_cell_table_ = loaded_ && siblings_.size() == siblings_.count(cell_.name());
+  // The table may come from a peer that has just restarted too.
+  const auto listed = [this](const auto& sibling) {
+    return cell_.mirror().row_of(sibling.first).has_value();
+  };
+  return has_cell_table_ = (loaded_ && std::ranges::all_of(siblings_, listed)) ||
+                           now() >= started_ + cell_merge_time_max;
+}
+
+member::Tags Topology::backbone_tags() {
+  member::Tags tags{{cell_tag, options_.cell},
+                    {std::string(zone_tag), options_.zone},
+                    {std::string(detect_tag), "1s"},
+                    {gossip_tag, encode_fields(options_.advertise)},
+                    {summary_tag, summary_}};
+  if (options_.directory) tags[directory_tag] = "all";
+  for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
+    if (key == detect_tag || key.starts_with(order::sequencer_tag)) tags[key] = value;
+  }
+  return tags;
+}
+
+void Topology::publish_tags() {
+  const CellSummary summary = summarize();
+  if (is_first_bridge() && now() >= next_summary_ &&
+      std::exchange(summary_, encode_fields(summary)) != encode_fields(summary)) {
+    next_summary_ = now() + std::ssize(backbone_->mirror()) * summary_interval_per_member;
+  }
+  member::Tags tags = backbone_tags();
+  if (tags == published_) return;
+  published_ = std::move(tags);
+  const auto meta = member::metadata_of(published_, Versions().delegate_max);
+  if (!meta) return cell_.context().log.err("fleet: Failed to set backbone tags: {}", meta.error());
+  backbone_->commands().send(commands::SetMeta{.meta = as_bytes(*meta)}, {});
+}
+
+// Parts of one cell that have formed separately meet on the backbone.
+void Topology::merge_cell() {
+  if (std::ranges::all_of(siblings_,
+                          [this](const auto& each) { return lists_alive(cell_, each.first); }))
+    whole_at_ = now();
+  const auto sibling =
+      std::next(siblings_.begin(), rng_.below(static_cast<std::uint32_t>(siblings_.size()) + 1));
+  if (merging_ || leaving_ || sibling == siblings_.end()) return;
+  const auto row = cell_.mirror().find(sibling->first);
+  if (row && row->status != MemberStatus::failed) return;
+  merging_ = true;
+  cell_.commands().send(
+      commands::Join{.at = sibling->second, .ignore_old = !row},
+      [this, peer = sibling->first, known = row.has_value()](const events::Done& done) {
+        merging_ = false;
+        if (done.result == CommandResult::ok || known) return;
+        cell_.context()
+            .log.refused("cell merge")
+            .warn(
+                "fleet: Failed to merge two cells with one name: cell={} peer={}; give all of "
+                "their "
+                "agents the same -cell-serf",
+                options_.cell, peer);
+      });
+}
+
+void Topology::start_backbone() {
+  summary_ = encode_fields(summarize());
+  published_ = backbone_tags();
+  backbone_ = host_.start_backbone(published_, cell_.keys().keyring());
+  if (backbone_ == nullptr) return;
+  backbone_rows_ = backbone_->mirror().changes().add(
+      [this](const auto& change) { on_backbone_member(change.event.name); });
+  backbone_->direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
+    backbone_->direct().reply(from,
+                              std::array{static_cast<std::byte>(DirectMessageKind::backbone_ack)});
+  });
+  backbone_->direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes) {
+    if (from.proven) acked_at_ = now();
+  });
+  backbone_changes.notify(backbone_);
+  acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
+  request_from_seed();
+  repair_backbone();
+}
+
+void Topology::stop_backbone() {
+  contacts_ = current_contacts();
+  backbone_changes.notify(nullptr);
+  backbone_rows_ = {};
+  backbone_->direct().read({DirectMessageKind::backbone_ping, DirectMessageKind::backbone_ack}, {});
+  backbone_ = nullptr;
+  siblings_.clear();
+  lost_directories_.clear();
+  joining_.clear();
+  isolated_ = loaded_ = sees_other_cells_ = synchronized_ = leaving_ = left_ = false;
+  host_.stop_backbone();
+}
+
+// A response leads to a join if its sender is missing from the backbone; see on_contacts().
+void Topology::repair_backbone() {
+  const auto living = static_cast<std::uint32_t>(backbone_->mirror().living());
+  if (living <= 2 * bridges_per_cell) {  // the backbone may consist of this cell alone
+    for (const Contact& contact : contacts_) {
+      if (!lists_alive(*backbone_, contact.name)) request_contacts(contact.gossip);
+    }
+  }
+  if (living <= 1) {
+    for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
+  }
+  if (rng_.below(living + 1) > repairs_per_tick) return;
+  // A directory that restarts without seeds would soon take its own cell for the whole fleet.
+  if (!lost_directories_.empty()) {
+    const auto count = static_cast<std::uint32_t>(lost_directories_.size());
+    request_contacts(std::next(lost_directories_.begin(), rng_.below(count))->second);
+  }
+  const auto row = random_backbone_row();
+  if (!row || row->status != MemberStatus::failed) return;
+  if (const auto contact = contact_of(*row)) request_contacts(contact->gossip);
+}
+
+void Topology::request_contacts(const Endpoint& to) {
+  if (to == options_.advertise) return;
+  cell_.direct().reply({.at = to, .fleet = true}, Bytes(repeated_contacts_request).first(1));
+}
+
+void Topology::on_contacts(std::vector<Contact> contacts) {
+  const Contact first = contacts.front();
+  const bool has_other_cells = std::ranges::any_of(
+      contacts, [this](const Contact& contact) { return contact.cell != options_.cell; });
+  // A new agent trusts its seed more than the bridges of its cell, which may be new as well.
+  const bool keeps_earlier = backbone_ != nullptr || (expects_other_cells_ && !contacts_.empty() &&
+                                                      now() < started_ + 2 * start_delay);
+  expects_other_cells_ = has_other_cells || (expects_other_cells_ && keeps_earlier);
+  // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
+  // sender's contacts if the sender's backbone port is blocked.
+  if (has_other_cells ? !sees_other_cells_ : !keeps_earlier) contacts_ = std::move(contacts);
+  // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
+  const bool outside = first.cell != options_.cell;
+  if (backbone_ == nullptr ||
+      (lists_alive(*backbone_, first.name) && (synchronized_ || !outside))) {
+    // A new agent refreshes its contacts more often, because the fleet may still be forming.
+    const Duration interval = std::min((now() - started_) / 2, contacts_refresh_interval);
+    const bool sufficient = backbone_ == nullptr && has_other_cells;
+    next_request_ = now() + (sufficient ? contacts_refresh_interval : interval);
+    return;
+  }
+  // A join of an unreachable peer lasts until its timeout, and must not delay other joins.
+  const bool busy = !joining_.empty() && now() < join_started_ + topology_tick;
+  if (busy || leaving_ || first.name == cell_.name() || !joining_.insert(first.name).second) return;
+  join_started_ = now();
+  backbone_->commands().send(
+      commands::Join{.at = first.backbone, .announce = true, .ignore_old = true},
+      [this, first, outside](const events::Done& done) {
+        joining_.erase(first.name);
+        synchronized_ |= outside && done.result == CommandResult::ok;
+        update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
+        if (done.result == CommandResult::ok) return backbone_joins.notify(first);
+        cell_.context()
+            .log.refused("backbone join")
+            .warn(
+                "fleet: Failed to join the backbone, will retry: peer={} address={}; allow TCP and "
+                "UDP to this port",
+                first.name, member::format_endpoint(first.backbone));
+      });
+}
+
+std::optional<member::MemberView> Topology::random_backbone_row() {
+  std::optional<member::MemberView> found;
+  member::MembersMirror::Walk walk(rng_.below(std::max(1u, backbone_->mirror().rows())));
+  backbone_->mirror().visit_more(walk, 1, [&](const member::MemberView& row) { found = row; });
+  return found;
+}
+
+std::optional<Contact> Topology::random_contact() {
+  const auto row = backbone_ != nullptr ? random_backbone_row() : std::nullopt;
+  if (!row || row->status != MemberStatus::alive || row->name == cell_.name()) return std::nullopt;
+  return contact_of(*row);
+}
+
+std::vector<Contact> Topology::current_contacts() {
+  if (backbone_ == nullptr) return contacts_;
+  std::vector<Contact> contacts;
+  const auto add = [&](const std::optional<Contact>& contact) {
+    if (contact && std::ranges::count(contacts, *contact) == 0) contacts.push_back(*contact);
+  };
+  if (lists_alive(*backbone_, cell_.name()))
+    add(contact_of(*backbone_->mirror().find(cell_.name())));
+  // Former bridges can outnumber the live ones.
+  for (std::size_t i = 0; i < 8 * random_contacts_max && contacts.size() <= random_contacts_max;
+       ++i)
+    add(random_contact());
+  return contacts;
+}
+
+}  // namespace starling::fleet

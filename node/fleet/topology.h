@@ -1,0 +1,156 @@
+// Topology: decides whether an agent is a bridge, runs its backbone member, and finds the backbone.
+//
+// The bridges of a cell are the three live members with the lowest name hashes among those that
+// carry the cell's tag. Every member computes them from its own table, so there is no election. An
+// ordinary agent keeps a few backbone contacts, in case it becomes a bridge. Control thread only.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "core/base/rng.h"
+#include "node/fleet/messages.h"
+#include "node/fleet/timer.h"
+#include "node/member/member.h"
+
+namespace starling::fleet {
+
+struct FleetOptions {
+  std::string cell, zone;
+  Endpoint advertise;      // the agent's gossip address in its cell
+  bool directory = false;  // list the members of all cells
+  bool sequencer = false;
+  bool serf = false;                       // the cell has the cluster's label, and may span zones
+  std::vector<std::string> subscriptions;  // see has_subscribed_tag()
+  std::uint32_t cell_size = 1024;          // live members at which a cell is full
+  std::uint64_t event_rate = 4'000'000;    // bytes per second of all senders' events; positive
+  std::uint32_t rows_max = 1u << 21;       // members of other cells are refused beyond this
+  std::uint64_t seed = 0;                  // must differ at each start
+};
+
+// The labels of a fleet. They are hashes, so that a packet's size does not depend on the names.
+struct Labels {
+  std::string cell, backbone, fleet;
+};
+// `cluster_label` is the label that a flat cluster would have. It separates fleets.
+Labels labels_of(std::string_view cluster_label, const FleetOptions& options);
+
+// Runs the second engine of a bridge or directory. Topology calls it from a timer of the cell.
+class BackboneHost {
+ public:
+  virtual ~BackboneHost() = default;
+  // Starts a member with the agent's name, `tags` and `keyring`. It is valid until
+  // stop_backbone(). After a failure, the host logs it and returns null, and Topology retries.
+  virtual member::Member* start_backbone(const member::Tags& tags, const Keyring& keyring) = 0;
+  virtual void stop_backbone() = 0;
+};
+
+class Topology final : member::Service {
+ public:
+  static constexpr unsigned bridges_per_cell = 3;
+  // A new agent first waits for its cell's table, in which it is unlikely to be a bridge.
+  static constexpr Duration start_delay = std::chrono::seconds(2);
+  // A former bridge stays on the backbone for this long, while its successor joins.
+  static constexpr Duration handover_time = std::chrono::seconds(10);
+
+  // A member of the backbone that gets no ack for this long leaves its duties to the others.
+  static constexpr Duration isolation_time = std::chrono::seconds(4);
+
+  // `cell` and `host` must outlive the topology. The cell's member must carry cell_tag.
+  Topology(member::Member& cell, BackboneHost& host, FleetOptions options);
+  ~Topology() override;
+
+  // Adds the gossip address of any agent of the fleet.
+  void add_seed(const Endpoint& seed);
+  // Lets a bridge start at once, because it has events for other cells.
+  void end_start_delay();
+  // Records that the fleet has another cell; see connected().
+  void expect_other_cells() { expects_other_cells_ = true; }
+
+  const FleetOptions& options() const { return options_; }
+  member::Member& cell() { return cell_; }
+  member::Member* backbone() { return backbone_; }  // null unless it runs
+  // Returns the agent's position among the bridges of its cell, if it is one.
+  std::optional<unsigned> bridge_rank() const;
+  // Returns the gossip addresses of the cell's bridges, in random order.
+  std::vector<Endpoint> bridges();
+  // Asks the agent at this gossip address for members of the backbone.
+  void request_contacts(const Endpoint& to);
+  // Returns true if this member of the cell has a fleet::Node.
+  bool can_bridge(const member::MemberView& row) const;
+  // On the backbone, returns true if the cell has live members without a fleet::Node.
+  bool is_mixed() const { return mixed_; }
+  // Returns true if the agent is on the backbone, has its table and reaches its members.
+  bool connected() const { return loaded_ && !isolated_; }
+  // Returns true once the agent has loaded its cell's member table, or has found on the backbone
+  // that the cell has no other member. A restarted agent can reach the backbone before its cell.
+  bool has_cell_table();
+  // Returns true if no bridge of a lower rank is on the backbone.
+  bool is_first_bridge() const;
+  // Returns true if the backbone has members of this cell that the cell itself does not reach.
+  bool is_split() const { return now() > whole_at_ + isolation_time; }
+  // Returns all cells, sorted by name. Requires connected(), and scans the backbone.
+  std::vector<CellInfo> cells();
+  // Returns a random live member of the backbone, unless the sample was a departed one.
+  std::optional<Contact> random_contact();
+  // Returns a few members of the backbone. On an ordinary agent, some may have failed since.
+  std::vector<Contact> current_contacts();
+
+  // Reports a new backbone member before its first poll, and null before its destruction.
+  member::CallbackList<member::Member*> backbone_changes;
+  // Reports a change of connected() or of the bridges.
+  member::CallbackList<> role_changes;
+  // Reports each successful join of the backbone, with the peer.
+  member::CallbackList<const Contact&> backbone_joins;
+
+ private:
+  Instant now() const { return cell_.context().host.now(); }
+  void on_member(const events::Member& event) override;
+  bool take(const events::User&) override { return false; }
+  void on_keyring(const Keyring& keyring) override;
+  void on_backbone_member(std::string_view name);
+  CellSummary summarize();
+  member::Tags backbone_tags();
+  void publish_tags();
+  void update_loaded();
+  void ping_backbone();
+  void merge_cell();
+  void request_from_seed();
+  void tick();
+  void update_role();
+  void start_backbone();
+  void stop_backbone();
+  void repair_backbone();
+  void on_contacts(std::vector<Contact> contacts);
+  std::optional<member::MemberView> random_backbone_row();
+
+  member::Member& cell_;
+  BackboneHost& host_;
+  const FleetOptions options_;
+  const Instant started_;
+  Instant delayed_until_ = started_ + start_delay;
+  Rng rng_;
+  Timer tick_, update_role_;
+  member::CallbackHandle backbone_rows_;
+
+  std::map<NameHash, Endpoint> bridges_;
+  std::vector<Endpoint> seeds_;
+  std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
+  Instant next_request_{};
+
+  member::Member* backbone_ = nullptr;
+  member::Tags published_;
+  std::string summary_;  // the value of summary_tag
+  Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
+  std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
+  std::map<std::string, Endpoint> lost_directories_;  // failed or left
+  bool sees_other_cells_ = false, expects_other_cells_ = false;
+  bool loaded_ = false, isolated_ = false, mixed_ = false, merging_ = false;
+  Instant needed_at_{};            // when the agent last had a role on the backbone
+  bool synchronized_ = false;      // it has joined a peer in another cell
+  std::set<std::string> joining_;  // the peers of the joins in progress
+  Instant join_started_{};         // of the latest join
+  bool leaving_ = false, left_ = false, has_cell_table_ = false;
+};
+
+}  // namespace starling::fleet

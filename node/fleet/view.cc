@@ -1,0 +1,351 @@
+#include "node/fleet/view.h"
+
+#include <algorithm>
+
+namespace starling::fleet {
+
+namespace {
+
+constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
+// More concurrent snapshots would overflow the directory's socket buffer.
+constexpr std::ptrdiff_t loading_feeds_max = 256;
+// The feeds share this much credit, so that a change in all cells at once fits the event ring.
+constexpr std::int64_t feed_windows_bytes = 6 << 20;
+constexpr std::int64_t feed_window_bytes_min = 4 << 10, feed_window_bytes_max = 128 << 10;
+constexpr std::size_t directories_max = 256, subscribers_max = 4096;
+// The members of a cell that has left stay listed for this long.
+constexpr Duration left_cell_time = std::chrono::minutes(1);
+// About a quarter of a millisecond with a million rows.
+constexpr std::size_t applied_rows_max = 64;
+
+std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus after) {
+  if (after == MemberStatus::none) return MemberEventKind::reap;
+  if (after == before) return MemberEventKind::update;
+  if (after == MemberStatus::failed) return MemberEventKind::failed;
+  if (after == MemberStatus::left) return MemberEventKind::leave;
+  if (before == MemberStatus::unreachable || after == MemberStatus::unreachable)
+    return std::nullopt;
+  if (!member::is_live_status(before)) return MemberEventKind::join;
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::vector<Endpoint> View::Feed::live_bridges() const {
+  std::vector<Endpoint> live;
+  for (const auto& [name, gossip] : bridges) {
+    if (gossip) live.push_back(*gossip);
+  }
+  return live;
+}
+
+View::View(Topology& topology, Channels& channels, Roster& roster)
+    : topology_(topology),
+      channels_(channels),
+      roster_(roster),
+      context_(topology.cell().context()),
+      cell_server_(context_, topology.cell().mirror()),
+      connect_(context_, [this] { connect_feeds(); }),
+      apply_(context_, [this] { apply_received(); }) {
+  const FleetOptions& options = topology.options();
+  channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
+    if (topology_.backbone() != nullptr && topology_.has_cell_table())
+      cell_server_.accept(std::move(channel), directories_max);
+  });
+  if (!options.directory && options.subscriptions.empty()) return;
+
+  complete_ = false;
+  loading_ = true;
+  rows_ = std::make_unique<member::MembersMirror>(options.directory ? options.rows_max : 0,
+                                                  options.seed);
+  cell_rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
+    const std::string_view name = change.event.name;
+    apply({}, topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name}));
+  });
+  connect_.after({});
+  if (!options.directory) {
+    feeds_.try_emplace("");
+    return;
+  }
+  directory_server_ = std::make_unique<FeedServer>(context_, *rows_);
+  channels.listen(ChannelKind::subscription, [this](std::shared_ptr<Channel> channel) {
+    if (complete()) directory_server_->accept(std::move(channel), subscribers_max);
+  });
+  backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
+    if (backbone == nullptr) return;
+    backbone_rows_ = backbone->mirror().changes().add(
+        [this](const auto& change) { on_backbone_member(change.event); });
+  });
+}
+
+void View::update_status() {
+  const bool directory = topology_.options().directory;
+  bool loaded = !directory || (topology_.connected() && topology_.has_cell_table()),
+       usable = loaded;
+  stale_ = false;
+  for (const auto& [cell, feed] : feeds_) {
+    loaded &= feed.loaded || (directory && feed.live_bridges().empty());
+    usable &= !feed.refused;
+    stale_ |= !feed.current && feed.status != MemberStatus::left;
+  }
+  if (loaded) feeds_loaded_ = feeds_.size();
+  // A new cell does not interrupt lookups, but a merge with a larger fleet does.
+  complete_ = usable && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
+  loading_ = !complete_ && (loading_ || usable);
+}
+
+std::vector<std::string> View::unreachable_cells() const {
+  std::vector<std::string> cells;
+  for (const auto& [cell, feed] : feeds_) {
+    if (!feed.bridges.empty() && feed.live_bridges().empty()) cells.push_back(cell);
+  }
+  return cells;
+}
+
+void View::on_backbone_member(const events::Member& event) {
+  const std::string name(event.name);
+  if (const auto earlier = bridge_cells_.extract(name))
+    feeds_[earlier.mapped()].bridges.erase(name);
+  connect_.after({});
+  const auto row = topology_.backbone()->mirror().find(name);
+  if (!row || row->status == MemberStatus::left) return;
+  const auto contact = contact_of(*row);
+  const std::string cell(find_tag(row->tags, cell_tag).value_or(""));
+  if (!contact || cell.empty() || cell == topology_.options().cell) return;
+  bridge_cells_[name] = cell;
+  feeds_[cell].bridges[name] =
+      member::is_live_status(row->status) ? std::optional(contact->gossip) : std::nullopt;
+}
+
+void View::connect_feeds() {
+  connect_.after(feed_retry_delay);
+  const bool directory = topology_.options().directory;
+  auto loading = std::ranges::count_if(
+      feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
+  const Instant now = context_.host.now();
+  update_status();
+  for (auto entry = feeds_.begin(); entry != feeds_.end();) {
+    Feed& feed = entry->second;
+    feed.cell = entry->first;
+    const std::vector<Endpoint> servers = directory ? feed.live_bridges() : roster_.directories();
+    const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
+    if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
+      disconnect(feed, {});
+      feed.retry_at = now;
+    }
+    if (!directory || !servers.empty()) {
+      feed.status = MemberStatus::alive;
+      feed.status_at = now;
+    } else if (expire_cell(feed)) {
+      if (feed.status == MemberStatus::none) feeds_.erase(entry);
+      return connect_.after({});  // one cell per poll, because a zone has hundreds
+    }
+    ++entry;
+    if (feed.channel || servers.empty() || now < feed.retry_at) continue;
+    if (loading++ < loading_feeds_max) connect(feed, servers[feed.failures % servers.size()]);
+  }
+}
+
+bool View::expire_cell(Feed& feed) {
+  const Duration elapsed = context_.host.now() - feed.status_at;
+  // An isolated directory would mistake its own fault for the loss of the cell.
+  if (!topology_.connected() || (feed.status == MemberStatus::alive && elapsed < unreachable_after))
+    return false;
+  MemberStatus status = feed.bridges.empty() ? MemberStatus::left : MemberStatus::unreachable;
+  if (feed.status == MemberStatus::left && elapsed >= left_cell_time) status = MemberStatus::none;
+  if (std::exchange(feed.status, status) == status) return false;
+  if (status == MemberStatus::unreachable)
+    context_.log.routine("cell").warn("fleet: Cell is unreachable: cell={}", feed.cell);
+  feed.status_at = context_.host.now();
+  feed.refused = false;
+  ++feed.attempts;
+  expire_rows(feed, status);
+  return true;
+}
+
+void View::connect(Feed& feed, const Endpoint& server) {
+  const FleetOptions& options = topology_.options();
+  ++feed.attempts;
+  feed.server = server;
+  feed.loaded &= !std::exchange(feed.refused, false);
+  feed.channel = channels_.open(
+      server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription);
+  feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
+  feed.channel->on_closed = [this, &feed] {
+    ++feed.failures;
+    disconnect(feed, feed_retry_delay);
+  };
+  feed.channel->send(
+      encode_fields(options.directory ? std::vector<std::string>() : options.subscriptions));
+  grant_credit(feed);
+}
+
+void View::grant_credit(Feed& feed) {
+  const std::int64_t window = std::clamp(feed_windows_bytes / std::ssize(feeds_),
+                                         feed_window_bytes_min, feed_window_bytes_max);
+  if (feed.credit_bytes > window / 2) return;
+  feed.channel->send(encode_fields(static_cast<std::uint32_t>(window - feed.credit_bytes)));
+  feed.credit_bytes = window;
+}
+
+void View::disconnect(Feed& feed, Duration retry_delay) {
+  feed.channel = nullptr;
+  feed.received.clear();
+  feed.received_bytes = feed.credit_bytes = 0;
+  std::erase(waiting_, &feed);
+  feed.current = false;
+  stale_ = true;
+  feed.retry_at = context_.host.now() + retry_delay;
+}
+
+void View::on_message(Feed& feed, Bytes message) {
+  if (feed.received_bytes >= feed.credit_bytes) {
+    context_.log.refused("feed row")
+        .warn("fleet: Received a row without credit, reloading the feed");
+    return disconnect(feed, feed_retry_delay);
+  }
+  if (feed.received.empty()) waiting_.push_back(&feed);
+  feed.received.emplace_back(as_text(message));
+  feed.received_bytes += std::ssize(message);
+  apply_.after({});
+}
+
+// A feed gets new credit only after all of its messages, so the feeds take turns.
+void View::apply_received() {
+  for (std::size_t applied = 0; !waiting_.empty(); ++applied) {
+    if (applied == applied_rows_max) return apply_.after({});
+    Feed& feed = *waiting_.front();
+    const std::string message = std::move(feed.received.front());
+    feed.received.pop_front();
+    feed.received_bytes -= std::ssize(message);
+    feed.credit_bytes -= std::ssize(message);
+    if (feed.received.empty()) {
+      waiting_.pop_front();
+      grant_credit(feed);
+    }
+    apply_message(feed, as_bytes(message));
+  }
+}
+
+void View::apply_message(Feed& feed, Bytes message) {
+  if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
+    if (feed.attempts > 1) expire_rows(feed, MemberStatus::none);
+    feed.failures = 0;
+    feed.loaded = feed.current = true;
+    return connect_.after({});
+  }
+  const Decoded<member::MemberView> row = decode_row(message);
+  if (!row) {
+    context_.log.refused("feed row").warn("fleet: Received an invalid row, reloading the feed");
+    return disconnect(feed, feed_retry_delay);
+  }
+  // A directory's copy of this agent's cell is never newer than the agent's own.
+  if (feed.cell.empty() && find_tag(row->tags, cell_tag) == topology_.options().cell)
+    return apply({&feed, feed.attempts}, {.name = row->name});
+  if (row->status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
+      !rows_->row_of(row->name)) {
+    if (std::exchange(feed.refused, true)) return;
+    return context_.log.refused("limit:directory_rows")
+        .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
+  }
+  apply({&feed, feed.attempts}, *row);
+}
+
+void View::apply(Source source, member::MemberView row) {
+  // Serf members, library members and hosted members do not name their cell.
+  const std::string_view cell = source.feed ? source.feed->cell : topology_.options().cell;
+  std::string tags;
+  if (row.status != MemberStatus::none && !cell.empty() && !find_tag(row.tags, cell_tag)) {
+    member::Tags all = member::decode_tags(row.tags);
+    all[cell_tag] = cell;
+    tags = member::encode_tags(all);
+    if (tags.size() <= row_tags_bytes_max) row.tags = tags;
+  }
+  const std::optional<std::uint32_t> index = rows_->row_of(row.name);
+  if (!index) return row.status == MemberStatus::none ? void() : store(source, row, index);
+  if (sources_[*index].feed != source.feed) return apply_competing(source, row, *index);
+  const auto rival = member::is_live_status(row.status) ? hidden_.end() : hidden_.find(row.name);
+  if (rival == hidden_.end()) return store(source, row, index);
+  const HiddenRow hidden = hidden_.extract(rival).mapped();
+  if (const auto decoded = decode_row(as_bytes(hidden.row)))
+    return store(hidden.source, *decoded, index);
+  store(source, row, index);
+}
+
+// The former cell of a member that has moved lists it as alive for a while, and then as failed.
+void View::apply_competing(Source source, const member::MemberView& row, std::uint32_t index) {
+  const auto [first, last] = hidden_.equal_range(row.name);
+  const auto earlier = std::find_if(
+      first, last, [&](const auto& entry) { return entry.second.source.feed == source.feed; });
+  const bool was_hidden = earlier != last;
+  if (was_hidden) hidden_.erase(earlier);
+  if (!member::is_live_status(row.status)) return;
+  const member::MemberView listed = *rows_->find(row.name);
+  if (was_hidden) {
+    hidden_.emplace(row.name, HiddenRow{source, encode_row(row)});
+    return;
+  }
+  if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
+    hidden_.emplace(row.name, HiddenRow{sources_[index], encode_row(listed)});
+  store(source, row, index);
+}
+
+void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
+  const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
+  if (index) {
+    set_source(*index, source);
+    if (old.status == row.status && old.endpoint == row.endpoint && old.versions == row.versions &&
+        old.tags == row.tags)
+      return;
+  }
+  const auto change = change_between(old.status, row.status);
+  if (change == MemberEventKind::reap) {
+    row = old;
+    set_source(*index, {});
+  }
+  const std::string name(row.name);
+  row.name = name;
+  std::string meta;
+  const events::Member event = event_of(row, change, meta);
+  if (directory_server_) directory_server_->before_change(old.tags);
+  rows_->apply(event);
+  if (!index) {
+    sources_.resize(rows_->rows());
+    set_source(*rows_->row_of(name), source);
+  }
+  if (source.feed != nullptr) remote_changes.notify(event, old.status);
+}
+
+void View::set_source(std::uint32_t index, Source source) {
+  Source& current = sources_[index];
+  current.attempt = source.attempt;
+  if (current.feed == source.feed) return;
+  if (current.feed != nullptr) {
+    std::vector<std::uint32_t>& rows = current.feed->rows;
+    sources_[rows.back()].position = current.position;
+    rows[current.position] = rows.back();
+    rows.pop_back();
+  }
+  current.feed = source.feed;
+  if (source.feed == nullptr) return;
+  current.position = static_cast<std::uint32_t>(source.feed->rows.size());
+  source.feed->rows.push_back(index);
+}
+
+void View::expire_rows(Feed& feed, MemberStatus status) {
+  std::erase_if(hidden_, [&](const auto& entry) {
+    return entry.second.source.feed == &feed && entry.second.source.attempt != feed.attempts;
+  });
+  for (const std::uint32_t index :
+       std::vector(feed.rows)) {  // a copy, because apply() removes rows
+    if (sources_[index].attempt == feed.attempts) continue;
+    member::MemberView row;
+    member::MembersMirror::Walk walk(index);
+    rows_->visit_more(walk, 1, [&](const member::MemberView& found) { row = found; });
+    if (status == MemberStatus::unreachable && !member::is_live_status(row.status)) continue;
+    row.status = status;
+    apply({&feed, feed.attempts}, row);
+  }
+}
+
+}  // namespace starling::fleet

@@ -1,0 +1,66 @@
+#include "node/kv/kv_file_format.h"
+
+#include "node/kv/kv_messages.h"
+#include "wire/base/check.h"
+#include "wire/crc.h"
+
+namespace starling::kv {
+
+namespace {
+
+constexpr std::string_view map_file_magic = "STARMAP2";
+constexpr std::size_t map_file_crc_bytes = sizeof(std::uint32_t);
+
+std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
+  return std::unexpected("damaged at byte " + std::to_string(at) + ": " + std::string(why));
+}
+
+}  // namespace
+
+std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
+  std::string content;
+  const auto append = [&content](auto write) {
+    std::array<std::byte, direct_message_bytes_max> buffer;  // an entry fits in a message
+    Writer out(buffer);
+    write(out);
+    CHECK(out.ok());
+    content += as_text(out.written());
+  };
+  append([&header](Writer& out) {
+    out.put(as_bytes(map_file_magic));
+    out.u64(to_number(header.written));
+    out.u64(static_cast<std::uint64_t>(header.history));
+    out.u64(to_number(header.confirmed));
+  });
+  map.visit(all_keys, [&append](const KeyVersion&, const MapEntry& entry) {
+    append([&entry](Writer& out) { put_map_entry(entry, out); });
+  });
+  append([crc = crc32_ieee(as_bytes(content))](Writer& out) { out.u32(crc); });
+  return content;
+}
+
+std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
+  const Bytes all = as_bytes(content);
+  if (!content.starts_with(map_file_magic)) return damaged(0, "not a KV file");
+  const std::size_t start = map_file_magic.size() + 3 * sizeof(std::uint64_t);
+  if (all.size() < start + map_file_crc_bytes) return damaged(all.size(), "unexpected end of file");
+  const std::size_t end = all.size() - map_file_crc_bytes;
+  // Check the entries first, because they locate the damage.
+  Reader in(all.first(end), "map file");
+  in.skip(map_file_magic.size());
+  const Header header{.written = Timestamp{in.u64()},
+                      .history = HistoryId{in.u64()},
+                      .confirmed = Timestamp{in.u64()}};
+  while (in.ok() && in.left() > 0) take_map_entry(in);
+  if (!in.ok()) {
+    const WireError& error = in.error();
+    return damaged(error.offset,
+                   std::string(error.field) + ": " + std::string(to_text(error.fault)));
+  }
+  if (Reader(all.subspan(end)).u32() != crc32_ieee(all.first(end))) {
+    return damaged(end, "the checksum does not match");
+  }
+  return MapFile(header, std::string(content.substr(start, end - start)));
+}
+
+}  // namespace starling::kv

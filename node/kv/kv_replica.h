@@ -1,0 +1,176 @@
+// KvReplica: one member's replica of the KV store, with all of its protocol logic.
+//
+// A write is broadcast as an auxiliary event in the member's sender log. The store outlives the
+// logs, so about once a second the replica also compares checksums with a random peer and exchanges
+// the differences (anti-entropy, Demers et al. 1987; node/kv/kv_messages.h). That repairs losses
+// and fills new members. Empty replicas compare about twice a minute. An unverified address never
+// receives more bytes than it sent, and responses are rate limited.
+//
+// Readiness. A replica refuses reads until it is equal to a ready peer, or until it has had peers
+// for `settle_time` without receiving an entry that is older than its own start. A replica that is
+// not expected to join is ready at once. A ready replica stays ready.
+//
+// Files. A file younger than the tombstone lifetime is merged at once. An older file is stale: it
+// may hold keys whose tombstones the peers have dropped. The replica is not ready until it has
+// decided on a stale file. It discards the file only if a peer reports the file's HistoryId, and
+// otherwise merges it after `settle_time`. A replica takes over a peer's id only when both are
+// equal, and never takes it from a file, so the id proves that the peer has continued that store.
+//
+// Sans-I/O; used by the application's thread. After any call, next_deadline() may be earlier.
+#pragma once
+
+#include <set>
+
+#include "core/api/commands.h"
+#include "core/api/direct_sender.h"
+#include "core/base/rng.h"
+#include "core/base/time.h"
+#include "core/base/token_bucket.h"
+#include "node/kv/kv_file_format.h"
+#include "node/kv/kv_messages.h"
+#include "node/kv/lww_map.h"
+
+namespace starling::kv {
+
+class KvReplica {
+ public:
+  static constexpr Duration settle_time = std::chrono::seconds(5);
+  // While the sender log accepts no events, writes fail once this many keys await their broadcast.
+  static constexpr std::size_t unsent_keys_max = 4096;
+
+  // The application. Its functions may read the replica, but must not call a non-const function.
+  class Delegate {
+   public:
+    virtual ~Delegate() = default;
+    // Copies the event and passes it to the engine. The application must report each completion
+    // through on_broadcast_done().
+    virtual void broadcast(const commands::UserEvent& event) = 0;
+    // A key was set, was deleted or has expired.
+    virtual void on_change(const MapEntry& entry) = 0;
+    // Called at most once, and not if the replica is ready after construction.
+    virtual void on_ready() {}
+    // The next snapshot() lacks entries of the stale file.
+    virtual void on_file_discarded() {}
+  };
+  struct Options {
+    std::string name;  // the member's name
+    LwwMap::Limits limits = {};
+    bool expects_join = true;  // false: the member is a cluster by itself until a peer joins it
+    std::uint64_t seed = 0;
+    // If set, decides on each new entry from a peer or the file, and may adjust it. The
+    // constructor also calls it.
+    std::function<bool(MapEntry&)> admit = {};
+  };
+  struct Time {
+    Instant now;
+    Timestamp clock{};  // the wall clock; may be wrong
+  };
+
+  // `sender` and `delegate` must outlive the replica; the constructor calls neither. `file` is the
+  // last snapshot() of an earlier run.
+  KvReplica(Options options, DirectSender& sender, Delegate& delegate, std::optional<MapFile> file,
+            Time start);
+  KvReplica(const KvReplica&) = delete;
+  KvReplica& operator=(const KvReplica&) = delete;
+
+  // Sets the number of live members, including this one. The first peer triggers a comparison.
+  void set_members(std::size_t members, Instant now);
+  // Reports a successful join. The replica then becomes ready even if it reached only itself.
+  void on_joined(Instant now);
+  // Handles a direct message of one of the KV kinds.
+  void take(const ReplyTo& from, Bytes message, Time time);
+  // Handles the payload of an event with the stamp StampKind::kv.
+  void take_broadcast(Bytes payload, Time time);
+  void on_broadcast_done(bool succeeded);
+  // Runs due work, including the broadcast of writes, and returns the next deadline.
+  Instant poll(Time time);
+  Instant next_deadline() const;
+
+  // Writes locally; `write.writer` is ignored unless the write is signed. A replica that is not
+  // ready accepts no delete, and no write at all while it holds a stale file, because it could not
+  // save the write.
+  std::expected<MapEntry, Error> write(LwwMap::Write write, Time time);
+  // Expires keys, and returns an error if the replica is not ready. Call it before reading map().
+  std::expected<void, Error> prepare_read(Instant now);
+  const LwwMap& map() const { return map_; }
+  bool ready() const { return ready_; }
+  // Returns true while peers may hold entries that this replica has yet to load.
+  bool loading() const { return !ready_ && members_ > 1; }
+
+  // Whether the file should be rewritten: after a change, and periodically, so that its age shows
+  // how long the replica was offline.
+  bool needs_saving(Instant now) const;
+  // Returns the content of the file. If saving it fails, call on_save_failed().
+  std::string snapshot(Time time);
+  void on_save_failed() { unsaved_ = true; }
+
+  struct Counters {
+    std::uint64_t direct_messages_sent = 0;
+    std::uint64_t bytes_out = 0;  // in direct messages
+    std::uint64_t messages_malformed = 0;
+    std::uint64_t broadcasts_failed = 0;    // their writes are left to anti-entropy
+    std::uint64_t writes_refused = 0;       // local writes that failed as full, busy or not ready
+    std::uint64_t entries_in = 0;           // entries from peers or the file that changed the map
+    std::uint64_t entries_refused = 0;      // such entries rejected because the store was full
+    std::uint64_t timestamps_rejected = 0;  // such entries above timestamp_limit()
+  };
+  const Counters& counters() const { return counters_; }
+
+ private:
+  class ResponseWriter;
+
+  void advance(Instant now);
+  bool merge(MapEntry entry, Timestamp clock);
+  void changed(const MapEntry& entry);
+  void merge_file(Timestamp clock, bool only_unconfirmed);
+  void become_ready(Timestamp clock);
+  Error not_ready() const;
+  bool can_broadcast() const;
+  void broadcast_writes();
+
+  void send_requests(Instant now);
+  Duration pause_after_request();
+  MapSums own_sums() const;
+  bool respond(const ReplyTo& to, Bytes message, Instant now);
+  void send_sums(const ReplyTo& to, const MapSums& sums, Instant now);
+  void apply(const ReplyTo& from, const MapSums& sums, Time time);
+  void apply(const ReplyTo& from, const KeyVersions& message, Time time);
+  void apply(const ReplyTo& from, const KeyRequestMessage& requested, Time time);
+  void apply(const ReplyTo& from, const MapEntries& entries, Time time);
+  void on_equal(const MapSums& peer, Timestamp clock);
+  void show_difference(const ReplyTo& to, const MapParts& theirs, Instant now);
+
+  const Options options_;
+  DirectSender& sender_;
+  Delegate* delegate_ = nullptr;  // null during construction
+  const Timestamp started_;
+  LwwMap map_;
+  Rng rng_;
+  TokenBucket budget_;
+  std::size_t members_ = 1;
+  Counters counters_;
+
+  bool ready_ = false;
+  bool expects_join_;
+  Instant settle_at_ = Instant::max();
+
+  std::optional<MapFile> file_;  // a stale file that awaits the decision
+  HistoryId history_ = HistoryId::none;
+  Timestamp confirmed_{};         // see MapFile::Header
+  bool has_unconfirmed_ = false;  // there was a local write after confirmed_
+  bool unsaved_ = true;           // initially true, so that a wrong path is reported at startup
+  Instant saved_at_{};
+
+  std::set<std::string, std::less<>> unsent_;  // keys
+  std::size_t broadcasts_ = 0;                 // not yet completed
+
+  Instant ask_at_;
+  std::size_t fanout_ = 1;  // peers per comparison
+  // The outcome of the last comparison.
+  std::size_t responses_ = 1;
+  bool differs_ = false;
+  bool learnt_ = false;
+  std::uint32_t failed_requests_ = 0;  // consecutive
+};
+
+}  // namespace starling::kv

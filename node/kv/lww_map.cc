@@ -1,0 +1,244 @@
+#include "node/kv/lww_map.h"
+
+#include <charconv>
+#include <limits>
+#include <tuple>
+
+namespace starling::kv {
+
+namespace {
+
+constexpr int part_bits = 6;
+static_assert(std::size_t{1} << part_bits == map_parts);
+
+std::size_t part_of(KeyNumber number) {
+  return static_cast<std::size_t>(to_number(number) >> (64 - part_bits));
+}
+
+std::size_t text_bytes(const MapEntry& entry) {
+  return entry.key.size() + entry.value.size() + entry.writer.size();
+}
+
+// A fingerprint over all fields of the entry.
+std::uint64_t print_of(const MapEntry& entry) {
+  const std::uint64_t timestamp = to_number(entry.timestamp) << 1 | (entry.deleted ? 1 : 0);
+  const std::uint64_t names =
+      hash_bytes(as_bytes(entry.writer), hash_bytes(as_bytes(entry.key), timestamp));
+  return hash_bytes(as_bytes(entry.value), names);
+}
+
+std::size_t live_bytes(const MapEntry& entry) {
+  return entry.deleted ? 0 : text_bytes(entry);
+}
+
+std::string quoted(std::string_view key) {
+  return "'" + std::string(key) + "'";
+}
+
+// Returns an error if the write is invalid regardless of the map's content, otherwise "".
+std::string validate(const LwwMap::Write& write) {
+  const auto too_long = [](std::string_view what, std::size_t bytes, std::size_t bytes_max) {
+    return std::string(what) + " must be at most " + std::to_string(bytes_max) + " bytes, not " +
+           std::to_string(bytes);
+  };
+  if (write.key.empty()) return "key must not be empty";
+  if (write.key.size() > map_key_bytes_max) {
+    return too_long("key", write.key.size(), map_key_bytes_max);
+  }
+  if (write.value.size() > map_value_bytes_max) {
+    return too_long("value", write.value.size(), map_value_bytes_max);
+  }
+  if (write.writer.size() > UINT8_MAX) {
+    return too_long("member name", write.writer.size(), UINT8_MAX);
+  }
+  if (write.ttl < Duration{} || write.ttl > lifetime_max) return "TTL must be between 0 and 87600h";
+  const std::size_t bytes = write.key.size() + write.value.size() + write.writer.size();
+  const std::size_t bytes_max =
+      map_entry_bytes_max - (write.ttl == Duration{} ? 0 : sizeof(std::uint64_t));
+  if (bytes > bytes_max) return too_long("key, value and member name together", bytes, bytes_max);
+  return {};
+}
+
+}  // namespace
+
+Error key_not_found(std::string_view key) {
+  return {Error::Kind::not_found, "key not found: " + quoted(key)};
+}
+
+bool wins(const MapEntry& a, const MapEntry& b) {
+  return std::tie(a.timestamp, a.writer, a.deleted, a.value) >
+         std::tie(b.timestamp, b.writer, b.deleted, b.value);
+}
+
+KeyNumber number_of(std::string_view key) {
+  return KeyNumber{hash_bytes(as_bytes(key), 0)};
+}
+
+KeyRange range_of_part(std::size_t part) {
+  const std::uint64_t from = static_cast<std::uint64_t>(part) << (64 - part_bits);
+  return {KeyNumber{from}, KeyNumber{from + (~std::uint64_t{0} >> part_bits)}};
+}
+
+std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock) {
+  if (std::string error = validate(write); !error.empty()) {
+    return std::unexpected(Error{Error::Kind::invalid, std::move(error)});
+  }
+  const auto old = entries_.find(write.key);
+  const bool is_known = old != entries_.end();
+  if (write.deletes && (!is_known || old->second.deleted)) {
+    return std::unexpected(key_not_found(write.key));
+  }
+  std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
+  const bool is_signed = write.timestamp != Timestamp{};
+  if (is_signed && to_number(write.timestamp) <= known) {
+    return std::unexpected(
+        Error{Error::Kind::denied, "the signed write is not newer than the entry of " +
+                                       quoted(write.key) + "; check the client's clock"});
+  }
+  if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));
+  const MapEntry entry{
+      .key = write.key,
+      .value = write.deletes ? std::string_view() : write.value,
+      .writer = write.writer,
+      .timestamp = is_signed ? write.timestamp : Timestamp{std::max(to_number(clock), known + 1)},
+      .deleted = write.deletes,
+      .lifetime = write.deletes && !is_signed ? Duration{} : write.ttl};
+  if (entry.timestamp > key_versions_max) {
+    return std::unexpected(
+        Error{Error::Kind::invalid, "timestamp overflow for key " + quoted(write.key)});
+  }
+  if (std::string error = space_error(old, entry, 1); !error.empty()) {
+    return std::unexpected(Error{Error::Kind::full, "the KV store is full: " + error});
+  }
+  return put(old, entry);
+}
+
+// Eviction goes by timestamp, so the tombstone of a slow clock would be the next to go. Above the
+// returned timestamp, it outlasts half of Limits::tombstones_max further deletes.
+Timestamp LwwMap::tombstone_floor(Timestamp clock) const {
+  const auto newest = tombstones_.rbegin();
+  const std::size_t half = limits_.tombstones_max / 2;
+  if (tombstones() <= half || clock > newest->first) return Timestamp{};
+  return std::next(newest, static_cast<std::ptrdiff_t>(half))->first;
+}
+
+LwwMap::Merged LwwMap::merge(const MapEntry& entry) {
+  const auto old = entries_.find(entry.key);
+  if (old != entries_.end()) {
+    if (!wins(entry, view(*old))) return Merged::known;
+  } else if (entry.deleted && tombstones() >= limits_.tombstones_max &&
+             std::pair(entry.timestamp, entry.key) < *tombstones_.begin()) {
+    return Merged::known;  // all replicas keep the same tombstones, so their checksums converge
+  }
+  if (!space_error(old, entry, 2).empty()) return Merged::refused;
+  put(old, entry);
+  return Merged::stored;
+}
+
+// A write that does not grow the map is always allowed.
+std::string LwwMap::space_error(Entries::const_iterator old, const MapEntry& entry,
+                                std::size_t factor) const {
+  const std::size_t before = old == entries_.end() ? 0 : live_bytes(view(*old));
+  if (live_bytes(entry) <= before) return {};
+  if (before == 0 && keys() >= factor * limits_.keys_max) {
+    return "it has " + std::to_string(keys()) + " keys; the limit is " +
+           std::to_string(limits_.keys_max);
+  }
+  const std::size_t after = bytes_ - before + live_bytes(entry);
+  if (after <= factor * limits_.bytes_max) return {};
+  return "it would have " + std::to_string(after) + " bytes; the limit is " +
+         std::to_string(limits_.bytes_max);
+}
+
+std::optional<MapEntry> LwwMap::find(std::string_view key) const {
+  const auto found = entries_.find(key);
+  if (found == entries_.end()) return std::nullopt;
+  return view(*found);
+}
+
+LwwMap::Sum LwwMap::sum(std::string_view prefix) const {
+  __extension__ using Wide = __int128;  // cannot overflow
+  constexpr Wide least = std::numeric_limits<std::int64_t>::min();
+  constexpr Wide greatest = std::numeric_limits<std::int64_t>::max();
+  Sum sum;
+  Wide total = 0;
+  list(prefix, [&](const MapEntry& entry) {
+    const char* const end = entry.value.data() + entry.value.size();
+    std::int64_t number = 0;
+    const auto read = std::from_chars(entry.value.data(), end, number);
+    const bool is_number = read.ec == std::errc() && read.ptr == end;
+    ++(is_number ? sum.numbers : sum.others);
+    if (is_number) total += number;
+  });
+  sum.total = static_cast<std::int64_t>(std::clamp(total, least, greatest));
+  return sum;
+}
+
+void LwwMap::advance(Instant now, const std::function<void(const MapEntry&)>& on_expired) {
+  now_ = std::max(now_, now);
+  while (next_deadline() <= now_) {
+    const auto due = entries_.find(by_deadline_.begin()->second);
+    if (due->second.deleted) {
+      erase(due->first);
+      continue;
+    }
+    on_expired(put(due, {.key = due->first,
+                         .writer = due->second.writer,
+                         .timestamp = due->second.timestamp,
+                         .deleted = true}));
+  }
+}
+
+void LwwMap::erase(std::string_view key) {
+  const auto stored = entries_.find(key);
+  const KeyNumber number = number_of(key);
+  count_out(number, *stored);
+  auto indexed = by_number_.lower_bound(number);
+  while (indexed->second != stored) ++indexed;
+  by_number_.erase(indexed);
+  entries_.erase(stored);
+}
+
+MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
+  const KeyNumber number = number_of(entry.key);
+  if (old == entries_.end()) {
+    old = entries_.emplace(entry.key, Stored{}).first;
+    by_number_.emplace(number, old);
+  } else {
+    count_out(number, *old);
+  }
+  if (entry.deleted && tombstones() >= limits_.tombstones_max) {
+    erase(tombstones_.begin()->second);
+    ++tombstones_evicted_;
+  }
+  const Duration lifetime =
+      entry.deleted && entry.lifetime == Duration{} ? limits_.tombstone_lifetime : entry.lifetime;
+  old->second = {.value = std::string(entry.value),
+                 .writer = std::string(entry.writer),
+                 .timestamp = entry.timestamp,
+                 .deleted = entry.deleted,
+                 .print = print_of(entry),
+                 .deadline = lifetime == Duration{} ? Instant::max() : now_ + lifetime};
+  count_in(number, *old);
+  return view(*old);
+}
+
+void LwwMap::count_in(KeyNumber number, const Entries::value_type& stored) {
+  const auto& [key, entry] = stored;
+  parts_[part_of(number)] += entry.print;
+  total_ += entry.print;
+  bytes_ += live_bytes(view(stored));
+  if (entry.deleted) tombstones_.emplace(entry.timestamp, key);
+  if (entry.deadline != Instant::max()) by_deadline_.emplace(entry.deadline, key);
+}
+
+void LwwMap::count_out(KeyNumber number, const Entries::value_type& stored) {
+  const auto& [key, entry] = stored;
+  parts_[part_of(number)] -= entry.print;
+  total_ -= entry.print;
+  bytes_ -= live_bytes(view(stored));
+  tombstones_.erase({entry.timestamp, key});
+  by_deadline_.erase({entry.deadline, key});
+}
+
+}  // namespace starling::kv

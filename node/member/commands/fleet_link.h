@@ -1,0 +1,32 @@
+// FleetLink: the interface through which the services of a member in a cell reach other cells.
+//
+// fleet::Node implements it. A member of a flat cluster has none. Control thread only.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "core/api/commands.h"
+#include "node/member/commands/event_sender.h"
+
+namespace starling::member {
+
+class FleetLink {
+ public:
+  virtual ~FleetLink() = default;
+  // Like EventQueue::submit(), but the members of all cells receive the event.
+  virtual bool submit(const commands::UserEvent& event,
+                      const std::shared_ptr<EventSender>& sender) = 0;
+  // Returns the gossip address of a sequencer in another cell.
+  virtual std::optional<Endpoint> address_of(std::string_view name) = 0;
+  // Returns true if `name` is a member of this cell whose events and requests stay in it.
+  virtual bool is_cell_only(std::string_view name) = 0;
+  // Returns true on a member of a backbone that has other live members.
+  virtual bool has_remote_peers() = 0;
+  // Returns a random member of the backbone, or nullopt if the caller should use its own cell.
+  virtual std::optional<Endpoint> random_remote_peer() = 0;
+  // Returns true if the members of the backbone, and not those of the cell, count in elections.
+  virtual bool elects_on_backbone() = 0;
+};
+
+}  // namespace starling::member

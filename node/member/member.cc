@@ -1,0 +1,185 @@
+#include "node/member/member.h"
+
+#include "wire/stamp.h"
+
+namespace starling::member {
+
+Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirror& mirror,
+               Host& host, MemberOptions options)
+    : name_(engine_options.name),
+      events_(engine.events()),
+      mirror_(mirror),
+      context_(host, engine.commands(), engine_options.capacity.command_ring_bytes),
+      direct_(context_),
+      paths_(context_, direct_),
+      queries_(context_, mirror,
+               {.own_name = name_,
+                .protocol = engine_options.versions.delegate_current,
+                .query_bytes_max = engine_options.serf.query_bytes_max,
+                .response_bytes_max = engine_options.serf.query_response_bytes_max}),
+      conflicts_(context_, queries_, mirror,
+                 {.own_name = name_,
+                  .own = engine_options.advertise,
+                  .enabled = options.resolve_name_conflicts}),
+      keys_(context_, queries_, mirror,
+            {.keyring = engine_options.keyring,
+             .on_change =
+                 [this](const Keyring& keyring) {
+                   for (Service* service : services_) service->on_keyring(keyring);
+                 },
+             .response_bytes_max = engine_options.serf.query_response_bytes_max,
+             .key_queries = options.key_queries,
+             .plaintext = !engine_options.verify_incoming || !engine_options.verify_outgoing}),
+      join_monitor_(context_, mirror, engine_options.swim.probe_interval),
+      joiner_(context_, engine_options.bind_port()) {
+  joiner_.on_success([this](bool reached_all) {
+    join_monitor_.on_join(reached_all);
+    for (Service* service : services_) service->on_joined();
+  });
+}
+
+Member::~Member() = default;
+
+Instant Member::poll(std::size_t events_max) {
+  const bool more = drain(events_max) == events_max;
+  const Instant due = run_timers();
+  return more ? context_.host.now() : due;
+}
+
+std::size_t Member::drain(std::size_t events_max) {
+  const std::size_t drained =
+      events_.drain(events_max, [this](const Event& event) { route(event); });
+  context_.commands.resume();
+  return drained;
+}
+
+Instant Member::run_timers() {
+  context_.timers.run();
+  return context_.timers.next();
+}
+
+void Member::route(const Event& event) {
+  if (const auto* user = event.as<events::User>()) {
+    if (!user->stamp.empty() && !user->benchmark) {
+      for (Service* service : services_) {
+        if (service->take(*user)) return;
+      }
+      if (stamp_kind(user->stamp) >= StampKind::fleet) return route_without_fleet(event.at, *user);
+    }
+    if (context_.gate.enabled()) return route_with_policy(event.at, *user);
+    return context_.host.on_event(event);
+  }
+  if (const auto* query = event.as<events::Query>(); query != nullptr && context_.gate.enabled()) {
+    // KeyManager applies the policy to key queries. Other internal queries belong to membership.
+    if (!query->name.starts_with(internal_query_prefix)) return route_with_policy(event.at, *query);
+  }
+  if (context_.commands.take(event)) return;
+  if (const auto* row = event.as<events::Member>()) return apply(event, *row);
+  if (const auto* message = event.as<events::DirectMessage>()) {
+    if (direct_.take(*message)) return;
+  } else if (const auto* gap = event.as<events::Gap>()) {
+    for (Service* service : services_) service->on_gap(*gap);
+  }
+  context_.host.on_event(event);
+  if (const auto* query = event.as<events::Query>()) queries_.on_event(*query);
+  if (const auto* ack = event.as<events::QueryAck>()) queries_.on_event(*ack);
+  if (const auto* response = event.as<events::QueryResponse>()) queries_.on_event(*response);
+  if (const auto* done = event.as<events::QueryDone>()) queries_.on_event(*done);
+  if (const auto* claim = event.as<events::Conflict>()) conflicts_.on_conflict(event.at, *claim);
+}
+
+// A library member in a cell receives each copy of an event from the bridges, as Serf members do.
+void Member::route_without_fleet(Instant at, events::User user) {
+  Reader in(user.stamp);
+  const StampKind kind{in.u8()};
+  const std::uint8_t flags = in.u8();
+  user.sender = in.u64();
+  if (kind != StampKind::fleet || user.stamp.size() < fleet_header_bytes) return;
+  user.stamp = user.stamp.subspan(fleet_header_bytes);
+  user.auxiliary = (flags & fleet_flag_auxiliary) != 0;
+  if (user.stamp.empty() ? user.repeated : stamp_kind(user.stamp) >= StampKind::fleet) return;
+  if ((flags & fleet_flag_resent) == 0) route({at, user});
+}
+
+void Member::set_policy(Policy policy) {
+  context_.gate.set_policy(std::move(policy));
+  for (Service* service : services_) service->on_policy();
+}
+
+void Member::route_with_policy(Instant at, events::User user) {
+  // Only its service can verify a stamped event. Auxiliary ones include periodic heartbeats.
+  if (!user.stamp.empty()) {
+    if (!user.auxiliary)
+      context_.gate.deny({CommandKind::event, user.name}, Denial::unsupported_delivery);
+    return;
+  }
+  const auto payload =
+      context_.gate.admit({CommandKind::event, user.name, {}, as_text(user.payload)});
+  if (!payload) return;
+  user.payload = as_bytes(*payload);
+  context_.host.on_event({at, user});
+}
+
+void Member::route_with_policy(Instant at, events::Query query) {
+  const std::string_view filters = query.filter_count == 0 ? "" : as_text(query.filters);
+  const auto payload =
+      context_.gate.admit({CommandKind::query, query.name, filters, as_text(query.payload)});
+  if (!payload) return;
+  query.payload = as_bytes(*payload);
+  context_.host.on_event({at, query});
+  queries_.on_event(query, context_.gate.signer());
+}
+
+void Member::apply(const Event& event, const events::Member& row) {
+  const MemberStatus before = mirror_.find(row.name).value_or(MemberView{}).status;
+  mirror_.apply(row);
+  for (Service* service : services_) service->on_member(row);
+  queries_.on_member(row.name, is_live_status(before));
+  conflicts_.on_member(event.at, row);
+  if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
+  if (auto_rejoin_ && before == MemberStatus::failed && row.change == MemberEventKind::reap) {
+    auto_rejoin_->remember(context_.host.now(), row.endpoint);
+  }
+  context_.host.on_member(event, before);
+}
+
+void Member::start_retry_join(RetryJoin::Options options, Joiner::Done attempted,
+                              std::function<void()> exhausted) {
+  CHECK(!retry_join_);
+  const auto join = [this, attempted](std::vector<std::string> targets, bool replay,
+                                      RetryJoin::Done done) {
+    joiner_.join(std::move(targets), replay,
+                 [attempted, done](std::size_t count, const std::string& error) {
+                   if (attempted) attempted(count, error);
+                   done(count, error);
+                 });
+  };
+  retry_join_ =
+      std::make_unique<RetryJoin>(context_, join, std::move(options), std::move(exhausted));
+  retry_join_->start();
+}
+
+void Member::start_auto_rejoin(AutoRejoin::Options options, std::function<void()> found) {
+  CHECK(!auto_rejoin_);
+  auto_rejoin_ =
+      std::make_unique<AutoRejoin>(context_, mirror_, std::move(options), std::move(found));
+  schedule_rejoin_tick();
+}
+
+// The mirror does not record which members are hosted, so the engine counts the peers.
+void Member::schedule_rejoin_tick() {
+  context_.timers.after(std::chrono::seconds(1), [this] {
+    context_.commands.request_stats([this](const starling::Stats* stats) {
+      schedule_rejoin_tick();
+      if (stats == nullptr) return;
+      auto_rejoin_->tick(context_.host.now(), stats->members_alive - stats->hosted_alive);
+    });
+  });
+}
+
+void Member::leave(CommandQueue::OnDone done) {
+  if (auto_rejoin_) auto_rejoin_->stop();
+  context_.commands.send(commands::Leave{}, std::move(done));
+}
+
+}  // namespace starling::member

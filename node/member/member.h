@@ -1,0 +1,131 @@
+// Member: the duties of a cluster member above the engine.
+//
+// It completes commands, mirrors the member list, evaluates tag filters, responds to key queries,
+// name votes and path requests, and runs joins. It performs no I/O and reaches the outside only
+// through its Host. It allocates on the heap; each component states its bounds.
+//
+// One thread at a time, the control thread, uses a Member and its components. It need not be a
+// shard's thread.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "core/engine/engine.h"
+#include "node/member/conflict/name_conflict.h"
+#include "node/member/direct/direct_dispatcher.h"
+#include "node/member/direct/path_responder.h"
+#include "node/member/join/auto_rejoin.h"
+#include "node/member/join/join_monitor.h"
+#include "node/member/join/joiner.h"
+#include "node/member/join/retry_join.h"
+#include "node/member/keys/key_manager.h"
+#include "node/member/query/query_manager.h"
+
+namespace starling::member {
+
+// An optional protocol on top of a Member; see node/member/services/. Member refers to no
+// implementation, so a static link omits the unused ones.
+class Service {
+ public:
+  virtual ~Service() = default;
+  // Called after the mirror has applied the event.
+  virtual void on_member(const events::Member& event) = 0;
+  // Reports a sequencer of another cell. With FleetLink::elects_on_backbone(), reports every member
+  // of the backbone.
+  virtual void on_remote_member(const events::Member&) {}
+  // Called when FleetLink::has_remote_peers() may have changed.
+  virtual void on_remote_peers() {}
+  // Offers a user event that has a stamp. Returns true to withhold it from the Host.
+  virtual bool take(const events::User& event) = 0;
+  virtual void on_gap(const events::Gap&) {}
+  // Called when a join of the Joiner has succeeded.
+  virtual void on_joined() {}
+  virtual void on_keyring(const Keyring&) {}
+  // Called after the policy has changed.
+  virtual void on_policy() {}
+};
+
+struct MemberOptions {
+  bool resolve_name_conflicts = true;  // start votes; the member always responds to those of peers
+  bool key_queries = true;             // see KeyManager::allow_queries()
+};
+
+class Member {
+ public:
+  // `engine_options` are those that `engine` was created with; they are read only during the call.
+  // The Member becomes the only reader of the engine's events and the only writer of `mirror`,
+  // which must be empty. `engine`, `mirror` and `host` must outlive it. Does not call `host`.
+  Member(Engine& engine, const EngineOptions& engine_options, MembersMirror& mirror, Host& host,
+         MemberOptions options = {});
+  // The shards must not be polled afterwards, because they may refer to queued payloads. Pending
+  // callbacks are not called.
+  ~Member();
+  Member(const Member&) = delete;
+  Member& operator=(const Member&) = delete;
+
+  // Handles up to `events_max` engine events and runs the due timers. Returns when to call it again
+  // at the latest: the current time if events may remain, and Instant::max() without a timer. Also
+  // call it when a shard has reported events.
+  Instant poll(std::size_t events_max);
+  // The two halves of poll(). They return the number of events and the next timer's deadline.
+  std::size_t drain(std::size_t events_max);
+  Instant run_timers();
+  // Handles one event as drain() does, for example to replay a recorded one.
+  void route(const Event& event);
+
+  // Joins until an attempt succeeds; see RetryJoin. `attempted` receives the result of each
+  // attempt. Both callbacks may be empty. Call at most once.
+  void start_retry_join(RetryJoin::Options options, Joiner::Done attempted,
+                        std::function<void()> exhausted);
+  // Finds the cluster again after isolation or a partition; see AutoRejoin. `found` may be empty.
+  // Call at most once.
+  void start_auto_rejoin(AutoRejoin::Options options, std::function<void()> found = {});
+  // Stops auto-rejoin and sends commands::Leave.
+  void leave(CommandQueue::OnDone done);
+
+  // Sets or replaces the policy of signed commands. The first call must precede the creation of
+  // services and the first poll().
+  void set_policy(Policy policy);
+
+  // A service calls these from its constructor and destructor, and not during poll().
+  void attach(Service& service) { services_.push_back(&service); }
+  void detach(Service& service) { std::erase(services_, &service); }
+  const std::vector<Service*>& services() const { return services_; }
+
+  const std::string& name() const { return name_; }
+  Context& context() { return context_; }
+  CommandQueue& commands() { return context_.commands; }
+  EventQueue& user_events() { return context_.commands.user_events(); }
+  MembersMirror& mirror() { return mirror_; }
+  QueryManager& queries() { return queries_; }
+  KeyManager& keys() { return keys_; }
+  NameConflictResolver& conflicts() { return conflicts_; }
+  Joiner& joiner() { return joiner_; }
+  JoinMonitor& join_monitor() { return join_monitor_; }
+  DirectDispatcher& direct() { return direct_; }
+
+ private:
+  void apply(const Event& event, const events::Member& row);
+  void route_without_fleet(Instant at, events::User user);
+  void route_with_policy(Instant at, events::User user);
+  void route_with_policy(Instant at, events::Query query);
+  void schedule_rejoin_tick();
+
+  const std::string name_;
+  EventReader& events_;
+  MembersMirror& mirror_;
+  Context context_;
+  DirectDispatcher direct_;
+  PathResponder paths_;
+  QueryManager queries_;
+  NameConflictResolver conflicts_;
+  KeyManager keys_;
+  JoinMonitor join_monitor_;
+  Joiner joiner_;
+  std::unique_ptr<RetryJoin> retry_join_;
+  std::unique_ptr<AutoRejoin> auto_rejoin_;
+  std::vector<Service*> services_;
+};
+
+}  // namespace starling::member

@@ -1,0 +1,89 @@
+#include "node/member/policy/signed_command.h"
+
+#include <openssl/sha.h>
+
+#include "wire/base/check.h"
+
+namespace starling::member {
+namespace {
+
+// No UTF-8 text or msgpack value starts with 0xc1.
+constexpr std::string_view signed_magic = "\xc1SG1";
+
+void append_big_endian(std::uint64_t value, std::string& out) {
+  for (int shift = 56; shift >= 0; shift -= 8) out += static_cast<char>(value >> shift);
+}
+
+std::uint64_t big_endian_at(std::string_view bytes, std::size_t offset) {
+  std::uint64_t value = 0;
+  for (const char c : bytes.substr(offset, 8)) value = value << 8 | static_cast<unsigned char>(c);
+  return value;
+}
+
+void append_validity(const CommandValidity& validity, std::string& out) {
+  for (const std::uint64_t field : {validity.issued_us, validity.expires_us, validity.id}) {
+    append_big_endian(field, out);
+  }
+}
+
+}  // namespace
+
+std::string signed_message(std::string_view domain, const CommandParts& command,
+                           const CommandValidity& validity) {
+  std::string message = "starling signed command 1";
+  message += static_cast<char>(command.kind);
+  append_validity(validity, message);
+  for (const std::string_view part : {domain, command.name, command.filters, command.payload}) {
+    append_big_endian(part.size(), message);
+    message += part;
+  }
+  return message;
+}
+
+std::string sign_command(const Ed25519Key& key, std::string_view domain,
+                         const CommandParts& command, const CommandValidity& validity) {
+  std::string out(signed_magic);
+  out += as_text(Bytes(key.public_key()).first(SignedPayload::key_id_bytes));
+  append_validity(validity, out);
+  out += as_text(key.sign(as_bytes(signed_message(domain, command, validity))));
+  out += command.payload;
+  return out;
+}
+
+std::optional<SignedPayload> decode_signed_payload(std::string_view bytes) {
+  if (bytes.size() < SignedPayload::header_bytes || !bytes.starts_with(signed_magic)) {
+    return std::nullopt;
+  }
+  return SignedPayload{.key_id = bytes.substr(4, SignedPayload::key_id_bytes),
+                       .validity = {.issued_us = big_endian_at(bytes, 8),
+                                    .expires_us = big_endian_at(bytes, 16),
+                                    .id = big_endian_at(bytes, 24)},
+                       .signature = bytes.substr(32, sizeof(Ed25519Key::Signature)),
+                       .payload = bytes.substr(SignedPayload::header_bytes)};
+}
+
+std::string ordered_attributes(std::uint8_t order, std::string_view client_id,
+                               std::string_view name) {
+  std::string out(1, static_cast<char>(order));
+  append_big_endian(client_id.size(), out);
+  return out.append(client_id).append(name);
+}
+
+std::string kv_value_hash(std::string_view value) {
+  std::string hash(SHA256_DIGEST_LENGTH, '\0');
+  CHECK(SHA256(reinterpret_cast<const unsigned char*>(value.data()), value.size(),
+               reinterpret_cast<unsigned char*>(hash.data())) != nullptr);
+  return hash;
+}
+
+std::string CommandSigner::sign(const CommandParts& command) const {
+  return sign_command(key, domain, command, {now_us, now_us + lifetime_us, id});
+}
+
+std::string CommandSigner::sign_kv(const CommandParts& command, std::uint64_t ttl_us) const {
+  return sign_command(key, domain, {command.kind, command.name, {}, kv_value_hash(command.payload)},
+                      {now_us, ttl_us == 0 ? 0 : now_us + ttl_us, id})
+      .append(command.payload);
+}
+
+}  // namespace starling::member

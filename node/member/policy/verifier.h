@@ -1,0 +1,74 @@
+// Verifier: decides whether a Policy allows a command, and rejects replays.
+//
+// It performs no I/O. Times are microseconds since 1970. Control thread only.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "node/member/policy/policy.h"
+
+namespace starling::member {
+
+enum class Denial : std::uint8_t {
+  signature_required,
+  unknown_key,
+  invalid_signature,
+  not_allowed,
+  invalid_lifetime,
+  issued_in_future,
+  issued_before_start,
+  expired,
+  replayed,
+  too_many_ids,
+  older_than_journal,
+  unsupported_delivery,
+};
+
+struct VerifiedCommand {
+  const Policy::Signer* signer = nullptr;  // null if unsigned; valid until set_policy()
+  std::string_view payload = {};           // the input without its header
+  CommandValidity validity = {};
+};
+
+class Verifier {
+ public:
+  using Result = std::expected<VerifiedCommand, Denial>;
+  static constexpr std::uint64_t lifetime_us_max = 3'600'000'000;
+  static constexpr std::uint64_t skew_us_max = 30'000'000;
+  struct Options {
+    // Ids are not persisted, so check() denies the commands that were issued before this time.
+    // check() lowers it if the clock is set back to more than skew_us_max before it.
+    std::uint64_t started_us = 0;
+    // Unexpired ids per signer, so that one signer cannot block another. Further commands are
+    // denied, because evicting an id would allow its replay.
+    std::size_t ids_max = 65'536;
+  };
+
+  Verifier(Policy policy, Options options) : policy_(std::move(policy)), options_(options) {}
+  // Keeps the ids, also those of removed keys, which a later policy may restore.
+  void set_policy(Policy policy) { policy_ = std::move(policy); }
+  const Policy& policy() const { return policy_; }
+
+  // Checks the lifetime, the expiry, and that the issue time is at most `skew_us` ahead.
+  static std::optional<Denial> check_times(std::uint64_t now_us, const CommandValidity& validity,
+                                           std::uint64_t skew_us);
+  // Checks only the signature and the rights, so the result depends only on the policy.
+  Result authorize(const CommandParts& command) const;
+  // Also checks the times and the id, but does not record the id.
+  Result check(std::uint64_t now_us, const CommandParts& command);
+  // Also records the id, so that the command is admitted at most once.
+  Result admit(std::uint64_t now_us, const CommandParts& command);
+
+ private:
+  struct SeenIds {
+    std::set<std::pair<std::uint64_t, std::uint64_t>> ids;  // expiry and id
+    // The latest expiry of an erased id. It prevents replays after the clock is set back.
+    std::uint64_t erased_us = 0;
+  };
+  Policy policy_;
+  Options options_;
+  std::map<Ed25519Key::Raw, SeenIds> seen_;
+};
+
+}  // namespace starling::member

@@ -1,0 +1,164 @@
+#include "node/member/services/kv_service.h"
+
+#include "wire/stamp.h"
+
+namespace starling::member {
+
+namespace {
+
+void read_kv_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Reader& reader) {
+  dispatcher.read({DirectMessageKind::kv_checksums, DirectMessageKind::key_versions,
+                   DirectMessageKind::kv_entries, DirectMessageKind::key_request},
+                  reader);
+}
+
+kv::KvReplica::Options with_kv_policy(kv::KvReplica::Options options, Context& context) {
+  if (!context.gate.enabled()) return options;
+  options.admit = [&context](kv::MapEntry& entry) {
+    const auto denial = verify_entry(context.gate.verifier(), context.host.wall_us(), entry);
+    if (denial) context.gate.deny({CommandKind::kv_set, entry.key}, *denial);
+    return !denial;
+  };
+  return options;
+}
+
+}  // namespace
+
+KvService::KvService(Member& member, kv::KvReplica::Options options, Callbacks callbacks,
+                     std::optional<kv::MapFile> file)
+    : member_(member),
+      context_(member.context()),
+      callbacks_(std::move(callbacks)),
+      replica_(with_kv_policy(std::move(options), context_), member.direct(), *this,
+               std::move(file), time()),
+      outbox_(std::make_shared<Outbox>(context_, [this](const events::Done& done) {
+        replica_.on_broadcast_done(done.result == CommandResult::ok);
+        after_input();
+      })) {
+  member_.attach(*this);
+  read_kv_messages(member_.direct(), [this](const ReplyTo& from, Bytes message) {
+    replica_.take(from, message, time());
+    after_input();
+  });
+  if (const std::size_t living = member_.mirror().living(); living > 1) {
+    replica_.set_members(living, context_.host.now());
+  }
+  after_input();
+}
+
+KvService::~KvService() {
+  outbox_->detach();
+  context_.timers.cancel(tick_timer_);
+  read_kv_messages(member_.direct(), {});
+  member_.detach(*this);
+}
+
+kv::KvReplica::Time KvService::time() const {
+  return {.now = context_.host.now(), .clock = kv::Timestamp{context_.host.wall_us()}};
+}
+
+std::expected<kv::MapEntry, kv::Error> KvService::write(const kv::LwwMap::Write& write) {
+  const kv::KvReplica::Time now = time();
+  const std::uint64_t now_us = kv::to_number(now.clock);
+  std::string writer;
+  kv::MapEntry next =
+      signed_entry(write, now_us, writer)
+          .value_or(kv::MapEntry{.key = write.key,
+                                 .value = write.deletes ? std::string_view() : write.value,
+                                 .writer = {},
+                                 .deleted = write.deletes,
+                                 .lifetime = write.ttl});
+  if (Gate& gate = context_.gate; gate.enabled()) {
+    auto denial = verify_entry(gate.verifier(), now_us, next);
+    if (kv::to_number(next.timestamp) > now_us + Verifier::skew_us_max)
+      denial = Denial::issued_in_future;
+    if (next.deleted && !write.deletes) denial = Denial::expired;
+    if (denial)
+      return std::unexpected(
+          kv::Error{kv::Error::Kind::denied, gate.deny({CommandKind::kv_set, write.key}, *denial)});
+  }
+  auto entry = replica_.write({.key = next.key,
+                               .value = next.value,
+                               .writer = next.writer,
+                               .deletes = next.deleted,
+                               .ttl = next.lifetime,
+                               .timestamp = next.timestamp},
+                              now);
+  after_input();
+  return entry;
+}
+
+std::expected<void, kv::Error> KvService::prepare_read() {
+  return replica_.prepare_read(context_.host.now());
+}
+
+// Hosted members have no replica.
+void KvService::on_member(const events::Member& event) {
+  const bool hosted = is_live_status(event.status) && event.change != MemberEventKind::reap &&
+                      event.name != member_.name() && context_.host.hosts(event.name);
+  if (event.number >= is_hosted_.size()) is_hosted_.resize(event.number + 1);
+  hosted_ = hosted_ + hosted - is_hosted_[event.number];
+  is_hosted_[event.number] = hosted;
+  count_members();
+}
+
+void KvService::count_members() {
+  const bool remote = context_.fleet != nullptr && context_.fleet->has_remote_peers();
+  replica_.set_members(member_.mirror().living() - hosted_ + (remote ? 1 : 0), context_.host.now());
+  after_input();
+}
+
+bool KvService::take(const events::User& event) {
+  if (stamp_kind(event.stamp) != StampKind::kv) return false;
+  replica_.take_broadcast(event.payload, time());
+  after_input();
+  return true;
+}
+
+void KvService::on_joined() {
+  replica_.on_joined(context_.host.now());
+  after_input();
+}
+
+void KvService::after_input() {
+  const std::uint64_t refused = replica_.counters().entries_refused;
+  if (std::exchange(refused_logged_, refused) < refused) {
+    context_.log.refused("limit:kv_store")
+        .warn("agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
+  }
+  const std::uint64_t rejected = replica_.counters().timestamps_rejected;
+  if (std::exchange(timestamps_logged_, rejected) < rejected) {
+    context_.log.refused("kv-timestamp")
+        .warn(
+            "agent: kv: Rejected a timestamp above the limit; look for a peer that forges entries, "
+            "and check this host's clock");
+  }
+  const Instant next = replica_.next_deadline();
+  if (next == Instant::max() || (tick_timer_ != 0 && tick_at_ <= next)) return;
+  context_.timers.cancel(tick_timer_);
+  tick_at_ = next;
+  tick_timer_ = context_.timers.at(next, [this] {
+    tick_timer_ = 0;
+    replica_.poll(time());
+    after_input();
+  });
+}
+
+void KvService::broadcast(const commands::UserEvent& event) {
+  outbox_->send(event);
+  context_.commands.flush();
+}
+
+void KvService::on_change(const kv::MapEntry& entry) {
+  if (callbacks_.on_change) callbacks_.on_change(entry);
+}
+
+void KvService::on_ready() {
+  if (callbacks_.on_ready) callbacks_.on_ready();
+}
+
+void KvService::on_file_discarded() {
+  if (callbacks_.on_file_discarded) callbacks_.on_file_discarded();
+}
+
+}  // namespace starling::member

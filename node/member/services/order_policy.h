@@ -1,0 +1,37 @@
+// Applies a policy to ordered events and sequencers. Control thread only.
+//
+// A signed total order event has a signed client id, so the journal rejects its duplicates, also
+// after a failover. Consumers check no time, so all of them decide alike on events of any age.
+#pragma once
+
+#include "node/member/commands/gate.h"
+#include "node/order/ordering.h"
+
+namespace starling::member {
+
+// The tag with which a sequencer proves that it holds its key.
+inline constexpr const char* sequencer_proof_tag = "sequencer_proof";
+inline constexpr std::size_t sequencer_proof_bytes = 88;
+
+// A member's name, and the values of its order::sequencer_tag and order::since_tag.
+struct SequencerClaim {
+  std::string_view member, topics, since;
+};
+// Returns the value of sequencer_proof_tag.
+std::string sequencer_proof(const Ed25519Key& key, const SequencerClaim& claim);
+// Returns false if the encoded tags claim topics that the member may not sequence.
+bool allows_sequencer_tags(const Policy& policy, std::string_view member, Bytes tags);
+
+// Implement the functions of order::OrderOptions. `gate` must be enabled.
+order::SequencerTrust sequencer_trust(const Policy& policy, std::string_view topics);
+std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Authorization& at,
+                              order::Delivery& event);
+
+// The fields that replace those of a publication.
+struct SignedPublication {
+  std::string client_id, payload;
+};
+// Generates a client id for a total order event that has none.
+SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event);
+
+}  // namespace starling::member

@@ -1,0 +1,154 @@
+#include "node/member/services/order_service.h"
+
+#include "wire/stamp.h"
+
+namespace starling::member {
+
+namespace {
+
+void read_order_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Reader& reader) {
+  dispatcher.read({DirectMessageKind::failed_request, DirectMessageKind::failed,
+                   DirectMessageKind::client_frame, DirectMessageKind::server_frame,
+                   DirectMessageKind::head_notice},
+                  reader);
+}
+
+}  // namespace
+
+order::OrderOptions default_order_options(const EngineOptions& engine, std::uint64_t seed) {
+  return {.self = engine.name,
+          .seed = seed,
+          .serf_event_bytes_max = engine.serf.user_event_bytes_max,
+          .time_delay = 7 * engine.swim.gossip_interval,
+          .spread_time = 10 * engine.swim.gossip_interval};
+}
+
+OrderService::OrderService(Member& member, order::OrderOptions options, Callbacks callbacks)
+    : member_(member),
+      context_(member.context()),
+      callbacks_(std::move(callbacks)),
+      outbox_(std::make_shared<Outbox>(
+          context_, [this](const events::Done& done) { ordering_->on_broadcast_done(done); })) {
+  if (context_.gate.enabled()) {
+    options.sequencer_trust = [this](std::string_view topics) {
+      return sequencer_trust(context_.gate.verifier().policy(), topics);
+    };
+    options.authorize = [this](const order::Authorization& at, order::Delivery& event) {
+      return authorize_ordered(context_.gate, context_.host.wall_us(), at, event);
+    };
+  }
+  ordering_.emplace(std::move(options), member_.keys().keyring(), static_cast<order::Host&>(*this),
+                    now());
+  member_.attach(*this);
+  read_order_messages(member_.direct(), [this](const ReplyTo& from, Bytes message) {
+    ordering_->on_direct_message(context_.host.now(), from, message);
+  });
+  request_poll();
+}
+
+OrderService::~OrderService() {
+  outbox_->detach();
+  ordering_.reset();
+  for (const Timers::Id timer : {requested_poll_, timed_poll_}) context_.timers.cancel(timer);
+  read_order_messages(member_.direct(), {});
+  member_.detach(*this);
+}
+
+order::Now OrderService::now() const {
+  return {.at = context_.host.now(), .wall_us = context_.host.wall_us()};
+}
+
+void OrderService::on_member(const events::Member& event) {
+  const bool hosted = event.name == member_.name() || context_.host.hosts(event.name);
+  add_member(event, !hosted && !(context_.fleet && context_.fleet->elects_on_backbone()));
+}
+
+void OrderService::on_remote_member(const events::Member& event) {
+  add_member(event, context_.fleet->elects_on_backbone());
+}
+
+void OrderService::add_member(const events::Member& event, bool is_peer) {
+  if (context_.gate.enabled()) {
+    const std::string name(event.name);
+    if (event.change != MemberEventKind::reap &&
+        as_text(event.meta).contains(order::sequencer_tag)) {
+      claims_[name] = {event, std::string(as_text(event.meta)), is_peer};
+    } else {
+      claims_.erase(name);
+    }
+  }
+  pass_member(event, is_peer);
+}
+
+void OrderService::on_policy() {
+  for (auto& [name, claim] : claims_) {
+    claim.event.name = name;
+    claim.event.meta = as_bytes(claim.tags);
+    pass_member(claim.event, claim.is_peer);
+  }
+}
+
+void OrderService::pass_member(events::Member event, bool is_peer) {
+  Gate& gate = context_.gate;
+  if (gate.enabled() && !allows_sequencer_tags(gate.verifier().policy(), event.name, event.meta)) {
+    gate.deny({CommandKind::sequencer, event.name}, Denial::not_allowed);
+    event.meta = {};
+  }
+  ordering_->on_member(context_.host.now(), event, !is_peer);
+}
+
+bool OrderService::take(const events::User& event) {
+  if (stamp_kind(event.stamp) >= StampKind::kv) return false;
+  ordering_->on_event(context_.host.now(), event);
+  return true;
+}
+
+void OrderService::advertise(std::string_view topics, std::uint64_t since) {
+  if (callbacks_.advertise) callbacks_.advertise(topics, since);
+}
+
+void OrderService::deliver(const order::Delivery& delivery) {
+  if (callbacks_.deliver) callbacks_.deliver(delivery);
+}
+
+void OrderService::broadcast(const commands::UserEvent& event) {
+  outbox_->send(event);
+  request_poll();  // which wakes the shard
+}
+
+void OrderService::request_poll() {
+  if (requested_poll_ != 0) return;
+  requested_poll_ = context_.timers.after(Duration::zero(), [this] {
+    requested_poll_ = 0;
+    poll();
+  });
+}
+
+void OrderService::poll() {
+  const Instant due = ordering_->poll(now());
+  context_.commands.flush();
+  if (due == Instant::max() || (timed_poll_ != 0 && timed_poll_at_ <= due)) return;
+  context_.timers.cancel(timed_poll_);
+  timed_poll_at_ = due;
+  timed_poll_ = context_.timers.at(due, [this] {
+    timed_poll_ = 0;
+    poll();
+  });
+}
+
+// A client that fills the space registers again, behind the others.
+void OrderService::on_space() {
+  while (!waiting_for_space_.empty() && ordering_->has_space()) {
+    const std::function<void()> callback = std::move(waiting_for_space_.front());
+    waiting_for_space_.pop_front();
+    callback();
+  }
+}
+
+void OrderService::log(Severity severity, const char* key, std::string_view text) {
+  if (severity == Severity::info) return context_.log.routine(key).info("agent: {}", text);
+  if (severity == Severity::warning) return context_.log.refused(key).warn("agent: {}", text);
+  context_.log.refused(key).err("agent: {}", text);
+}
+
+}  // namespace starling::member

@@ -1,0 +1,71 @@
+// Client: sends requests to the leader of one group, in order, and matches the responses.
+//
+// It connects on demand. When the leader or its epoch changes, or the connection fails, it connects
+// again and resends every request that has no response. Sans-I/O and single-threaded.
+#pragma once
+
+#include "node/order/connection.h"
+#include "node/order/state.h"
+
+namespace starling::order {
+
+class Client {
+ public:
+  // The bytes of requests that may await a response. A single request may be larger.
+  static constexpr std::size_t window_bytes = 1u << 20;
+
+  struct Call {
+    Request::Kind kind = Request::Kind::submit;
+    Buffer body = {};
+    Instant deadline = Instant::max();
+    std::optional<Position> sent_after = {};  // the group's head when the request was first sent
+    std::optional<Instant> age_from = {};     // the origin of Request::age_us
+    // For the owner.
+    std::shared_ptr<OutcomeListener> listener = {};
+    std::uint64_t tag = 0;
+    bool fallback = false, optimistic = false;
+  };
+  // Receives a call that has ended, and its response, or nullptr after the deadline. May add calls.
+  using OnEnd = std::function<void(GroupId group, std::uint64_t number, Call& call,
+                                   const Response* response)>;
+
+  // `state` must outlive this object.
+  Client(OrderState& state, GroupId group) : state_(state), group_(group) {}
+
+  // `number` must be unique. Calls are sent in the order of their numbers.
+  void add(std::uint64_t number, Call call);
+  void cancel(std::uint64_t number);
+  std::size_t size() const { return calls_.size(); }
+  // True if the client has neither a call nor a connection.
+  bool idle() const { return calls_.empty() && !connection_; }
+
+  // Ignores the frames of other connections.
+  void on_frame(const ReplyTo& from, const Frame& frame);
+  // Ends the calls that have a response or have expired.
+  void finish_calls(const OnEnd& on_end);
+  // Sends what is due. Returns when to call both functions again.
+  Instant flush();
+
+ private:
+  using Calls = std::map<std::uint64_t, Call>;
+  Call extract(Calls::iterator call);
+  void write_calls(const Group& group);
+  void disconnect();
+  void send_frame(Frame frame);
+
+  OrderState& state_;
+  const GroupId group_;
+  Calls calls_;
+  Instant next_deadline_ = Instant::max();  // may be too early
+
+  std::optional<Connection> connection_;
+  std::uint64_t id_ = 0, epoch_ = 0;
+  std::string leader_;
+  std::optional<ReplyTo> server_;  // set once the leader has responded
+  Instant next_attempt_{};
+  Duration attempt_interval_{};
+  std::uint64_t written_ = 0;  // the last call that was written to this connection
+  std::size_t written_bytes_ = 0;
+};
+
+}  // namespace starling::order

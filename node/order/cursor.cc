@@ -1,0 +1,83 @@
+#include "node/order/cursor.h"
+
+#include <array>
+#include <charconv>
+#include <utility>
+
+#include "core/base/hash.h"
+
+namespace starling::order {
+
+namespace {
+
+constexpr std::size_t cursor_groups_max = 257;  // OrderState::groups_max, and the local log
+
+void append_number(std::uint64_t number, int base, std::string& out) {
+  std::array<char, 20> digits;
+  out.append(digits.data(), std::to_chars(digits.begin(), digits.end(), number, base).ptr);
+}
+
+template <class Number>
+bool parse_number(std::string_view text, int base, Number& number) {
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
+  return error == std::errc() && end == text.end();
+}
+
+bool parse_id(std::string_view text, Cursor& cursor) {
+  GroupId group = GroupId::all;
+  if (const std::size_t at = text.find('@'); at != std::string_view::npos) {
+    const std::string_view name = text.substr(at + 1);
+    std::uint32_t number = std::to_underlying(GroupId::local);
+    if (name != "local" && !parse_number(name, 16, number)) return false;
+    group = GroupId{number};
+    text = text.substr(0, at);
+  }
+  const std::size_t dash = text.find('-');
+  Position position;
+  return dash != std::string_view::npos && parse_number(text.substr(0, dash), 10, position.epoch) &&
+         parse_number(text.substr(dash + 1), 10, position.counter) &&
+         cursor.emplace(group, position).second;
+}
+
+}  // namespace
+
+GroupId group_of(std::string_view topics) {
+  if (topics == "all") return GroupId::all;
+  return GroupId{static_cast<std::uint32_t>(hash_bytes(as_bytes(topics), 0) % 0xffff'fffe + 1)};
+}
+
+void append_id(GroupId group, Position position, std::string& out) {
+  append_number(position.epoch, 10, out);
+  out += '-';
+  append_number(position.counter, 10, out);
+  if (group == GroupId::local) {
+    out += "@local";
+  } else if (group != GroupId::all) {
+    out += '@';
+    append_number(std::to_underlying(group), 16, out);
+  }
+}
+
+std::string to_text(const Cursor& cursor) {
+  std::string text;
+  for (const auto& [group, position] : cursor) {
+    if (!text.empty()) text += ',';
+    append_id(group, position, text);
+  }
+  return text.empty() ? "0-0" : text;
+}
+
+std::expected<Cursor, std::string> parse_cursor(std::string_view text) {
+  Cursor cursor;
+  while (cursor.size() < cursor_groups_max) {
+    const std::size_t comma = text.find(',');
+    if (!parse_id(text.substr(0, comma), cursor)) break;
+    if (comma == std::string_view::npos) return cursor;
+    text.remove_prefix(comma + 1);
+  }
+  return std::unexpected("invalid cursor \"" + std::string(text.substr(0, 64)) +
+                         "\": expected the id of a total order event (EPOCH-COUNTER), or the "
+                         "cursor that came with an event");
+}
+
+}  // namespace starling::order

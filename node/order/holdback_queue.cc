@@ -1,0 +1,198 @@
+#include "node/order/holdback_queue.h"
+
+#include <algorithm>
+
+namespace starling::order {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+// A timestamp further ahead does not advance the clock, so one wrong clock cannot move all others.
+constexpr std::uint64_t timestamp_lead_max_us = 10'000'000;
+// A dependency's age omits the time in transit. One that seems to follow the join by less than this
+// may precede it, so it is awaited only this long, and its absence is no gap.
+constexpr Duration join_margin = milliseconds(2'000);
+constexpr std::uint64_t dependency_age_max_ms = std::uint64_t{1} << 40;
+
+LocalEventPtr gap_event(std::string_view sender, std::uint64_t missed) {
+  Delivery gap;
+  gap.kind = Delivery::Kind::gap;
+  gap.order = Order::fifo;
+  gap.sender = sender;
+  gap.missed = missed;
+  return std::make_shared<LocalEvent>(gap);
+}
+
+}  // namespace
+
+std::uint64_t HoldbackQueue::next_timestamp() {
+  return timestamp_ = std::max(state_.now.wall_us, timestamp_ + 1);
+}
+
+Buffer HoldbackQueue::take_dependencies() {
+  std::vector<Dependency> all;
+  for (const auto& [run, newest] : std::exchange(frontier_, {})) {
+    const auto age = std::max(state_.now.at - newest.second, Duration::zero()) / milliseconds(1);
+    all.push_back({run, newest.first, static_cast<std::uint64_t>(age)});
+  }
+  if (all.size() > dependencies_max) {
+    state_.host.log(Host::Severity::warning, "order-dependencies",
+                    "Causal event omits its oldest dependencies: senders=" +
+                        std::to_string(all.size()) + " limit=" + std::to_string(dependencies_max));
+    std::ranges::sort(all, {}, &Dependency::age_ms);
+    all.resize(dependencies_max);
+  }
+  Buffer buffer;
+  append_encoded(buffer, all.size() * dependency_bytes_max, [&](Writer& out) {
+    for (const Dependency& dependency : all) put_dependency(dependency, out);
+  });
+  return buffer;
+}
+
+void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
+  if (stamp.timestamp <= state_.now.wall_us + timestamp_lead_max_us) {
+    timestamp_ = std::max(timestamp_, stamp.timestamp);
+  }
+  auto local =
+      std::make_shared<LocalEvent>(Delivery{.order = Order{std::to_underlying(stamp.kind)},
+                                            .topic = stamp.topic,
+                                            .sender = stamp.sender,
+                                            .name = event.name,
+                                            .payload = event.payload,
+                                            .time = event.time,
+                                            .timestamp = stamp.timestamp,
+                                            .tentative_id = stamp.fallback ? stamp.timestamp : 0,
+                                            .already_delivered = event.repeated});
+  local->run = stamp.run;
+  if (stamp.kind == StampKind::time) {
+    const TimeKey key{stamp.timestamp, stamp.run};
+    held_bytes_ += local->bytes();
+    ++held_count_;
+    by_time_.emplace(key, std::move(local));
+    time_due_.emplace_back(state_.now.at + state_.options.time_delay, key);
+    return;
+  }
+  Held held{.event = std::move(local), .number = stamp.number, .received_at = state_.now.at};
+  for (Reader in(stamp.dependencies); in.left() > 0;) {
+    held.dependencies.push_back(read_dependency(in));
+  }
+  hold(event.sender, std::move(held));
+}
+
+void HoldbackQueue::add_gap(const events::Gap& gap) {
+  hold(gap.sender, {.event = gap_event(gap.name, gap.count)});
+}
+
+void HoldbackQueue::hold(std::uint64_t sender, Held held) {
+  if (held.dependencies.empty() && !queues_.contains(sender)) return deliver(held);
+  held_bytes_ += held.bytes();
+  ++held_count_;
+  queues_[sender].push_back(std::move(held));
+}
+
+HoldbackQueue::Run& HoldbackQueue::run_for(std::uint64_t id) {
+  if (runs_.size() >= runs_max && !runs_.contains(id)) {
+    // Evicts the older half at once, so that the cost per run is constant.
+    std::vector<std::pair<Instant, std::uint64_t>> by_age;
+    for (const auto& [other, run] : runs_) by_age.emplace_back(run.used_at, other);
+    std::ranges::sort(by_age);
+    for (const auto& [used_at, other] : std::span(by_age).first(runs_max / 2)) {
+      runs_.erase(other);
+      frontier_.erase(other);
+    }
+  }
+  Run& run = runs_[id];
+  run.used_at = state_.now.at;
+  return run;
+}
+
+// Returns Instant::min() if the event may be delivered, and otherwise the end of its wait.
+Instant HoldbackQueue::wait_for_dependencies(Held& held) {
+  for (; held.satisfied < held.dependencies.size(); ++held.satisfied) {
+    const Dependency& dependency = held.dependencies[held.satisfied];
+    const Instant sent_before =
+        held.received_at - milliseconds(std::min(dependency.age_ms, dependency_age_max_ms));
+    Run& run = run_for(dependency.run);
+    if (dependency.number <= std::max(run.delivered, run.skipped)) continue;
+    if (sent_before < joined_at_) {
+      run.skipped = dependency.number;  // the engine may have joined earlier, and still deliver it
+      continue;
+    }
+    const bool may_precede_join = run.delivered == 0 && sent_before < joined_at_ + join_margin;
+    const Instant until =
+        held.received_at + (may_precede_join ? join_margin : state_.options.gap_time);
+    if (state_.now.at < until && !is_full()) return until;
+    run.skipped = dependency.number;
+    if (!may_precede_join) log_.append(gap_event("", 0));
+  }
+  return Instant::min();
+}
+
+void HoldbackQueue::deliver(const Held& held) {
+  if (held.number != 0) {
+    Run& run = run_for(held.event->run);
+    held.event->delivery.late = held.number <= run.skipped;
+    run.delivered = held.number;
+  }
+  // Members that never receive the event must not wait for it as a dependency.
+  if (held.number != 0 && state_.host.reaches_all_members(held.event->delivery.sender)) {
+    for (const Dependency& covered : held.dependencies) {
+      const auto known = frontier_.find(covered.run);
+      if (known != frontier_.end() && known->second.first <= covered.number) frontier_.erase(known);
+    }
+    if (held.event->run != state_.run) frontier_[held.event->run] = {held.number, state_.now.at};
+  }
+  log_.append(held.event);
+}
+
+Instant HoldbackQueue::drain(std::deque<Held>& queue) {
+  for (; !queue.empty(); queue.pop_front()) {
+    Held& held = queue.front();
+    // The sender's log is in order, so its earlier events will not arrive any more.
+    if (held.number != 0) run_for(held.event->run).delivered = held.number - 1;
+    if (const Instant until = wait_for_dependencies(held); until != Instant::min()) return until;
+    held_bytes_ -= held.bytes();
+    --held_count_;
+    deliver(held);
+  }
+  return Instant::max();
+}
+
+Instant HoldbackQueue::release_by_time() {
+  for (; !time_due_.empty(); time_due_.pop_front()) {
+    const auto& [due, key] = time_due_.front();
+    if (!by_time_.contains(key)) continue;
+    if (due > state_.now.at && !is_full()) return due;
+    while (!by_time_.empty() && by_time_.begin()->first <= key) {
+      LocalEventPtr event = std::move(by_time_.extract(by_time_.begin()).mapped());
+      Delivery& delivery = event->delivery;
+      delivery.late = delivery.timestamp < released_timestamps_.of(delivery.topic);
+      released_timestamps_.raise(
+          delivery.topic, std::min(delivery.timestamp, state_.now.wall_us + timestamp_lead_max_us));
+      held_bytes_ -= event->bytes();
+      --held_count_;
+      log_.append(std::move(event));
+    }
+  }
+  return Instant::max();
+}
+
+Instant HoldbackQueue::poll() {
+  const Instant time_due = release_by_time();
+  // A pass can satisfy the dependencies of a sender that it has already visited, so the loop ends
+  // after a pass that follows one without a delivery.
+  Instant due = Instant::max();
+  for (int quiet_passes = 0; quiet_passes < 2 && !queues_.empty();) {
+    const std::size_t before = held_count_;
+    due = Instant::max();
+    for (auto at = queues_.begin(); at != queues_.end();) {
+      due = std::min(due, drain(at->second));
+      at = at->second.empty() ? queues_.erase(at) : std::next(at);
+    }
+    quiet_passes = held_count_ == before ? quiet_passes + 1 : 0;
+  }
+  return std::min(time_due, due);
+}
+
+}  // namespace starling::order

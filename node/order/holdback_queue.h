@@ -1,0 +1,80 @@
+// HoldbackQueue: puts the events of sender logs into FIFO, causal or time order.
+//
+// The engine delivers each sender's events in order. A causal event also names the events that its
+// sender had delivered and that no other named event follows (Birman, Schiper and Stephenson 1991,
+// with direct dependencies only). It waits for them, and so do its sender's later FIFO and causal
+// events. A time order event waits for a fixed time, and is then delivered after all held events
+// with lower timestamps.
+//
+// No event is dropped: when a wait ends early, an event that should have preceded is delivered
+// later and marked as late. Sans-I/O and single-threaded.
+#pragma once
+
+#include "node/order/local_log.h"
+
+namespace starling::order {
+
+class HoldbackQueue {
+ public:
+  static constexpr std::size_t runs_max = 16'384;
+  static constexpr std::size_t dependencies_max = 2'048;  // fit in the engine's limit on stamps
+
+  // Both references must outlive this object.
+  HoldbackQueue(OrderState& state, LocalLog& log)
+      : state_(state), log_(log), joined_at_(state.now.at) {}
+
+  // Call at the first join. The engine delivers no earlier events, so none is awaited.
+  void on_join() { joined_at_ = state_.now.at; }
+  // Takes a FIFO, causal or time order event.
+  void add(const Stamp& stamp, const events::User& event);
+  void add_gap(const events::Gap& gap);
+  // Delivers the events that need not wait any longer. Returns when to call it again.
+  Instant poll();
+  std::size_t size() const { return held_count_; }
+
+  // Returns a new timestamp of the hybrid logical clock (Kulkarni et al. 2014). It exceeds those of
+  // all received events, unless the wall clocks differ by more than ten seconds.
+  std::uint64_t next_timestamp();
+  // Returns the encoded dependencies of the next causal event, which must be sent.
+  Buffer take_dependencies();
+
+ private:
+  struct Held {
+    LocalEventPtr event;
+    std::uint64_t number = 0;  // 0 for a gap
+    Instant received_at{};
+    std::vector<Dependency> dependencies = {};
+    std::size_t satisfied = 0;  // the leading dependencies that need no further check
+    std::size_t bytes() const { return event->bytes() + dependencies.size() * sizeof(Dependency); }
+  };
+  struct Run {
+    std::uint64_t delivered = 0;  // events up to this number are delivered or missed
+    std::uint64_t skipped = 0;    // events up to this number are no longer awaited
+    Instant used_at{};
+  };
+  Run& run_for(std::uint64_t id);
+  Instant wait_for_dependencies(Held& held);
+  void deliver(const Held& held);
+  Instant drain(std::deque<Held>& queue);
+  void hold(std::uint64_t sender, Held held);
+  Instant release_by_time();
+  bool is_full() const { return held_bytes_ > state_.options.retention_bytes; }
+
+  OrderState& state_;
+  LocalLog& log_;
+  Instant joined_at_;
+  std::uint64_t timestamp_ = 0;
+  std::size_t held_bytes_ = 0, held_count_ = 0;
+
+  std::map<std::uint64_t, std::deque<Held>> queues_;  // by sender; none is empty
+  std::map<std::uint64_t, Run> runs_;
+  // By run, the newest delivered event that no other one follows, and the time of its delivery.
+  std::map<std::uint64_t, std::pair<std::uint64_t, Instant>> frontier_;
+
+  using TimeKey = std::pair<std::uint64_t, std::uint64_t>;  // timestamp and run
+  std::multimap<TimeKey, LocalEventPtr> by_time_;
+  std::deque<std::pair<Instant, TimeKey>> time_due_;
+  TopicMarks released_timestamps_;
+};
+
+}  // namespace starling::order

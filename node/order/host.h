@@ -1,0 +1,41 @@
+// Host: the interface through which Ordering reaches the engine and the application. The agent, the
+// simulator and the tests implement it. No function may call Ordering, unless stated otherwise.
+#pragma once
+
+#include "core/api/commands.h"
+#include "core/api/direct_sender.h"
+#include "node/order/api.h"
+
+namespace starling::order {
+
+// A sequencer advertises its topic list in the first tag. With a journal that is not shared, the
+// second has the time of its claim, in microseconds since 1970.
+inline constexpr const char* sequencer_tag = "sequencer";
+inline constexpr const char* since_tag = "sequencer_since";
+
+class Host : public DirectSender {
+ public:
+  // Copies the event and passes it to the engine, in order and without loss, however full the
+  // engine's ring is. The host must pass each completion to Ordering::on_broadcast_done(), in
+  // order. Ordering bounds the bytes that are outstanding.
+  virtual void broadcast(const commands::UserEvent& event) = 0;
+  // Returns false if the broadcasts of `sender` reach fewer members than those of this member.
+  virtual bool reaches_all_members(std::string_view /*sender*/) { return true; }
+  // Sets `sequencer_tag` to `topics`, and `since_tag` to `since` unless that is 0. Removes both
+  // tags if `topics` is empty.
+  virtual void advertise(std::string_view topics, std::uint64_t since) = 0;
+  // Requests a call of Ordering::poll() once the application has handled its current input.
+  virtual void request_poll() = 0;
+
+  // Delivers an ordered event or a gap of any topic to the member itself, for clients that receive
+  // ordered events as ordinary user events. Called from poll().
+  virtual void deliver(const Delivery& delivery) = 0;
+  // Reports that Ordering::has_space() is true again. Called from poll(); may publish.
+  virtual void on_space() = 0;
+
+  enum class Severity : std::uint8_t { info, warning, error };
+  // `key` is a static string that identifies the kind of line, so that the host can limit its rate.
+  virtual void log(Severity severity, const char* key, std::string_view text) = 0;
+};
+
+}  // namespace starling::order

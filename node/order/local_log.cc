@@ -1,0 +1,104 @@
+#include "node/order/local_log.h"
+
+namespace starling::order {
+
+LocalEvent::LocalEvent(const Delivery& source) : delivery(source) {
+  storage.reserve(source.topic.size() + source.sender.size() + source.name.size() +
+                  source.payload.size());
+  const auto store = [this](std::string_view text) {
+    storage += text;
+    return std::string_view(storage).substr(storage.size() - text.size());
+  };
+  delivery.topic = store(source.topic);
+  delivery.sender = store(source.sender);
+  delivery.name = store(source.name);
+  delivery.payload = as_bytes(store(as_text(source.payload)));
+}
+
+void LocalLog::push(LocalEventPtr event) {
+  event->arrival = ++state_.arrivals;
+  bytes_ += event->bytes();
+  entries_.push_back(std::move(event));
+}
+
+void LocalLog::append(LocalEventPtr event) {
+  const Delivery& delivery = event->delivery;
+  if (delivery.kind != Delivery::Kind::gap && state_.is_verified(delivery.topic)) {
+    return state_.reject("name=" + in_quotes(delivery.name) + " topic=" + in_quotes(delivery.topic),
+                         "not sequenced");
+  }
+  const bool tentative = delivery.kind == Delivery::Kind::tentative;
+  const bool is_copy = tentative || delivery.tentative_id != 0;
+  if (state_.options.authorize && delivery.kind != Delivery::Kind::gap) {
+    const Authorization received{.stage = Authorization::Stage::receive, .has_copy = is_copy};
+    if (!state_.options.authorize(received, event->delivery).empty()) return;
+  }
+  if (is_copy) {
+    Copy& copy = copy_for({event->run, delivery.timestamp});
+    if (copy.sequenced) return;
+    take_tentative(copy);
+    copy.fell_back |= !tentative;
+    if (tentative) {
+      copy.tentative = event;
+      tentative_bytes_ += event->bytes();
+    }
+  }
+  push(std::move(event));
+}
+
+LocalLog::Copy& LocalLog::copy_for(CopyKey key) {
+  const auto [copy, added] = copies_.try_emplace(key);
+  if (added) expiries_.emplace_back(state_.now.at + optimistic_time_max, key);
+  return copy->second;
+}
+
+LocalEventPtr LocalLog::take_tentative(Copy& copy) {
+  if (copy.tentative) tentative_bytes_ -= copy.tentative->bytes();
+  return std::exchange(copy.tentative, nullptr);
+}
+
+void LocalLog::void_tentative(Copy& copy) {
+  const LocalEventPtr tentative = take_tentative(copy);
+  if (!tentative) return;
+  auto voided = std::make_shared<LocalEvent>(tentative->delivery);
+  voided->delivery.kind = Delivery::Kind::voided;
+  voided->run = tentative->run;
+  push(std::move(voided));
+}
+
+void LocalLog::withdraw(std::uint64_t run, std::uint64_t timestamp) {
+  if (const auto copy = copies_.find({run, timestamp}); copy != copies_.end()) {
+    void_tentative(copy->second);
+  }
+}
+
+bool LocalLog::settle(const BatchEntry& entry) {
+  Copy& copy = copy_for({entry.run, entry.copy_timestamp});
+  if (const LocalEventPtr tentative = take_tentative(copy)) tentative->confirmed = true;
+  copy.sequenced = true;
+  return copy.fell_back;
+}
+
+Instant LocalLog::expire_copies() {
+  for (; !expiries_.empty(); expiries_.pop_front()) {
+    const auto& [due, key] = expiries_.front();
+    if (due > state_.now.at && expiries_.size() <= copies_max &&
+        tentative_bytes_ <= state_.options.retention_bytes) {
+      return due;
+    }
+    void_tentative(copies_.extract(key).mapped());
+  }
+  return Instant::max();
+}
+
+void LocalLog::trim() {
+  for (; bytes_ > state_.options.retention_bytes && entries_.size() > 1; entries_.pop_front()) {
+    const Delivery& delivery = entries_.front()->delivery;
+    bytes_ -= entries_.front()->bytes();
+    ++begin_;
+    if (delivery.kind == Delivery::Kind::gap) dropped_.raise_all(begin_);
+    if (delivery.kind == Delivery::Kind::event) dropped_.raise(delivery.topic, begin_);
+  }
+}
+
+}  // namespace starling::order

@@ -1,0 +1,399 @@
+#include "node/order/ordering.h"
+
+#include <algorithm>
+#include <list>
+
+#include "core/swim/versions.h"
+#include "node/order/election.h"
+#include "node/order/publisher.h"
+#include "node/order/subscriber.h"
+
+namespace starling::order {
+
+namespace {
+
+constexpr std::size_t publication_bytes_max = 4u << 20;
+constexpr std::size_t topics_max = 4'096;
+// The memory that a recent batch needs beyond its content.
+constexpr std::size_t recent_overhead_bytes = 256;
+constexpr Duration leader_silence_max = 3 * OrderState::heartbeat_interval;
+// About this many members inform a leader whose epoch is too low.
+constexpr std::uint32_t notice_senders = 16;
+constexpr Duration notice_interval = std::chrono::milliseconds(500);
+// Rounds per poll() in which a sequencer and the clients on the same member exchange messages.
+constexpr int poll_rounds_max = 8;
+
+}  // namespace
+
+class Ordering::Impl {
+ public:
+  Impl(OrderOptions options, const Keyring& keyring, Host& host, Now now)
+      : state(std::move(options), keyring, host, now) {
+    if (state.options.journal != nullptr) election.emplace(state, sequencer.emplace(state));
+    deliver_to_member();  // has nothing to deliver yet, and enables the subscriber's callback
+  }
+
+  // Records an input's time, and requests the poll that processes the input.
+  void on_input(Instant now) {
+    state.now.at = std::max(state.now.at, now);
+    state.request_poll();
+  }
+  void set_time(Now now) { state.now = {std::max(state.now.at, now.at), now.wall_us}; }
+
+  void count_peer(const events::Member& member);
+  std::optional<std::string> colliding_list(std::string_view list) const;
+  void on_batch(const events::User& event);
+  void on_stamped(const events::User& event);
+  void dispatch(const ReplyTo& from, Bytes message);
+  Instant poll_parts();
+  void deliver_to_member();
+  void trim();
+  std::string leader_of(GroupId id, Instant now) const;
+
+  OrderState state;
+  LocalLog log{state};
+  HoldbackQueue holdback{state, log};
+  Publisher publisher{state, holdback};
+  Subscribers subscribers{state, log};
+  Subscriber own{subscribers,
+                 {.topic = "", .on_ready = [this] { deliver_to_member(); }},
+                 Subscriber::Role::member};
+  std::optional<Sequencer> sequencer;
+  std::optional<Election> election;
+
+  enum class Peer : std::uint8_t { none, live, live_serf, failed };
+  std::vector<Peer> peers;  // by events::Member::number
+  bool joined = false;
+  bool refused_for_space = false;
+
+  struct TopicTotals {
+    std::string name;
+    Delivery last;  // only the fields of the id are set
+    std::uint64_t events = 0;
+  };
+  std::list<TopicTotals> topics;  // the most recently used first
+  std::map<std::string_view, std::list<TopicTotals>::iterator> topics_by_name;
+};
+
+void Ordering::Impl::count_peer(const events::Member& member) {
+  Peer kind = Peer::none;
+  if (member.change == MemberEventKind::reap) {
+    // The member's number is free again.
+  } else if (member.status == MemberStatus::alive) {
+    kind = speaks_extensions(member.versions) ? Peer::live : Peer::live_serf;
+  } else if (member.status == MemberStatus::failed) {
+    kind = Peer::failed;
+  }
+  if (member.number >= peers.size()) peers.resize(member.number + 1);
+  const Peer before = std::exchange(peers[member.number], kind);
+  const auto update = [&](std::uint32_t& count, auto counted) {
+    count = count + counted(kind) - counted(before);
+  };
+  update(state.live_peers, [](Peer peer) { return peer == Peer::live || peer == Peer::live_serf; });
+  update(state.live_serf_peers, [](Peer peer) { return peer == Peer::live_serf; });
+  update(state.failed_peers, [](Peer peer) { return peer == Peer::failed; });
+  if (state.live_peers > 0 && !std::exchange(joined, true)) holdback.on_join();
+  if (sequencer && kind == Peer::live && before != kind) sequencer->on_peer_joined();
+}
+
+// Returns the other topic list that has the group id of `list`. The id is a short hash, so a
+// sequencer could otherwise act for topics that the policy denies it. This member's own list takes
+// precedence, and then the first one received.
+std::optional<std::string> Ordering::Impl::colliding_list(std::string_view list) const {
+  const GroupId id = group_of(list);
+  const Group* const group = state.find_group(id);
+  if (group == nullptr && !sequencer) return std::nullopt;
+  std::string known = list_text(group != nullptr ? group->topics : sequencer->topics());
+  if (known == list || group_of(known) != id) return std::nullopt;
+  return known;
+}
+
+// A rejected batch is not lost: the next valid one shows the hole, and the member fetches it.
+void Ordering::Impl::on_batch(const events::User& event) {
+  const Decoded<BatchStamp> stamp = decode_batch_stamp(event.stamp);
+  if (!stamp || stamp->leader.empty()) return state.reject("batch", "malformed");
+  const auto reject = [&](std::string_view why) {
+    state.reject("sequencer=" + in_quotes(stamp->leader) + " topics=" + in_quotes(stamp->topics),
+                 why);
+  };
+  if (!state.has_valid_token(TokenKeys::Purpose::broadcast, *stamp, event.payload)) {
+    return reject("invalid token");
+  }
+  const auto storage = std::make_shared<const Buffer>(event.payload.begin(), event.payload.end());
+  const Decoded<Batch> batch = decode_batch(*storage);
+  if (!batch) return reject("malformed");
+  if (const auto other = colliding_list(stamp->topics)) {
+    return reject("the list " + in_quotes(*other) + " has the same group id; change one of them");
+  }
+  const GroupId id = group_of(stamp->topics);
+  if (!state.groups.contains(id)) {
+    // A repeated batch may be old. The leader's own follows at once.
+    if (stamp->repeated) return;
+    if (state.groups.size() >= OrderState::groups_max) return reject("too many topic lists");
+    TopicList list = parse_topic_list(stamp->topics);
+    // Another spelling of the list would have another id.
+    if (list_text(list) != stamp->topics) return reject("malformed");
+    state.groups[id] = {.topics = std::move(list), .first = batch->previous};
+  }
+  Group& group = state.groups.at(id);
+  if (stamp->repeated) {
+    // The batch's epoch is not the leader's.
+  } else if (batch->epoch >= group.head.epoch) {
+    group.leader = stamp->leader;
+    group.heard_at = state.now.at;
+  } else if (state.now.at >= group.next_notice) {
+    group.next_notice = state.now.at + notice_interval;
+    std::array<std::byte, message_header_bytes_max> buffer;
+    Writer out(buffer);
+    encode_head_notice({id, group.head}, out);
+    if (state.rng.next() % (state.live_peers + 1) < notice_senders) {
+      state.send(stamp->leader, out.written());
+    }
+  }
+  group.head = std::max(group.head, batch->end());
+  const ReceivedBatch received{{storage, *storage, *batch}, ++state.arrivals, event.time};
+  if (batch->end() == batch->previous || !group.recent.emplace(batch->end(), received).second)
+    return;
+  group.recent_bytes += storage->size() + recent_overhead_bytes;
+  for (Reader in(batch->entries); batch->has_copies && in.left() > 0;) {
+    if (const BatchEntry entry = read_entry(in); entry.copy_timestamp != 0) log.settle(entry);
+  }
+}
+
+void Ordering::Impl::on_stamped(const events::User& event) {
+  const Decoded<Stamp> stamp = decode_stamp(event.stamp);
+  if (!stamp) return state.reject("name=" + in_quotes(event.name), "malformed");
+  if (stamp->kind <= StampKind::time) return holdback.add(*stamp, event);
+  if (stamp->kind == StampKind::withdrawn) return log.withdraw(stamp->run, stamp->timestamp);
+  auto tentative = std::make_shared<LocalEvent>(Delivery{.kind = Delivery::Kind::tentative,
+                                                         .order = Order::total,
+                                                         .topic = stamp->topic,
+                                                         .sender = stamp->sender,
+                                                         .name = event.name,
+                                                         .payload = event.payload,
+                                                         .timestamp = stamp->timestamp});
+  tentative->run = stamp->run;
+  log.append(std::move(tentative));
+}
+
+// Requests may come from any address. A response counts only if it echoes this node's cookie.
+void Ordering::Impl::dispatch(const ReplyTo& from, Bytes message) {
+  if (const Decoded<Frame> frame = decode_frame(message)) {
+    if (frame->from_server) {
+      publisher.on_frame(from, *frame);
+      subscribers.on_frame(from, *frame);
+    } else if (sequencer) {
+      sequencer->on_frame(from, *frame);
+    }
+  } else if (const Decoded<HeadNotice> notice = decode_head_notice(message)) {
+    if (sequencer) sequencer->on_head_notice(*notice);
+  } else if (const Decoded<std::string_view> list = decode_failed_request(message)) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    encode_failed(state.directory.failed(parse_topic_list(*list), state.now.at), out);
+    state.reply(from, out.written());
+  } else if (const auto failed = decode_failed(message)) {
+    if (election && from.proven) election->on_failed(*failed);
+  }
+}
+
+void Ordering::Impl::deliver_to_member() {
+  while (const Delivery* const delivery = own.next()) {
+    if (delivery->kind == Delivery::Kind::progress) continue;
+    if (delivery->kind == Delivery::Kind::event) {
+      ++state.counters.delivered;
+      if (topics.empty() || topics.front().name != delivery->topic) {
+        const auto known = topics_by_name.find(delivery->topic);
+        if (known != topics_by_name.end()) {
+          topics.splice(topics.begin(), topics, known->second);
+        } else {
+          topics.push_front({.name = std::string(delivery->topic), .last = {}});
+          topics_by_name.emplace(topics.front().name, topics.begin());
+        }
+        if (topics.size() > topics_max) {
+          topics_by_name.erase(topics.back().name);
+          topics.pop_back();
+        }
+      }
+      ++topics.front().events;
+      topics.front().last = {.order = delivery->order,
+                             .group = delivery->group,
+                             .position = delivery->position,
+                             .timestamp = delivery->timestamp};
+    } else if (delivery->sequenced()) {
+      std::string line = "Ordered events lost: after=";
+      append_id(delivery->group, delivery->after, line);
+      append_id(*delivery, line += " until=");
+      state.host.log(Host::Severity::warning, "order-gap",
+                     line + "; the journal was replaced, or journal_retention is too small");
+    }
+    state.host.deliver(*delivery);
+  }
+}
+
+// Runs after the consumers have had their turn, so that a burst is no loss for those that keep up.
+void Ordering::Impl::trim() {
+  log.trim();
+  for (auto& [id, group] : state.groups) {
+    while (group.recent_bytes > state.options.retention_bytes && group.recent.size() > 1) {
+      group.recent_bytes -= group.recent.begin()->second.bytes.size() + recent_overhead_bytes;
+      group.recent.erase(group.recent.begin());
+    }
+  }
+}
+
+Instant Ordering::Impl::poll_parts() {
+  for (const Buffer& message : std::exchange(state.loopback, {})) {
+    dispatch({.at = {}, .proven = true}, message);
+  }
+  Instant due = publisher.poll();
+  if (state.publication_bytes < publication_bytes_max / 2 &&
+      std::exchange(refused_for_space, false)) {
+    state.host.on_space();
+  }
+  if (sequencer) due = std::min({due, election->poll(), sequencer->poll()});
+  due = std::min({due, holdback.poll(), log.expire_copies()});
+  due = std::min(due, subscribers.poll());
+  return state.poll_requested || !state.loopback.empty() ? state.now.at : due;
+}
+
+std::string Ordering::Impl::leader_of(GroupId id, Instant now) const {
+  const Group* const group = state.find_group(id);
+  return group != nullptr && now < group->heard_at + leader_silence_max ? group->leader : "";
+}
+
+Ordering::Ordering(OrderOptions options, const Keyring& keyring, Host& host, Now now)
+    : impl_(std::make_unique<Impl>(std::move(options), keyring, host, now)) {}
+Ordering::~Ordering() = default;
+
+void Ordering::on_member(Instant now, const events::Member& member, bool hosted) {
+  impl_->on_input(now);
+  if (!hosted) impl_->count_peer(member);
+  const Directory::Change change = impl_->state.directory.learn(member, impl_->state.now.at);
+  if (impl_->election && !hosted) impl_->election->on_sequencer_change(member.name, change);
+}
+
+void Ordering::on_event(Instant now, const events::User& event) {
+  impl_->on_input(now);
+  const StampKind kind = stamp_kind(event.stamp);
+  if (kind == StampKind::batch || kind == StampKind::repeated_batch) return impl_->on_batch(event);
+  if (kind != StampKind::serf_copy) impl_->on_stamped(event);
+}
+
+void Ordering::on_gap(Instant now, const events::Gap& gap) {
+  impl_->on_input(now);
+  impl_->holdback.add_gap(gap);
+}
+
+void Ordering::on_direct_message(Instant now, const ReplyTo& from, Bytes message) {
+  if (from.at.port == 0) return;  // reserved for this member's own messages
+  impl_->on_input(now);
+  impl_->dispatch(from, message);
+}
+
+void Ordering::on_broadcast_done(const events::Done& done) {
+  impl_->state.request_poll();
+  impl_->publisher.on_broadcast_done(done);
+}
+
+void Ordering::rekey(const Keyring& keyring) {
+  impl_->state.keys.rekey(keyring);
+  if (impl_->sequencer) impl_->state.options.journal->rekey(keyring);
+}
+
+Instant Ordering::poll(Now now) {
+  impl_->set_time(now);
+  impl_->state.polling = true;
+  Instant due = impl_->state.now.at;
+  for (int round = 0; round < poll_rounds_max && due <= impl_->state.now.at; ++round) {
+    impl_->state.poll_requested = false;
+    due = impl_->poll_parts();
+  }
+  impl_->state.polling = false;
+  impl_->trim();
+  return due;
+}
+
+bool Ordering::has_space() {
+  const bool full = impl_->state.publication_bytes >= publication_bytes_max;
+  impl_->refused_for_space |= full;
+  return !full;
+}
+
+std::expected<void, std::string> Ordering::publish(Now now, const Publication& publication,
+                                                   std::shared_ptr<OutcomeListener> listener,
+                                                   std::uint64_t tag) {
+  impl_->set_time(now);
+  impl_->state.request_poll();
+  return impl_->publisher.publish(publication, std::move(listener), tag);
+}
+
+std::expected<void, std::string> Ordering::commit(Now now, std::string_view name,
+                                                  const std::optional<Cursor>& cursor,
+                                                  std::shared_ptr<OutcomeListener> listener,
+                                                  std::uint64_t tag) {
+  impl_->set_time(now);
+  impl_->state.request_poll();
+  return impl_->publisher.commit(name, cursor, std::move(listener), tag);
+}
+
+std::expected<std::unique_ptr<Consumer>, std::string> Ordering::subscribe(
+    Now now, Subscription subscription) {
+  if (subscription.topic.size() > topic_bytes_max) {
+    return std::unexpected("topic exceeds limit of " + std::to_string(topic_bytes_max) + " bytes");
+  }
+  if (subscription.name.size() > consumer_name_bytes_max) {
+    return std::unexpected("consumer name exceeds limit of " +
+                           std::to_string(consumer_name_bytes_max) + " bytes");
+  }
+  impl_->set_time(now);
+  return std::make_unique<Subscriber>(impl_->subscribers, std::move(subscription),
+                                      Subscriber::Role::client);
+}
+
+bool Ordering::skip(std::string_view topic) {
+  OrderState& state = impl_->state;
+  state.request_poll();
+  bool skipped = impl_->subscribers.skip_unknown_groups(topic);
+  for (const auto& [id, group] : state.groups) {
+    if (state.directory.may_order(group.topics, topic, state.now.at)) {
+      skipped |= impl_->subscribers.skip(id);
+    }
+  }
+  return skipped;
+}
+
+SequencerState Ordering::sequencer_state() const {
+  return impl_->election ? impl_->election->sequencer_state() : SequencerState::none;
+}
+
+OrderStatus Ordering::status(Instant now) const {
+  const OrderState& state = impl_->state;
+  OrderStatus status;
+  status.counters = state.counters;
+  for (const auto& [id, topics] : state.directory.groups(now)) {
+    const Group* const group = state.find_group(id);
+    status.groups.push_back({id, list_text(topics), impl_->leader_of(id, now),
+                             group == nullptr ? Position() : group->head});
+  }
+  for (const auto& [name, totals] : impl_->topics_by_name) {
+    OrderStatus::Topic& topic = status.topics.emplace_back();
+    topic.name = name;
+    topic.events = totals->events;
+    append_id(totals->last, topic.last);
+    if (const auto owner = state.directory.owner(name, now)) {
+      topic.sequencer = impl_->leader_of(*owner, now);
+    }
+  }
+  status.held_back = impl_->holdback.size();
+  status.pending = impl_->publisher.size();
+  impl_->subscribers.add_status(status);
+  status.sequencer = sequencer_state();
+  if (impl_->sequencer) {
+    status.sequencer_detail = impl_->election->detail();
+    impl_->sequencer->add_status(status);
+  }
+  return status;
+}
+
+}  // namespace starling::order

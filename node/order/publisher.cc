@@ -1,0 +1,311 @@
+#include "node/order/publisher.h"
+
+#include "core/serf/event_limits.h"
+#include "wire/log_event.h"
+
+namespace starling::order {
+
+namespace {
+
+constexpr Duration default_timeout = std::chrono::seconds(5);
+constexpr Duration timeout_max = std::chrono::hours(1);
+// The memory that a call needs beyond its body.
+constexpr std::size_t call_overhead_bytes = 192;
+
+BatchEntry entry_of(const Client::Call& call) {
+  Reader in(call.body);
+  return read_entry(in);
+}
+
+// Combines the outcomes of one commit's calls, one for each group.
+struct CommitOutcomes final : OutcomeListener {
+  void on_outcome(std::uint64_t tag, const Outcome& outcome) override {
+    if (!outcome.error.empty()) error = outcome.error;
+    uncertain |= outcome.uncertain;
+    if (--left == 0) listener->on_outcome(tag, {.error = error, .uncertain = uncertain});
+  }
+  std::shared_ptr<OutcomeListener> listener;
+  std::size_t left = 0;
+  std::string error;
+  bool uncertain = false;
+};
+
+}  // namespace
+
+// Returns why the publication is invalid, or an empty string.
+std::string Publisher::check(const Publication& event) const {
+  const auto exceeds = [](const char* what, std::size_t limit) {
+    return std::string(what) + " exceeds limit of " + std::to_string(limit) + " bytes";
+  };
+  const bool total = event.order == Order::total;
+  if (event.order == Order::none) return "the order must be fifo, causal, time or total";
+  if (event.topic.size() > topic_bytes_max) return exceeds("topic", topic_bytes_max);
+  if (event.name.size() > event_name_bytes_max) return exceeds("event name", event_name_bytes_max);
+  if (event.client_id.size() > client_id_bytes_max)
+    return exceeds("client id", client_id_bytes_max);
+  if (event.name.size() + event.payload.size() > sequenced_bytes_max) {
+    return exceeds("ordered event", sequenced_bytes_max);
+  }
+  if (state_.live_serf_peers > 0 && !event.starling_only) {
+    const std::size_t limit = state_.options.serf_event_bytes_max;
+    // The Lamport time is assigned later, so assume its longest encoding.
+    if (const auto error =
+            check_size({event.name.size(), event.payload.size(), LamportTime{UINT64_MAX}}, limit)) {
+      const LimitText text = to_text(*error, limit);
+      return std::string(text.before) + std::to_string(text.limit) + std::string(text.after);
+    }
+  }
+  if (!total && !event.client_id.empty()) return "a client id requires total order";
+  if (state_.is_verified(event.topic) && (!total || event.optimistic)) {
+    return "topic " + in_quotes(event.topic) +
+           (total ? " is in order_verified and does not allow optimistic delivery"
+                  : " accepts only sequenced events (order_verified): send it in total order");
+  }
+  if (total && event.optimistic && event.timeout > optimistic_time_max) {
+    return "the timeout of an optimistic event must be at most 1m";
+  }
+  if (!state_.options.authorize) return {};
+  Delivery delivery{
+      .order = event.order, .topic = event.topic, .name = event.name, .payload = event.payload};
+  return state_.options.authorize(
+      {Authorization::Stage::publish, event.client_id, event.optimistic || event.fallback},
+      delivery);
+}
+
+std::expected<void, std::string> Publisher::publish(Publication event,
+                                                    std::shared_ptr<OutcomeListener> listener,
+                                                    std::uint64_t tag) {
+  if (event.topic == "@") event.topic = state_.options.self;
+  if (std::string error = check(event); !error.empty()) return std::unexpected(std::move(error));
+  if (event.order != Order::total) {
+    const Buffer dependencies =
+        event.order == Order::causal ? holdback_.take_dependencies() : Buffer();
+    const std::uint64_t timestamp = holdback_.next_timestamp();
+    broadcast({.kind = StampKind{std::to_underlying(event.order)},
+               .topic = event.topic,
+               .timestamp = timestamp,
+               .dependencies = dependencies},
+              event.name, event.payload,
+              {.listener = std::move(listener),
+               .tag = tag,
+               .outcome = {.order = event.order, .timestamp = timestamp}});
+    return {};
+  }
+  const std::optional<GroupId> owner = state_.directory.owner(event.topic, state_.now.at);
+  const Group* const group = owner ? state_.find_group(*owner) : nullptr;
+  if (group != nullptr && !matched_prefix_length(group->topics, event.topic)) {
+    return std::unexpected("the sequencer's topic list has the same group id as " +
+                           in_quotes(list_text(group->topics)) + "; change one of them");
+  }
+  const Duration timeout =
+      event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
+  Client::Call call{.deadline = state_.now.at + timeout,
+                    .listener = std::move(listener),
+                    .tag = tag,
+                    .fallback = event.fallback && !state_.is_verified(event.topic),
+                    .optimistic = event.optimistic};
+  const BatchEntry entry{
+      .run = state_.run,
+      .number = ++last_number_,
+      .sender = state_.options.self,
+      .topic = event.topic,
+      .name = event.name,
+      .client_id = event.client_id,
+      .copy_timestamp = call.fallback || call.optimistic ? holdback_.next_timestamp() : 0,
+      .payload = event.payload};
+  append_encoded(call.body, entry_bytes_max(entry), [&](Writer& out) { put_entry(entry, out); });
+  if (call.optimistic) broadcast_copy(StampKind::tentative, entry, {});
+  add_call(owner, entry.number, std::move(call));
+  return {};
+}
+
+std::expected<void, std::string> Publisher::commit(std::string_view name,
+                                                   const std::optional<Cursor>& cursor,
+                                                   std::shared_ptr<OutcomeListener> listener,
+                                                   std::uint64_t tag) {
+  if (name.empty() || name.size() > consumer_name_bytes_max) {
+    return std::unexpected("a consumer name must have 1 to " +
+                           std::to_string(consumer_name_bytes_max) + " bytes");
+  }
+  std::map<GroupId, std::optional<Position>> commits;
+  if (cursor) {
+    for (const auto& [group, position] : *cursor) {
+      // 0-0 is also the text of an empty cursor, whose group need not exist.
+      const bool placeholder = position == Position{} && !state_.groups.contains(group);
+      if (group != GroupId::local && !placeholder) commits[group] = position;
+    }
+  } else {
+    for (const auto& [group, topics] : state_.directory.groups(state_.now.at)) commits[group];
+  }
+  // A commit with nothing to store ends at the next poll.
+  if (commits.empty()) commits[GroupId::local];
+  const auto outcomes = std::make_shared<CommitOutcomes>();
+  outcomes->listener = std::move(listener);
+  outcomes->left = commits.size();
+  for (const auto& [group, position] : commits) {
+    const Duration timeout = group == GroupId::local ? Duration::zero() : default_timeout;
+    Client::Call call{.kind = Request::Kind::commit,
+                      .deadline = state_.now.at + timeout,
+                      .listener = outcomes,
+                      .tag = tag};
+    append_commit({name, position}, call.body);
+    add_call(group, ++last_number_, std::move(call));
+  }
+  return {};
+}
+
+void Publisher::broadcast(Stamp stamp, std::string_view name, Bytes payload,
+                          OrderState::Broadcast pending) {
+  stamp.sender = state_.options.self;
+  stamp.run = state_.run;
+  if (stamp.kind <= StampKind::causal) stamp.number = ++last_fifo_number_;
+  stamp_.clear();
+  append_encoded(stamp_, stamp_bytes_max + stamp.dependencies.size(),
+                 [&](Writer& out) { encode_stamp(stamp, out); });
+  state_.broadcast({.name = name,
+                    .payload = payload,
+                    .stamp = stamp_,
+                    .auxiliary = stamp.kind > StampKind::time},
+                   std::move(pending));
+}
+
+void Publisher::broadcast_copy(StampKind kind, const BatchEntry& entry,
+                               OrderState::Broadcast pending) {
+  broadcast({.kind = kind,
+             .topic = entry.topic,
+             .timestamp = entry.copy_timestamp,
+             .fallback = kind == StampKind::fifo},
+            entry.name, kind == StampKind::withdrawn ? Bytes() : entry.payload, std::move(pending));
+}
+
+void Publisher::on_broadcast_done(const events::Done& done) {
+  OrderState::Broadcast pending = std::move(state_.broadcasts.front());
+  state_.broadcasts.pop_front();
+  (pending.of_sequencer ? state_.sequencer_bytes : state_.publication_bytes) -= pending.bytes;
+  const bool ok = done.result == CommandResult::ok;
+  if (!pending.listener) {
+    if (!ok || done.number == 0) return;
+    return state_.host.log(Host::Severity::warning, "order-serf",
+                           "Serf members will not receive the event: members=" +
+                               std::to_string(done.number) + " reason=" + std::string(done.text));
+  }
+  ++(ok ? state_.counters.published : state_.counters.publish_failures);
+  if (ok) {
+    pending.outcome.serf_members_missed = done.number;
+  } else {
+    pending.outcome.error = done.text.empty() ? to_text(done.result) : done.text;
+  }
+  pending.listener->on_outcome(pending.tag, pending.outcome);
+}
+
+void Publisher::add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call) {
+  state_.publication_bytes += call.body.size() + call_overhead_bytes;
+  if (!group || !waiting_.empty()) return waiting_.push_back({group, number, std::move(call)});
+  clients_.try_emplace(*group, state_, *group).first->second.add(number, std::move(call));
+}
+
+Instant Publisher::route_waiting() {
+  const Instant now = state_.now.at;
+  Instant due = Instant::max();
+  std::vector<Client::Call> expired;
+  for (Waiting& next : std::exchange(waiting_, {})) {
+    if (!next.group) next.group = state_.directory.owner(entry_of(next.call).topic, now);
+    if (next.group) {
+      Client& client = clients_.try_emplace(*next.group, state_, *next.group).first->second;
+      client.add(next.number, std::move(next.call));
+    } else if (next.call.deadline <= now) {
+      expired.push_back(std::move(next.call));
+    } else {
+      due = std::min(due, next.call.deadline);
+      waiting_.push_back(std::move(next));
+    }
+  }
+  for (Client::Call& call : expired) on_end(GroupId::local, call, nullptr);
+  return due;
+}
+
+std::string Publisher::error_of(GroupId id, const Response* response) const {
+  if (response == nullptr) {
+    if (id == GroupId::local)
+      return "no sequencer serves the topic; start an agent with -sequencer";
+    const Group* const group = state_.find_group(id);
+    if (group == nullptr) return "timed out: no sequencer is serving; check the sequencers' logs";
+    return "timed out waiting for sequencer " + group->leader +
+           ": it is unreachable, or its journal is unavailable";
+  }
+  switch (response->status) {
+    case Response::Status::ok:
+    case Response::Status::duplicate:
+      return {};
+    case Response::Status::too_large:
+      return "ordered event exceeds the journal's limit of " +
+             std::to_string(response->position.counter) + " bytes";
+    case Response::Status::elsewhere:
+      return "the topic has moved to another sequencer; publish the event again";
+    case Response::Status::expired:
+      return "the sequencer no longer retains the time of the first attempt";
+    case Response::Status::denied:
+      return "Command denied by policy: see the log of the sequencer";
+    case Response::Status::too_many_consumers:
+      return "the sequencer has too many durable consumers; delete unused ones";
+  }
+  std::unreachable();
+}
+
+// `group` is GroupId::local for a call that had no group.
+void Publisher::on_end(GroupId group, Client::Call& call, const Response* response) {
+  state_.publication_bytes -= call.body.size() + call_overhead_bytes;
+  const bool is_commit = call.kind == Request::Kind::commit;
+  const std::string error = is_commit && group == GroupId::local ? "" : error_of(group, response);
+  Outcome outcome{.error = error, .order = Order::total, .group = group};
+  if (response == nullptr) {
+    outcome.uncertain = call.sent_after.has_value();
+  } else if (error.empty()) {
+    outcome.position = response->position;
+    outcome.duplicate = response->status == Response::Status::duplicate;
+  } else {
+    outcome.uncertain = response->status == Response::Status::expired;
+  }
+  if (is_commit) return call.listener->on_outcome(call.tag, outcome);
+
+  const bool too_large = response != nullptr && response->status == Response::Status::too_large;
+  const bool denied = response != nullptr && response->status == Response::Status::denied;
+  if (!error.empty() && call.fallback && !too_large && !denied) {
+    ++state_.counters.fallbacks;
+    const BatchEntry entry = entry_of(call);
+    return broadcast_copy(StampKind::fifo, entry,
+                          {.listener = std::move(call.listener),
+                           .tag = call.tag,
+                           .outcome = {.order = Order::fifo, .timestamp = entry.copy_timestamp}});
+  }
+  if (call.optimistic && (outcome.duplicate || (!error.empty() && !outcome.uncertain))) {
+    broadcast_copy(StampKind::withdrawn, entry_of(call), {});
+  }
+  ++(error.empty() ? state_.counters.published : state_.counters.publish_failures);
+  call.listener->on_outcome(call.tag, outcome);
+}
+
+void Publisher::on_frame(const ReplyTo& from, const Frame& frame) {
+  if (const auto client = clients_.find(frame.group); client != clients_.end()) {
+    client->second.on_frame(from, frame);
+  }
+}
+
+Instant Publisher::poll() {
+  for (auto& [group, client] : clients_) {
+    client.finish_calls([this](GroupId id, std::uint64_t, Client::Call& call,
+                               const Response* response) { on_end(id, call, response); });
+  }
+  Instant due = route_waiting();
+  for (auto& [group, client] : clients_) due = std::min(due, client.flush());
+  std::erase_if(clients_, [](const auto& entry) { return entry.second.idle(); });
+  return due;
+}
+
+std::size_t Publisher::size() const {
+  std::size_t count = waiting_.size();
+  for (const auto& [group, client] : clients_) count += client.size();
+  return count;
+}
+
+}  // namespace starling::order

@@ -1,0 +1,58 @@
+// Publisher: sends this member's ordered events, and the commits of its durable consumers.
+//
+// It broadcasts FIFO, causal and time order events itself. It submits a total order event to the
+// group that owns its topic, and retries until the timeout. The event's run and number let any
+// leader of the group recognize a retry. Sans-I/O and single-threaded.
+#pragma once
+
+#include "node/order/client.h"
+#include "node/order/holdback_queue.h"
+
+namespace starling::order {
+
+class Publisher {
+ public:
+  // Both references must outlive this object.
+  Publisher(OrderState& state, HoldbackQueue& holdback) : state_(state), holdback_(holdback) {}
+
+  // See the functions of Ordering with the same names.
+  std::expected<void, std::string> publish(Publication publication,
+                                           std::shared_ptr<OutcomeListener> listener,
+                                           std::uint64_t tag);
+  std::expected<void, std::string> commit(std::string_view name,
+                                          const std::optional<Cursor>& cursor,
+                                          std::shared_ptr<OutcomeListener> listener,
+                                          std::uint64_t tag);
+  void on_broadcast_done(const events::Done& done);
+
+  void on_frame(const ReplyTo& from, const Frame& frame);
+  Instant poll();
+  // The number of submissions and commits without an outcome.
+  std::size_t size() const;
+
+ private:
+  std::string check(const Publication& publication) const;
+  void broadcast(Stamp stamp, std::string_view name, Bytes payload, OrderState::Broadcast pending);
+  void broadcast_copy(StampKind kind, const BatchEntry& entry, OrderState::Broadcast pending);
+  void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
+  Instant route_waiting();
+  void on_end(GroupId group, Client::Call& call, const Response* response);
+  std::string error_of(GroupId group, const Response* response) const;
+
+  OrderState& state_;
+  HoldbackQueue& holdback_;
+  std::uint64_t last_number_ = 0;       // of calls
+  std::uint64_t last_fifo_number_ = 0;  // Stamp::number
+  std::map<GroupId, Client> clients_;
+  // Calls that have no client yet. While there are some, later calls also pass through here, so
+  // that each client gets its calls in order.
+  struct Waiting {
+    std::optional<GroupId> group;  // nullopt: the owner of the event's topic
+    std::uint64_t number = 0;
+    Client::Call call;
+  };
+  std::vector<Waiting> waiting_;
+  Buffer stamp_;
+};
+
+}  // namespace starling::order

@@ -1,0 +1,479 @@
+#include "node/order/sequencer.h"
+
+#include <algorithm>
+
+namespace starling::order {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+// A batch grows beyond this only for a single event.
+constexpr std::size_t batch_bytes_target = 512u << 10;
+// Commits and replies per record. With Archive::consumers_max, they fit in the reserve.
+constexpr std::size_t batch_names_max = 64, batch_replies_max = 16'384;
+constexpr std::size_t record_reserve_bytes = 192u << 10;
+// The sequencer reads no requests while this much waits for the journal or for the broadcast.
+constexpr std::size_t unfinished_bytes_max = 2u << 20;
+constexpr std::size_t fetch_bytes_max = 256u << 10;
+// Bytes that one connection may read in a turn, and may have unsent before it reads more.
+constexpr std::size_t turn_bytes = 128u << 10;
+// A connection needs one of a few permits to buffer more than its client's normal window.
+constexpr std::size_t unread_bytes_max = 2u << 20, large_permits_max = 8;
+constexpr Duration peer_silence_max = std::chrono::seconds(10);
+constexpr Duration journal_retry_interval = milliseconds(500);
+constexpr Duration prompt_heartbeat_interval = milliseconds(100);
+// A member's epoch above this is ignored, so that no member can exhaust the epochs.
+constexpr std::uint64_t witnessed_epoch_max = std::uint64_t{1} << 62;
+constexpr int copy_burst = 256;
+constexpr Duration copy_interval = milliseconds(20);
+constexpr std::uint32_t epoch_step_max = 1'000;
+// Allows for the time that a request has spent in transit.
+constexpr Duration transit_time = milliseconds(250);
+constexpr std::uint64_t age_max_us = std::uint64_t{1} << 50;
+constexpr Duration head_sample_interval = milliseconds(100);
+constexpr std::size_t head_samples_max = 36'000;
+
+}  // namespace
+
+Sequencer::Sequencer(OrderState& state)
+    : state_(state),
+      journal_(*state.options.journal),
+      topics_(parse_topic_list(state.options.sequencer_topics)),
+      topics_text_(list_text(topics_)),
+      group_(group_of(topics_text_)) {}
+
+// ---- the journal --------------------------------------------------------------------------------
+
+void Sequencer::open() {
+  reopen_at_ = Instant::max();
+  journal_.open(*this);
+}
+
+void Sequencer::close() {
+  journal_.close();
+  archive_.reset();
+  pending_.clear();
+  peers_.clear();
+  holder_ = {};
+  error_.clear();
+  last_ = {};
+  pending_bytes_ = permits_ = 0;
+  append_ = Append::idle;
+  append_at_ = {};
+  reopen_at_ = heartbeat_at_ = Instant::max();
+}
+
+void Sequencer::set_error(std::string_view error) {
+  state_.counters.journal_errors += !error.empty();
+  error_ = error;
+  state_.request_poll();
+}
+
+// Publishers resend the events that were not durable, to whichever sequencer opens the journal.
+void Sequencer::reopen_later(std::string_view error) {
+  close();
+  set_error(error);
+  reopen_at_ = state_.now.at + journal_retry_interval;
+}
+
+void Sequencer::on_open(std::vector<Journal::Record> records) {
+  auto archive = Archive::load(std::move(records));
+  if (!archive) return reopen_later(archive.error());
+  archive_ = std::move(*archive);
+  holder_ = {};
+  ++state_.counters.elections;
+  set_error("");
+}
+
+void Sequencer::on_waiting(const Journal::Holder& holder, std::string_view error) {
+  holder_ = holder;
+  set_error(error);
+}
+
+void Sequencer::on_appended(Journal::Result result, std::string_view error) {
+  if (result == Journal::Result::failed) return reopen_later(error);
+  const bool durable = result == Journal::Result::durable;
+  append_ = durable ? Append::durable : Append::idle;
+  if (!durable) append_at_ = state_.now.at + journal_retry_interval;
+  set_error(durable ? "" : error);
+}
+
+void Sequencer::on_lost(std::string_view why) {
+  reopen_later(why);
+}
+
+// The clock and the random step only make it unlikely that two journals, such as one that was
+// restored from a backup and its original, use the same epoch.
+void Sequencer::begin_epoch_above(std::uint64_t epoch) {
+  const std::uint64_t next =
+      std::max(epoch, state_.now.wall_us / 1'000) + 1 + state_.rng.next() % epoch_step_max;
+  pending_.push_back({.batch = {.previous = last_, .epoch = next, .entries = {}}});
+  last_.epoch = next;
+}
+
+void Sequencer::witness(Position head) {
+  if (head.epoch <= last_.epoch || head.epoch >= witnessed_epoch_max) return;
+  state_.host.log(Host::Severity::warning, "sequencer-epoch",
+                  "A member has seen a later sequencer: topics=" + topics_text_ +
+                      "; if this repeats, check that all sequencers use the same journal");
+  begin_epoch_above(head.epoch);
+}
+
+Sequencer::Pending& Sequencer::pending_with_space(std::size_t bytes) {
+  const auto fits = [&](const Pending& last) {
+    return !last.content && last.names.size() < batch_names_max &&
+           last.replies.size() < batch_replies_max &&
+           (last.batch.count == 0 || bytes == 0 ||
+            last.record.size() + bytes <= batch_bytes_target);
+  };
+  if (pending_.empty() || !fits(pending_.back())) {
+    pending_.push_back({.batch = {.previous = last_, .epoch = last_.epoch, .entries = {}}});
+  }
+  return pending_.back();
+}
+
+void Sequencer::start_append() {
+  Pending& next = pending_.front();
+  if (!next.content) {
+    next.batch.timestamp = state_.now.wall_us;
+    Writer header(next.record);
+    header.u32(static_cast<std::uint32_t>(next.record.size() - sizeof(std::uint32_t)));
+    put_batch_header(next.batch, header);
+    next.needed = archive_->complete_record(next.record, std::move(next.names),
+                                            state_.options.journal_retention_bytes);
+    next.record.shrink_to_fit();
+    next.content = std::make_shared<const Buffer>(std::move(next.record));
+  }
+  append_ = Append::running;
+  append_at_ = state_.now.at;
+  journal_.append({archive_->next_number(), next.content}, next.needed);
+}
+
+void Sequencer::finish_append() {
+  const Pending done = std::move(pending_.front());
+  pending_.pop_front();
+  append_ = Append::idle;
+  ++state_.counters.appends;
+  state_.counters.sequenced += done.batch.count;
+  state_.counters.append_nanoseconds +=
+      static_cast<std::uint64_t>((state_.now.at - append_at_).count());
+  const Decoded<JournalRecord> record = decode_record(done.content);
+  CHECK(record.has_value());  // execute() has validated each entry
+  const Batch& batch = record->stored.batch;
+  pending_bytes_ -= batch.entries.size();
+  if (state_.now.at >= heads_.back().first + head_sample_interval) {
+    heads_.emplace_back(state_.now.at, archive_->head());
+    // The first sample stays, so a very old subscription starts at the opening.
+    if (heads_.size() > head_samples_max) {
+      heads_.erase(heads_.begin() + 1);
+      heads_[1].second = heads_[0].second;
+    }
+  }
+  archive_->add(*record, done.needed);
+  if (batch.end() != batch.previous) broadcast(record->stored.bytes, false);
+  broadcast_serf_copies(batch);
+  for (const Reply& reply : done.replies) send_reply(reply);
+}
+
+// ---- broadcasts ---------------------------------------------------------------------------------
+
+Buffer Sequencer::stamp_for(TokenKeys::Purpose purpose, Bytes content, bool repeated) {
+  BatchStamp stamp{
+      .repeated = repeated, .leader = state_.options.self, .topics = topics_text_, .token = {}};
+  const Token token = state_.keys.make(purpose, stamp, content);
+  stamp.key = token.key;
+  stamp.token = token.view();
+  Buffer buffer;
+  append_encoded(buffer, stamp_bytes_max, [&](Writer& out) { encode_batch_stamp(stamp, out); });
+  return buffer;
+}
+
+void Sequencer::broadcast(Bytes batch, bool repeated) {
+  const Buffer stamp = stamp_for(TokenKeys::Purpose::broadcast, batch, repeated);
+  state_.broadcast({.name = {}, .payload = batch, .stamp = stamp, .auxiliary = true},
+                   {.of_sequencer = true});
+  if (repeated) return;
+  broadcast_at_ = state_.now.at;
+  heartbeat_at_ = broadcast_at_ + OrderState::heartbeat_interval;
+}
+
+// Without Serf members, copies serve only replay at a join and traces, so the sequencer sends no
+// more than the engine's budget admits. Otherwise the engine must see each one, to report those it
+// omits.
+void Sequencer::broadcast_serf_copies(const Batch& batch) {
+  static constexpr std::array stamp{std::byte{std::to_underlying(StampKind::serf_copy)}};
+  Reader in(batch.entries);
+  for (std::uint32_t i = 0; i < batch.count; ++i) {
+    const Instant now = state_.now.at;
+    if (state_.live_serf_peers == 0 && copies_spent_until_ >= now + copy_burst * copy_interval)
+      return;
+    const BatchEntry entry = read_entry(in);
+    // A larger event was published as starling_only, or while there was no Serf member.
+    if (entry.name.size() + entry.payload.size() > state_.options.serf_event_bytes_max) continue;
+    if (state_.live_serf_peers == 0) {
+      copies_spent_until_ = std::max(copies_spent_until_, now) + copy_interval;
+    }
+    state_.broadcast({.name = entry.name,
+                      .payload = entry.payload,
+                      .stamp = stamp,
+                      .auxiliary = true,
+                      .for_serf = true},
+                     {.of_sequencer = true});
+  }
+}
+
+void Sequencer::on_peer_joined() {
+  if (heartbeat_at_ == Instant::max()) return;
+  heartbeat_at_ =
+      std::min(heartbeat_at_, std::max(state_.now.at, broadcast_at_) + prompt_heartbeat_interval);
+}
+
+void Sequencer::on_head_notice(const HeadNotice& notice) {
+  if (last_.epoch != 0 && notice.group == group_ && has_space()) witness(notice.head);
+}
+
+// ---- requests -----------------------------------------------------------------------------------
+
+void Sequencer::send_frame(const ReplyTo& to, std::uint64_t connection, Frame frame) {
+  frame.from_server = true;
+  frame.group = group_;
+  frame.connection = connection;
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  encode_frame(frame, out);
+  state_.reply(to, out.written());
+}
+
+void Sequencer::on_frame(const ReplyTo& from, const Frame& frame) {
+  if (!is_serving() || frame.group != group_) return;
+  auto found = peers_.find(frame.connection);
+  // The empty response carries this node's cookie. A connection has no state before its client has
+  // proved its address with that cookie.
+  if (!from.proven || (found == peers_.end() && (!frame.opening || frame.data.empty()))) {
+    return send_frame(from, frame.connection, {.reset = !frame.opening, .data = {}});
+  }
+  if (found == peers_.end()) {
+    if (peers_.size() >= connections_max) {
+      return state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
+                             "Sequencer has too many connections; further members wait: limit=" +
+                                 std::to_string(connections_max));
+    }
+    found = peers_.emplace(frame.connection, Peer{from, Connection(state_.now.at)}).first;
+  }
+  Peer& peer = found->second;
+  const std::size_t unread = peer.connection.unread_bytes();
+  if (unread >= unread_bytes_max && !peer.has_permit && permits_ < large_permits_max) {
+    peer.has_permit = true;
+    ++permits_;
+  }
+  const std::size_t limit =
+      unread_bytes_max + (peer.has_permit ? Connection::message_bytes_max : 0);
+  peer.connection.receive(state_.now.at, frame, unread < limit);
+}
+
+bool Sequencer::has_space() const {
+  return pending_bytes_ + state_.sequencer_bytes < unfinished_bytes_max && pending_.size() < 8;
+}
+
+// Connections take turns, so that a publisher that pipelines cannot starve the others.
+void Sequencer::read_requests() {
+  for (std::size_t idle = 0; idle < peers_.size() && has_space();) {
+    auto next = peers_.upper_bound(last_read_);
+    if (next == peers_.end()) next = peers_.begin();
+    auto& [id, peer] = *next;
+    last_read_ = id;
+    std::size_t bytes = 0;
+    while (bytes < turn_bytes && !peer.fetching && peer.connection.unsent_bytes() < turn_bytes) {
+      const std::optional<Bytes> message = peer.connection.read();
+      if (!message) break;
+      bytes += message->size() + 1;
+      if (!execute(id, peer, *message)) state_.reject("request", "malformed");
+    }
+    idle = bytes == 0 ? idle + 1 : 0;
+  }
+}
+
+// Returns false if the request is malformed.
+bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
+  const Decoded<Request> request = decode_request(message);
+  if (!request) return false;
+  witness(request->head);
+  Reply reply{.connection = connection, .response = {}};
+  Reader in(request->body);
+  if (request->kind == Request::Kind::submit) {
+    const BatchEntry entry = read_entry(in);
+    if (!in.ok() || in.left() > 0) return false;
+    reply.response = submit(*request, entry);
+  } else if (request->kind == Request::Kind::commit) {
+    const Commit commit = read_commit(in);
+    if (!in.ok() || commit.name.empty()) return false;
+    if (archive_->commit(commit)) {
+      pending_with_space(0).names.emplace(commit.name);
+    } else {
+      reply.response.status = Response::Status::too_many_consumers;
+    }
+  } else {
+    const Decoded<Fetch> fetch = decode_fetch(request->body);
+    if (!fetch) return false;
+    reply.response.number = request->number;
+    append_fetch(*fetch, reply.fetch);
+    const std::chrono::microseconds age(std::min(request->age_us, age_max_us));
+    reply.subscribed_at = state_.now.at - age - transit_time;
+    // A deposed leader lacks the newest events and commits. A read that depends on their absence
+    // therefore waits for an append, which only the journal's writer can complete.
+    peer.fetching = !fetch->name.empty() || fetch->start == Fetch::Start::age ||
+                    fetch->after > archive_->head() || archive_->head().epoch != last_.epoch;
+    if (!peer.fetching) {
+      send_reply(reply);
+      return true;
+    }
+  }
+  reply.response.number = request->number;
+  pending_with_space(0).replies.push_back(std::move(reply));
+  return true;
+}
+
+Response Sequencer::submit(const Request& request, const BatchEntry& entry) {
+  const std::size_t limit = journal_.record_bytes_max() - record_reserve_bytes;
+  if (request.body.size() > limit) {
+    return {.status = Response::Status::too_large, .position = {.counter = limit}};
+  }
+  // A connection retransmits a request unchanged, so one that was written in an earlier epoch may
+  // have been sequenced then, although it is not marked as a retry.
+  std::optional<Position> retry_after = request.retry_after;
+  if (!retry_after && request.head.epoch < last_.epoch) retry_after = request.head;
+  if (const std::optional<Response> known = archive_->find(entry, retry_after)) {
+    state_.counters.duplicates += known->status != Response::Status::expired;
+    return *known;
+  }
+  if (!state_.directory.may_order(topics_, entry.topic, state_.now.at)) {
+    return {.status = Response::Status::elsewhere};
+  }
+  if (state_.options.authorize) {
+    Delivery event{
+        .order = Order::total, .topic = entry.topic, .name = entry.name, .payload = entry.payload};
+    const Authorization submitted{Authorization::Stage::sequence, entry.client_id,
+                                  entry.copy_timestamp != 0, archive_->dropped_us()};
+    if (!state_.options.authorize(submitted, event).empty())
+      return {.status = Response::Status::denied};
+  }
+  Pending& pending = pending_with_space(request.body.size());
+  pending.record.insert(pending.record.end(), request.body.begin(), request.body.end());
+  pending.batch.has_copies |= entry.copy_timestamp != 0;
+  ++pending.batch.count;
+  pending_bytes_ += request.body.size();
+  ++last_.counter;
+  archive_->remember(entry, last_);
+  return {.position = last_};
+}
+
+// Returns a window that has every batch appended since `at`, without comparing two machines'
+// clocks.
+Archive::TimeWindow Sequencer::window_since(Instant at) const {
+  const auto later =
+      std::ranges::upper_bound(heads_, at, {}, [](const auto& head) { return head.first; });
+  if (later != heads_.begin()) {
+    // An append after `at` either has the next sample, or is within the interval of the last one.
+    const auto& [sampled_at, head] = *std::prev(later);
+    if (at < sampled_at + head_sample_interval) return {head};
+    return {later == heads_.end() ? archive_->head() : later->second};
+  }
+  // The time precedes the opening. Another machine wrote its last batch at some time before that.
+  const auto before_us = [&](Instant time) {
+    return static_cast<std::uint64_t>((time - at) / std::chrono::microseconds(1));
+  };
+  const bool shared = journal_.shared();
+  const std::uint64_t to = shared ? inherited_timestamp_ : state_.now.wall_us;
+  const std::uint64_t span = before_us(shared ? heads_.front().first : state_.now.at);
+  return {heads_.front().second, to - std::min(to, span), shared ? UINT64_MAX : to};
+}
+
+void Sequencer::send_reply(const Reply& reply) {
+  const auto found = peers_.find(reply.connection);
+  if (found == peers_.end()) return;  // the client retries on a new connection
+  Buffer body;
+  if (!reply.fetch.empty()) {
+    found->second.fetching = false;
+    Buffer content;
+    const Archive::TimeWindow window = window_since(reply.subscribed_at);
+    append_fetched(archive_->read(*decode_fetch(reply.fetch), window, fetch_bytes_max), content);
+    const Buffer stamp = stamp_for(TokenKeys::Purpose::fetch, content, false);
+    append_encoded(body, 2 * stamp_bytes_max + content.size(), [&](Writer& out) {
+      put_sized(stamp, out);
+      out.put(content);
+    });
+  }
+  std::array<std::byte, message_header_bytes_max> buffer;
+  Writer header(buffer);
+  encode_response(reply.response, header);
+  found->second.connection.write(header.written(), body);
+}
+
+Instant Sequencer::flush_peers() {
+  const Instant now = state_.now.at;
+  Instant due = Instant::max();
+  for (auto at = peers_.begin(); at != peers_.end();) {
+    Peer& peer = at->second;
+    const Instant silent_at = peer.connection.heard_at() + peer_silence_max;
+    const bool ended = peer.connection.broken() || now >= silent_at;
+    if (ended || peer.connection.unread_bytes() < unread_bytes_max) {
+      permits_ -= std::exchange(peer.has_permit, false);
+    }
+    if (ended) {
+      at = peers_.erase(at);
+      continue;
+    }
+    const auto send = [this, at](Frame frame) { send_frame(at->second.address, at->first, frame); };
+    const bool was_full = peer.connection.unsent_bytes() >= turn_bytes;
+    due = std::min({due, silent_at, peer.connection.flush(now, send)});
+    if (was_full && peer.connection.unsent_bytes() < turn_bytes) due = now;
+    ++at;
+  }
+  return due;
+}
+
+Instant Sequencer::poll() {
+  const Instant now = state_.now.at;
+  if (now >= reopen_at_) open();
+  if (!is_serving()) return reopen_at_;
+  if (last_.epoch == 0) {
+    // The previous leader may have ended before its last broadcast. Without this repetition, all
+    // members would then fetch that batch.
+    const StoredBatch* const last = archive_->last_events();
+    if (last != nullptr) broadcast(last->bytes, true);
+    last_ = archive_->head();
+    heads_ = {{now, last_}};
+    inherited_timestamp_ = last == nullptr ? UINT64_MAX : last->batch.timestamp;
+    const Group* const seen = state_.find_group(group_);
+    const bool seen_higher = seen != nullptr && seen->head.epoch < witnessed_epoch_max;
+    begin_epoch_above(std::max(last_.epoch, seen_higher ? seen->head.epoch : 0));
+  }
+  if (append_ == Append::durable) finish_append();
+  read_requests();
+  const bool may_append = append_ == Append::idle && !pending_.empty();
+  if (may_append && now >= append_at_) start_append();
+  if (now >= heartbeat_at_) {
+    heartbeat_at_ = now + OrderState::heartbeat_interval;
+    std::array<std::byte, batch_header_bytes> buffer;
+    Writer out(buffer);
+    const Position head = archive_->head();
+    put_batch_header({head, head.epoch, state_.now.wall_us, 0, false, {}}, out);
+    if (state_.sequencer_bytes == 0) broadcast(out.written(), false);
+  }
+  const bool waits_to_retry = may_append && append_ == Append::idle;
+  return std::min({flush_peers(), heartbeat_at_, waits_to_retry ? append_at_ : Instant::max()});
+}
+
+void Sequencer::add_status(OrderStatus& status) const {
+  if (!is_serving()) return;
+  const std::uint64_t head = archive_->head().counter;
+  status.journal_bytes = archive_->bytes();
+  status.journal_events = head - archive_->start().counter;
+  for (const auto& [name, committed] : archive_->consumers()) {
+    status.named_consumers.push_back(
+        {name, committed.position, head - std::min(head, committed.position.counter)});
+  }
+}
+
+}  // namespace starling::order

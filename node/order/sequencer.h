@@ -1,0 +1,117 @@
+// Sequencer: orders one group's events while it is the writer of the group's journal.
+//
+// It assigns positions to submitted events and appends them to the journal. Once they are durable,
+// it responds to their publishers and broadcasts them. Events that arrive during an append form the
+// next batch (group commit). It also stores the positions of durable consumers, and serves reads.
+//
+// Each opening of the journal begins an epoch above the journal's. The leader begins a further one
+// if a member has seen a higher epoch, so positions increase even after the journal was replaced.
+// Election decides when to open and close the journal. Sans-I/O and single-threaded.
+#pragma once
+
+#include "node/order/archive.h"
+#include "node/order/connection.h"
+#include "node/order/state.h"
+
+namespace starling::order {
+
+class Sequencer final : private Journal::User {
+ public:
+  static constexpr std::size_t connections_max = 4'096;
+
+  // `state` must outlive this object, and its options must have a journal.
+  explicit Sequencer(OrderState& state);
+  ~Sequencer() override { close(); }
+
+  // Starts to open the journal. Until close(), it is opened again after every failure.
+  void open();
+  void close();
+  bool is_serving() const { return archive_.has_value(); }
+  // The journal's writer while this sequencer waits for it, and the journal's last error.
+  const Journal::Holder& holder() const { return holder_; }
+  const std::string& error() const { return error_; }
+  const TopicList& topics() const { return topics_; }
+  const std::string& topics_text() const { return topics_text_; }
+
+  void on_frame(const ReplyTo& from, const Frame& frame);
+  void on_head_notice(const HeadNotice& notice);
+  // Brings the next heartbeat forward, so that a new member learns of the leader.
+  void on_peer_joined();
+  Instant poll();
+  void add_status(OrderStatus& status) const;
+
+ private:
+  struct Peer {
+    ReplyTo address;
+    Connection connection;
+    bool has_permit = false;  // may buffer a large request
+    bool fetching = false;    // one of its fetches waits for an append
+  };
+  struct Reply {
+    std::uint64_t connection = 0;
+    Response response;
+    Buffer fetch = {};        // if not empty, the fetch to execute instead
+    Instant subscribed_at{};  // for Fetch::Start::age
+  };
+  // A record that is not durable yet, and the replies that wait for it.
+  struct Pending {
+    Batch batch;
+    Buffer record = Buffer(record_header_bytes);
+    Archive::Names names = {};
+    std::vector<Reply> replies = {};
+    Journal::Content content = {};  // set when the record is complete
+    std::uint64_t needed = 0;
+  };
+
+  // Journal::User
+  void on_open(std::vector<Journal::Record> records) override;
+  void on_waiting(const Journal::Holder& holder, std::string_view error) override;
+  void on_appended(Journal::Result result, std::string_view error) override;
+  void on_lost(std::string_view why) override;
+
+  void reopen_later(std::string_view error);
+  void set_error(std::string_view error);
+  void begin_epoch_above(std::uint64_t epoch);
+  void witness(Position head);
+  Pending& pending_with_space(std::size_t bytes);
+  bool has_space() const;
+  void read_requests();
+  bool execute(std::uint64_t connection, Peer& peer, Bytes message);
+  Response submit(const Request& request, const BatchEntry& entry);
+  Archive::TimeWindow window_since(Instant at) const;
+  void send_reply(const Reply& reply);
+  void start_append();
+  void finish_append();
+  Buffer stamp_for(TokenKeys::Purpose purpose, Bytes content, bool repeated);
+  void broadcast(Bytes batch, bool repeated);
+  void broadcast_serf_copies(const Batch& batch);
+  void send_frame(const ReplyTo& to, std::uint64_t connection, Frame frame);
+  Instant flush_peers();
+
+  OrderState& state_;
+  Journal& journal_;
+  const TopicList topics_;
+  const std::string topics_text_;
+  const GroupId group_;
+
+  Instant reopen_at_ = Instant::max();
+  Journal::Holder holder_;
+  std::string error_;
+  std::optional<Archive> archive_;
+  Position last_;  // the end of the last pending batch; its epoch is 0 before the first
+  // The head at the opening and, at intervals, before later appends.
+  std::deque<std::pair<Instant, Position>> heads_;
+  std::uint64_t inherited_timestamp_ = 0;  // of the last events before the opening
+  std::deque<Pending> pending_;
+  std::size_t pending_bytes_ = 0;
+  enum class Append : std::uint8_t { idle, running, durable } append_ = Append::idle;
+  Instant append_at_{};  // when the append began, or may be retried
+  Instant copies_spent_until_{};
+  Instant broadcast_at_{}, heartbeat_at_ = Instant::max();
+
+  std::map<std::uint64_t, Peer> peers_;  // by connection
+  std::uint64_t last_read_ = 0;          // the connection that had the last turn
+  std::size_t permits_ = 0;
+};
+
+}  // namespace starling::order

@@ -1,0 +1,88 @@
+// OrderState: the data and operations that the parts of Ordering share. Single-threaded.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "core/base/rng.h"
+#include "node/order/messages.h"
+#include "node/order/ordering.h"
+#include "node/order/token.h"
+
+namespace starling::order {
+
+// A batch as a member has received it.
+struct ReceivedBatch : StoredBatch {
+  std::uint64_t arrival = 0;  // see OrderState::arrivals
+  LamportTime time{};
+};
+
+// What a member knows of one group's log.
+struct Group {
+  TopicList topics;
+  std::string leader;
+  Instant heard_at{};  // the leader's last broadcast
+  Position first;      // the start of the first batch received
+  Position head;
+  std::map<Position, ReceivedBatch> recent = {};  // by end; may have holes
+  std::size_t recent_bytes = 0;
+  Instant next_notice{};
+};
+
+struct OrderState {
+  static constexpr std::size_t groups_max = 256;
+  // The leader broadcasts at least this often.
+  static constexpr Duration heartbeat_interval = std::chrono::seconds(1);
+
+  OrderState(OrderOptions options, const Keyring& keyring, Host& host, Now now);
+
+  // Send a direct message. One to this member itself goes to `loopback` instead of the engine, and
+  // its return address has no port.
+  void send(std::string_view member, Bytes message);
+  void reply(const ReplyTo& to, Bytes message);
+
+  // A broadcast that the engine has not completed.
+  struct Broadcast {
+    bool of_sequencer = false;
+    std::shared_ptr<OutcomeListener> listener = {};  // if set, receives `outcome` on completion
+    std::uint64_t tag = 0;
+    Outcome outcome = {};
+    std::size_t bytes = 0;  // set by broadcast()
+  };
+  void broadcast(commands::UserEvent event, Broadcast pending);
+
+  // Requests a poll from the host, or a further round of the current poll.
+  void request_poll();
+
+  bool has_valid_token(TokenKeys::Purpose purpose, const BatchStamp& stamp, Bytes content);
+  bool is_verified(std::string_view topic) const;
+  const Group* find_group(GroupId id) const;
+  // Counts and logs input that is malformed or not authentic.
+  void reject(std::string_view what, std::string_view why);
+
+  const OrderOptions options;
+  Host& host;
+  Now now;
+  Rng rng;
+  const std::uint64_t run;  // see Stamp::run
+  TokenKeys keys;
+  OrderCounters counters;
+
+  Directory directory;
+  // Peers by status. The local member and those that it hosts are not peers.
+  std::uint32_t live_peers = 0, failed_peers = 0, live_serf_peers = 0;
+  std::map<GroupId, Group> groups;
+  // Numbers batches and local log entries, so that consumers read them in order of arrival.
+  std::uint64_t arrivals = 0;
+
+  bool polling = false, poll_requested = false;
+  std::vector<Buffer> loopback;
+  std::deque<Broadcast> broadcasts;
+  std::size_t publication_bytes = 0;  // of requests and broadcasts without an outcome
+  std::size_t sequencer_bytes = 0;    // of the sequencer's broadcasts
+};
+
+// Returns `text` in quotes, with bytes that are not printable replaced, for errors and log lines.
+std::string in_quotes(std::string_view text);
+
+}  // namespace starling::order

@@ -1,0 +1,118 @@
+// Subscriber: the implementation of Consumer.
+//
+// It has a position in the local log and in the log of each group that may have its topic. It
+// advances in a group's log only to a batch that contains its position, so it can neither skip nor
+// repeat an event. If the member lacks that batch, the subscriber fetches it from the leader, which
+// alone decides that events are gone. Sans-I/O and single-threaded.
+#pragma once
+
+#include "node/order/client.h"
+#include "node/order/local_log.h"
+
+namespace starling::order {
+
+class Subscriber;
+
+// A member's subscribers and their fetches.
+class Subscribers {
+ public:
+  // Both references must outlive this object, and it must outlive its subscribers.
+  Subscribers(OrderState& state, LocalLog& log) : state_(state), log_(log) {}
+
+  void on_frame(const ReplyTo& from, const Frame& frame);
+  // Completes fetches, notifies the subscribers that may continue, and sends new fetches. Returns
+  // when to call it again.
+  Instant poll();
+  // See Ordering::skip.
+  bool skip(GroupId group);
+  bool skip_unknown_groups(std::string_view topic);
+  void add_status(OrderStatus& status) const;
+
+ private:
+  friend class Subscriber;
+  void on_fetched(GroupId group, std::uint64_t number, const Client::Call& call,
+                  const Response& response);
+
+  OrderState& state_;
+  LocalLog& log_;
+  std::map<std::uint64_t, Subscriber*> all_;
+  std::map<GroupId, Client> clients_;
+  std::uint64_t last_number_ = 0;  // of subscribers and fetches
+};
+
+class Subscriber final : public Consumer {
+ public:
+  // The member's own subscriber starts with the first batch that it receives from each group. All
+  // others ask the leader for their start if the member does not know the group's head yet.
+  enum class Role : std::uint8_t { client, member };
+  Subscriber(Subscribers& owner, Subscription subscription, Role role);
+  ~Subscriber() override;
+  Subscriber(const Subscriber&) = delete;
+  Subscriber& operator=(const Subscriber&) = delete;
+
+  const Delivery* next() override;
+  Cursor cursor() const override;
+  bool cursor_is_id() const override;
+  std::uint64_t lag() const override;
+
+ private:
+  friend class Subscribers;
+  // The subscriber's place in one group's log.
+  struct Place {
+    Fetch::Start start = Fetch::Start::after;
+    Position position;
+    bool located = false;              // `position` is final; otherwise the leader determines it
+    std::optional<Delivery> gap = {};  // to deliver next
+    ReceivedBatch current = {};
+    Reader entries{Bytes()};  // those of `current` that follow `position`
+    std::deque<ReceivedBatch> fetched = {};
+    std::uint64_t fetch = 0;  // the number of the fetch in progress, or 0
+    Instant fetch_at{};       // the earliest time of the next fetch
+  };
+
+  void add_places(bool at_start);
+  bool prepare(GroupId id, Place& place);
+  void start_fetch(GroupId id, Place& place);
+  void apply_fetched(GroupId id, Place& place, const Fetched& fetched,
+                     std::deque<ReceivedBatch> batches);
+  void set_gap(GroupId id, Place& place, Position after, Position end, std::uint64_t missed);
+  const Delivery* read_place(GroupId id, Place& place);
+  const Delivery* read_local();
+  const Delivery* read_any();
+  const Delivery* void_expired();
+  const Delivery* skip_unknown_group();
+  bool matches(std::string_view topic) const {
+    return subscription_.topic.empty() || topic == subscription_.topic;
+  }
+  std::uint64_t local_epoch() const { return state_.run >> 32; }
+  bool waits_for(GroupId id) const;
+
+  Subscribers& owner_;
+  OrderState& state_;
+  const Subscription subscription_;
+  const Role role_;
+  const std::uint64_t number_;
+  const Instant started_at_;
+
+  std::map<GroupId, Place> places_;
+  std::size_t groups_seen_ = 0;
+  Cursor unknown_;  // the starting positions in groups whose leader the member has not heard
+  bool skips_unknown_ = false;
+  std::uint64_t local_index_ = 0;
+  bool local_in_cursor_ = false;
+  bool local_lost_ = false;  // the cursor was from another member's local log, or an earlier run's
+  LocalEventPtr local_event_;  // holds the data of the last delivery
+  // The tentative events that this consumer has received and not yet seen resolved, without their
+  // payloads, by run and timestamp. Each expires at its Instant.
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::pair<Instant, LocalEventPtr>> unresolved_;
+  Instant void_at_ = Instant::max();  // none of them expires earlier
+
+  Delivery delivery_;
+  bool moved_ = false;  // the cursor has changed since the last delivery
+  Instant progress_at_{};
+  // Set while next() has nothing: the value of OrderState::arrivals, and when to try again anyway.
+  std::optional<std::uint64_t> idle_since_;
+  Instant wake_at_ = Instant::max();
+};
+
+}  // namespace starling::order

@@ -1,0 +1,29 @@
+// Formats the lab's results as a human-readable table.
+//
+// Pure functions. The text is UTF-8, and each character takes one column.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "sim/lab/cli/lab_options.h"
+#include "sim/lab/cli/runs.h"
+
+namespace starling::agent::lab {
+
+// Formats the share reached, which is 1 - `missed`: "100 %", "94.1 %", "99.996 %". Never rounds up
+// to 100 %.
+std::string reached_text(double missed);
+
+// Returns one block per cluster and one line per rule. With LabOptions::within, the rules that meet
+// the deadline come first, ordered by cost, and a recommendation follows.
+std::string table(std::span<const Series> all, const LabOptions& options, bool colored);
+
+// Describes the run count, network and seed for the title of the -check table.
+std::string runs_text(const LabOptions& options);
+
+// Returns a progress line that is exactly `columns` wide, so it overwrites the previous one.
+std::string progress_line(const Progress& progress, std::optional<Duration> left,
+                          std::size_t columns);
+
+}  // namespace starling::agent::lab

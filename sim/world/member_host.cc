@@ -1,0 +1,51 @@
+#include "sim/world/member_host.h"
+
+#include <algorithm>
+
+namespace starling::sim {
+
+MemberHost::MemberHost(World& world, NodeId node, const EngineOptions& options,
+                       member::MemberOptions member_options)
+    : world_(world),
+      node_(node),
+      engine_(world.start_application(node, options, [this] { poll(); })),
+      member_(engine_, options, mirror, *this, member_options) {
+  for (const HostedMember& each : options.hosted) hosted_.push_back(each.name);
+}
+
+std::size_t MemberHost::logged(std::string_view text) const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(lines, [&](const std::string& line) { return line.contains(text); }));
+}
+
+std::uint64_t MemberHost::wall_us() {
+  constexpr Duration since_1970 = std::chrono::years(50);
+  return static_cast<std::uint64_t>((since_1970 + now().time_since_epoch()) /
+                                    std::chrono::microseconds(1));
+}
+
+void MemberHost::poll() {
+  constexpr std::size_t events_max = 1024;
+  if (wake_at_ <= now()) wake_at_ = Instant::max();
+  request_poll(member_.poll(events_max));
+}
+
+void MemberHost::request_poll(Instant due) {
+  if (due >= wake_at_) return;
+  wake_at_ = due;
+  // The action may outlive this object.
+  world_.at_instant(due, [&world = world_, node = node_] { world.wake(node); });
+}
+
+void MemberHost::resolve(member::Lookup lookup) {
+  const std::optional<NodeId> node = node_with_name(lookup.target, world_.options().nodes);
+  if (!node) return lookup.done(std::unexpected("no such host"));
+  lookup.done(
+      member::JoinTarget{.text = lookup.target, .endpoints = {world_.links().endpoint(*node)}});
+}
+
+bool MemberHost::hosts(std::string_view name) {
+  return std::ranges::find(hosted_, name) != hosted_.end();
+}
+
+}  // namespace starling::sim

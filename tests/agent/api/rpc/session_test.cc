@@ -1,0 +1,437 @@
+#include "agent/api/rpc/session.h"
+
+#include <fstream>
+
+#include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
+
+#include "agent/api/rpc/explain_messages.h"
+#include "agent/base/event_loop.h"
+#include "tests/agent/api/rpc/session/fixture.h"
+#include "tests/agent/cli/replay.h"
+
+namespace starling::agent {
+namespace {
+
+using cli::from_hex;
+
+// Exchanges recorded from a Serf agent, whose responses do not depend on its members.
+TEST(RpcSession, MatchesRecordedSerfExchanges) {
+  std::ifstream file(STARLING_SOURCE_DIR "/tests/vectors/serf-rpc.json");
+  const nlohmann::json all = nlohmann::json::parse(file);
+  int played = 0;
+  for (const nlohmann::json& exchange : all["exchanges"]) {
+    const std::string name = exchange["name"];
+    bool usable = false;
+    for (const char* selected :
+         {"raw:no_handshake", "raw:bad_version_2", "raw:bad_version_0", "raw:bad_version_then_cmd",
+          "raw:dup_handshake", "raw:unsupported", "raw:auth_not_configured_empty",
+          "raw:garbage_header", "raw:bad_body_type", "raw:members_filtered_bad_regex",
+          "raw:event_empty_name"}) {
+      usable |= name == selected;
+    }
+    if (!usable) continue;
+    ++played;
+    RpcSessionFixture f;
+    for (const nlohmann::json& step : exchange["steps"]) {
+      const std::string bytes = from_hex(step["hex"]);
+      if (step["dir"] == "client->server") {
+        f.session->receive(bytes);
+      } else {
+        EXPECT_EQ(f.take(), bytes) << name;
+        const bool closed = step.value("connection_closed_by_server", false);
+        EXPECT_EQ(f.session->closing(), closed) << name;
+      }
+    }
+  }
+  EXPECT_EQ(played, 11);
+}
+
+// The outcome of a key change is sent even with an error.
+TEST(RpcSession, KeyCommandsReturnOutcome) {
+  RpcSessionFixture f;
+  f.greet();
+  std::uint64_t sequence = 5;
+  for (const KeyChange change : key_changes) {
+    std::string request, answer = header("1/2 nodes reported failure", ++sequence);
+    append(request, RequestHeader{.command = std::string(to_text(change)), .sequence = sequence});
+    append(request, KeyRequestBody{"MTIz"});
+    append(answer,
+           KeyOutcome{.messages = {{"a", "no"}}, .num_err = 1, .num_nodes = 2, .num_resp = 2});
+    EXPECT_EQ(f.ask(request), answer);
+  }
+  EXPECT_EQ(f.asked,
+            (std::vector<std::string>{"install-key MTIz", "use-key MTIz", "remove-key MTIz"}));
+  std::string request, answer = header("", 9);
+  append(request, RequestHeader{.command = "list-keys", .sequence = 9});
+  append(answer, KeyOutcome{.keys = std::map<std::string, std::uint64_t>{{"k", 2}},
+                            .num_nodes = 2,
+                            .num_resp = 2});
+  EXPECT_EQ(f.ask(request), answer);
+}
+
+// Sending one byte at a time produces the same responses.
+TEST(RpcSession, PartialRequestsAreBuffered) {
+  RpcSessionFixture f;
+  std::string bytes;
+  append(bytes, RequestHeader{.command = "handshake", .sequence = 1});
+  append(bytes, HandshakeRequest{.version = 1});
+  append(bytes, RequestHeader{.command = "event", .sequence = 2});
+  append(bytes, EventRequest{.name = "x", .payload = "y", .coalesce = false});
+  std::string answers;
+  for (const char byte : bytes) answers += f.ask({&byte, 1});
+  EXPECT_EQ(answers, header("", 1) + header("", 2));
+  EXPECT_EQ(f.asked, std::vector<std::string>{"event x"});
+}
+
+TEST(RpcSession, GetCoordinateHandlesKnownAndUnknownMembers) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string known, unknown;
+  append_coordinate(known, Coordinate{});
+  append_coordinate(unknown, std::nullopt);
+  EXPECT_EQ(f.request("get-coordinate", CoordinateRequest{.node = "known"}), header("", 9) + known);
+  EXPECT_EQ(f.request("get-coordinate", CoordinateRequest{.node = "x"}), header("", 9) + unknown);
+}
+
+TEST(RpcSession, ExplainReturnsDetailsOrError) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string known, unknown;
+  append(known, ExplainResponse{.member = ExplainedMember{.name = "known"}});
+  append(unknown, ExplainResponse{});
+  EXPECT_EQ(f.request("explain", ExplainRequest{.node = "known"}), header("", 9) + known);
+  EXPECT_EQ(f.request("explain", ExplainRequest{.node = "x"}),
+            header("no such member", 9) + unknown);
+}
+
+TEST(RpcSession, TraceEventReturnsTraceOrError) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string known, unknown;
+  append(known, EventTrace{.members = 5});
+  append(unknown, EventTrace{});
+  EXPECT_EQ(f.request("trace-event", TraceEventRequest{.name = "known", .sample = 5}),
+            header("", 9) + known);
+  EXPECT_EQ(f.request("trace-event", TraceEventRequest{.name = "x"}),
+            header("no such event", 9) + unknown);
+}
+
+TEST(RpcSession, KvGetReturnsEntryOrError) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string known, unknown;
+  append(known, KvResponse{.entries = {{.key = "known", .value = "v", .writer = "x", .id = 5}}});
+  append(unknown, KvResponse{});
+  EXPECT_EQ(f.request("kv", KvRequest{.operation = "get", .key = "known"}), header("", 9) + known);
+  EXPECT_EQ(f.request("kv", KvRequest{.operation = "get", .key = "x"}),
+            header("no such key", 9) + unknown);
+}
+
+TEST(RpcSession, HeaderFieldsPersist) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string bytes;
+  append(bytes, RequestHeader{.command = "members", .sequence = 77});
+  const std::string first = f.ask(bytes);
+  EXPECT_EQ(f.ask("\x81\xa5"
+                  "Extra\x01"),
+            first);
+  EXPECT_EQ(f.ask("\x81\xa3"
+                  "Seq\x4e"),
+            header("", 78) + first.substr(header("", 77).size()));
+}
+
+TEST(RpcSession, RequestsWaitForThePendingOne) {
+  RpcSessionFixture f;
+  f.greet();
+  EXPECT_EQ(f.request("join", JoinRequest{.existing = {"a"}, .replay = false}, 1), "");
+  EXPECT_TRUE(f.session->busy());
+  EXPECT_EQ(f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}, 2), "");
+  EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"});
+  f.pending.at(0)();
+  std::string expected = header("", 1);
+  append(expected, JoinResponseBody{1});
+  EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"})
+      << "the next request must not start inside the completion callback";
+  EXPECT_EQ(f.take(), expected);
+  EXPECT_EQ(f.take(), header("", 2));
+  EXPECT_EQ(f.asked.back(), "event e");
+}
+
+TEST(RpcSession, CompletesRequestsAfterInputEnds) {
+  RpcSessionFixture f;
+  f.greet();
+  f.request("join", JoinRequest{.existing = {"a"}, .replay = false}, 1);
+  f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}, 2);
+  f.session->end_input();
+  EXPECT_FALSE(f.session->closing());
+  f.pending.at(0)();
+  EXPECT_FALSE(f.session->closing());
+  f.take();
+  EXPECT_EQ(f.session->output(), header("", 2));
+  EXPECT_TRUE(f.session->closing());
+}
+
+TEST(RpcSession, ClientMayDisconnectBeforeResponse) {
+  RpcSessionFixture f;
+  f.greet();
+  f.request("join", JoinRequest{.existing = {"a"}, .replay = false});
+  f.session.reset();
+  f.pending.at(0)();
+}
+
+// A rejected request's body is read as a header, which yields two responses, as in Serf.
+TEST(RpcSession, RequiresValidTokenBeforeCommands) {
+  RpcSessionFixture f;
+  f.access.tokens.admin = "secret";
+  f.greet();
+  const std::string refused = header("Authentication required", 9);
+  EXPECT_EQ(f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}),
+            refused + refused);
+  EXPECT_EQ(f.request("auth", AuthRequest{.key = "wrong"}),
+            header("Invalid authentication token", 9));
+  EXPECT_EQ(f.request("auth", AuthRequest{.key = "secret"}), header("", 9));
+  EXPECT_EQ(f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}),
+            header("", 9));
+}
+
+TEST(RpcSession, StreamDeliversMatchingEventsUntilStopped) {
+  RpcSessionFixture f;
+  f.greet();
+  EXPECT_EQ(f.request("stream", StreamRequest{.type = "nonsense"}),
+            header("Invalid event filter", 9));
+  EXPECT_EQ(f.request("stream", StreamRequest{.type = "user:deploy,member-join"}), header("", 9));
+  EXPECT_EQ(f.request("stream", StreamRequest{.type = "*"}),
+            header("Stream with given sequence exists", 9));
+  HandlerEvent event;
+  event.kind = HandlerEvent::Kind::user;
+  event.name = "deploy";
+  event.time = LamportTime{5};
+  event.payload = "v9";
+  f.session->publish(event, true);
+  std::string expected = header("", 9);
+  append(expected, UserEventRecord{.time = 5, .name = "deploy", .payload = "v9", .coalesce = true});
+  EXPECT_EQ(f.take(), expected);
+  event.name = "other";
+  f.session->publish(event, true);
+  EXPECT_EQ(f.take(), "");
+  HandlerEvent member;
+  member.members.resize(1);
+  f.session->publish(member, false);
+  EXPECT_TRUE(f.take().starts_with(header("", 9)));
+  f.request("stop", StopRequest{.stop = 9}, 10);
+  f.session->publish(member, false);
+  EXPECT_EQ(f.take(), "");
+}
+
+std::string query_record(const QueryRecord& record, std::uint64_t sequence) {
+  std::string bytes = header("", sequence);
+  append(bytes, record);
+  return bytes;
+}
+
+TEST(RpcSession, QuerySendsRecordsUntilDone) {
+  RpcSessionFixture f;
+  f.greet();
+  EXPECT_EQ(
+      f.request("query", QueryRequest{.name = "load", .payload = {}, .nodes = {}, .tags = {}}, 5),
+      header("", 5));
+  f.queries.at(0).on_ack("a");
+  EXPECT_EQ(f.take(), query_record({"a", "", "ack"}, 5));
+  f.queries[0].on_response("b", "0.1");
+  EXPECT_EQ(f.take(), query_record({"b", "0.1", "response"}, 5));
+  f.queries[0].on_done();
+  EXPECT_EQ(f.take(), query_record({"", "", "done"}, 5));
+  EXPECT_EQ(f.request("query",
+                      QueryRequest{.name = "refused", .payload = {}, .nodes = {}, .tags = {}}, 6),
+            header("no", 6));
+  f.session.reset();
+  EXPECT_EQ(f.asked, (std::vector<std::string>{"query load", "query refused"}));
+}
+
+TEST(RpcSession, DisconnectCancelsOpenQueries) {
+  RpcSessionFixture f;
+  f.greet();
+  f.request("query", QueryRequest{.name = "load", .payload = {}, .nodes = {}, .tags = {}}, 5);
+  f.session.reset();
+  EXPECT_EQ(f.asked, (std::vector<std::string>{"query load", "forget 1"}));
+  f.queries.at(0).on_ack("a");  // too late, and harmless
+  f.queries[0].on_done();
+}
+
+TEST(RpcSession, StreamedQueryAcceptsResponsesUntilDeadline) {
+  RpcSessionFixture f;
+  f.greet();
+  f.request("stream", StreamRequest{.type = "query:load"}, 10);
+  HandlerEvent event;
+  event.kind = HandlerEvent::Kind::query;
+  event.name = "load";
+  event.time = LamportTime{9};
+  event.payload = "q?";
+  event.query = 41;
+  event.deadline = EventLoop::now() + std::chrono::minutes(1);
+  f.session->publish(event, false);
+  // As recorded from a Serf agent, except for the name.
+  EXPECT_EQ(f.take(), header("", 10) + from_hex("85a54576656e74a57175657279a2494401a54c54696d6509a4"
+                                                "4e616d65a46c6f6164a75061796c6f6164c402713f"));
+  EXPECT_EQ(f.request("respond", RespondRequest{.id = 1, .payload = "0.4"}, 11), header("", 11));
+  EXPECT_EQ(f.asked.back(), "respond 41 0.4");
+  EXPECT_EQ(f.request("respond", RespondRequest{.id = 2, .payload = {}}, 12),
+            header("No pending queries matching ID", 12));
+  event.deadline = EventLoop::now() - std::chrono::seconds(1);
+  f.session->publish(event, false);
+  EXPECT_NE(f.take(), "");
+  EXPECT_EQ(f.request("respond", RespondRequest{.id = 2, .payload = {}}, 13),
+            header("No pending queries matching ID", 13));
+  event.name = "other";
+  f.session->publish(event, false);
+  EXPECT_EQ(f.take(), "");
+}
+
+TEST(RpcSession, MonitorStreamsLogLinesUntilStopped) {
+  RpcSessionFixture f;
+  f.greet();
+  f.log.info("early");
+  f.log.debug("too low");
+  EXPECT_EQ(f.request("monitor", MonitorRequest{.log_level = "zzz"}),
+            header("Unknown log level: ZZZ", 9));
+  const std::string start = f.request("monitor", MonitorRequest{.log_level = "info"});
+  EXPECT_TRUE(start.starts_with(header("", 9) + header("", 9)));
+  EXPECT_NE(start.find("[INFO] early"), std::string::npos);
+  EXPECT_EQ(start.find("too low"), std::string::npos);
+  EXPECT_EQ(f.request("monitor", MonitorRequest{.log_level = "info"}, 10),
+            header("Monitor already exists", 10));
+  f.log.warn("live");
+  EXPECT_NE(f.take().find("[WARN] live"), std::string::npos);
+  f.request("stop", StopRequest{.stop = 9}, 11);
+  f.log.warn("after");
+  EXPECT_EQ(f.take(), "");
+}
+
+TEST(RpcSession, SlowConsumersLoseQueriesWithWarning) {
+  RpcSessionFixture f;
+  f.greet();
+  f.request("stream", StreamRequest{.type = "*"});
+  HandlerEvent event;
+  event.kind = HandlerEvent::Kind::query;
+  event.payload = std::string(1U << 20, 'x');
+  for (int i = 0; i < 20; ++i) f.session->publish(event, false);
+  EXPECT_LT(f.session->output().size(), RpcSession::output_bytes_max + (2U << 20));
+  EXPECT_TRUE(f.session->busy());
+  f.take();
+  EXPECT_FALSE(f.session->busy());
+  EXPECT_GT(f.log.limit_count("rpc_output").times, 0U);
+}
+
+TEST(RpcSession, ForwardsHostingCommandsToBackend) {
+  RpcSessionFixture f;
+  f.greet();
+  EXPECT_EQ(
+      f.request("host-member", HostMemberRequest{.name = "n", .tags = {}, .advertise = "10.0.0.1"}),
+      header("", 9));
+  EXPECT_EQ(
+      f.request("member-tags", MemberTagsRequest{.member = "n", .tags = {}, .delete_tags = {"x"}}),
+      header("", 9));
+  EXPECT_EQ(f.request("unhost-member", UnhostMemberRequest{.name = "n"}), "");
+  f.pending.at(0)();
+  EXPECT_EQ(f.take(), header("not today", 9));
+  EXPECT_EQ(f.asked, (std::vector<std::string>{"host-member n at 10.0.0.1", "member-tags n",
+                                               "unhost-member n"}));
+}
+
+TEST(RpcSession, HostileInputCloses) {
+  const std::vector<std::string> inputs{
+      std::string(100, '\x91'),                             // nested too deep
+      "\xdb\xff\xff\xff\xff" + std::string(2U << 20, 'x'),  // a header of 4 GiB
+      "\xdf\xff\xff\xff\xff\xc1",                           // a map of 4 billion pairs
+      "\xc1",
+      "\x05",
+  };
+  for (const std::string& input : inputs) {
+    RpcSessionFixture f;
+    f.session->receive(input);
+    EXPECT_TRUE(f.session->closing()) << input.substr(0, 8);
+    EXPECT_EQ(f.session->output(), "");
+    f.session->receive("more");
+    EXPECT_EQ(f.session->output(), "");
+  }
+}
+
+TEST(RpcSession, OneMebibyteIsTheLimit) {
+  RpcSessionFixture f;
+  f.greet();
+  ForceLeaveRequest request{.node = std::string((1U << 20) - 200, 'x')};
+  EXPECT_EQ(f.request("force-leave", request), header("", 9));
+  request.node = std::string((1U << 20) + 1, 'x');
+  EXPECT_EQ(f.request("force-leave", request), "");
+  EXPECT_TRUE(f.session->closing());
+}
+
+TEST(RpcSession, StreamsAreBounded) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string bytes;
+  for (std::uint64_t i = 0; i <= RpcStreams::streams_max; ++i) {
+    append(bytes, RequestHeader{.command = "stream", .sequence = 100 + i});
+    append(bytes, StreamRequest{.type = "user"});
+  }
+  const std::string answers = f.ask(bytes);
+  EXPECT_TRUE(answers.ends_with(header("Too many streams", 100 + RpcStreams::streams_max)));
+  EXPECT_TRUE(answers.starts_with(header("", 100)));
+  std::string filters = "user";
+  for (std::size_t i = 0; i < RpcStreams::stream_filters_max; ++i) filters += ",user";
+  EXPECT_EQ(f.request("stream", StreamRequest{.type = filters}), header("Invalid event filter", 9));
+}
+
+TEST(RpcSession, WrongTokenLogLinesAreRateLimited) {
+  RpcSessionFixture f;
+  LogLimiter limiter;
+  f.log.limit_by(&limiter);
+  f.access.tokens.admin = "right";
+  f.greet();
+  const std::size_t before = f.log.ring().size();
+  const Instant start = EventLoop::now();
+  for (int i = 0; i < 100; ++i) {
+    EXPECT_EQ(f.request("auth", AuthRequest{.key = "wrong"}),
+              header("Invalid authentication token", 9));
+  }
+  EXPECT_GE(f.log.ring().size() - before, LogLimiter::refused_lines_max);
+  const auto more_seconds =
+      static_cast<std::size_t>((EventLoop::now() - start) / std::chrono::seconds(1));
+  EXPECT_LE(f.log.ring().size() - before, (1 + more_seconds) * LogLimiter::refused_lines_max);
+}
+
+TEST(RpcSession, DetectsPartialRequests) {
+  RpcSessionFixture f;
+  EXPECT_FALSE(f.session->introduced());
+  f.greet();
+  EXPECT_TRUE(f.session->introduced());
+  EXPECT_FALSE(f.session->has_partial_request());
+  const std::uint64_t taken = f.session->requests_taken();
+  std::string bytes;
+  append(bytes, RequestHeader{.command = "event", .sequence = 2});
+  f.session->receive(bytes.substr(0, 4));
+  EXPECT_TRUE(f.session->has_partial_request());
+  f.session->receive(bytes.substr(4));
+  EXPECT_TRUE(f.session->has_partial_request());
+  EXPECT_EQ(f.session->requests_taken(), taken);
+  bytes.clear();
+  append(bytes, EventRequest{.name = "x", .payload = {}, .coalesce = false});
+  f.session->receive(bytes);
+  EXPECT_FALSE(f.session->has_partial_request());
+  EXPECT_EQ(f.session->requests_taken(), taken + 1);
+}
+
+TEST(RpcSession, StatsReturnsBackendStatistics) {
+  RpcSessionFixture f;
+  f.greet();
+  std::string bytes;
+  append(bytes, RequestHeader{.command = "stats", .sequence = 3});
+  std::string expected = header("", 3);
+  append_stats(expected, {{"agent", {{"name", "x"}}}});
+  EXPECT_EQ(f.ask(bytes), expected);
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,34 @@
+#include "agent/discovery/remote/directories.h"
+
+#include "tests/agent/cells_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+TEST_F(LookupTest, DirectorySendsALongBodyOnlyAsFastAsItIsRead) {
+  std::list<std::string> chunks(30, std::string(100'000, 'x'));
+  serve({.kind = fleet::ChannelKind{99}, .handler = [&](Bytes, const auto& reply) {
+           send_body(directory(), *reply,
+                     {"head", "x", std::make_unique<ListedChunks>(chunks, ChunkSource::Then::end)});
+         }});
+  RemoteBody body(client(), fleet::ChannelKind{99}, "");
+  run_for(1s);
+  EXPECT_EQ(body.head(), "head");
+  EXPECT_EQ(chunks.size(), 27u);
+  EXPECT_TRUE(read_all(body) == std::string(3'000'001, 'x'));
+}
+
+TEST_F(LookupTest, BodyFailsIfTheDirectoryStopsInTheMiddle) {
+  std::list<std::string> chunks{"part"};
+  serve({.kind = fleet::ChannelKind{99}, .handler = [&](Bytes, const auto& reply) {
+           send_body(directory(), *reply,
+                     {.rest = std::make_unique<ListedChunks>(chunks, ChunkSource::Then::wait)});
+         }});
+  RemoteBody body(client(), fleet::ChannelKind{99}, "");
+  run_for(1s);
+  server.reset();
+  EXPECT_TRUE(read_all(body).contains("the connection was lost"));
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,39 @@
+#include "agent/discovery/remote/dns_lookup.h"
+
+#include "tests/agent/cells_fixture.h"
+#include "tests/agent/discovery/ask.h"
+
+namespace starling::agent {
+namespace {
+
+struct AnswersFrom {
+  MembersMirror& members;
+  ServiceIndex services{members, {}};
+  DnsAnswers answers{members, services, {}};
+};
+
+TEST_F(LookupTest, CachedDnsAnswersOutliveTheDirectoryOnlyIfTheyHaveRecords) {
+  AnswersFrom all{cluster.fleet_node(0).view.members()}, cell{cluster.host(5).mirror};
+  serve(dns_lookups(all.answers));
+  const Config config;
+  DnsForwarder forwarder(client(), config);
+  const auto outcome = [&](const std::string& member) {
+    std::vector<std::byte> answer;
+    forwarder.answer(cell.answers, question_of({.name = member + ".node.starling"}), {},
+                     [&](auto given) { answer = std::move(given); });
+    within(5s, [&] { return !answer.empty(); });
+    return static_cast<DnsOutcome>(answer.at(3) & std::byte{0xf});
+  };
+  EXPECT_EQ(outcome(layout.name_of(35)), DnsOutcome::fine);
+  EXPECT_EQ(outcome("unknown"), DnsOutcome::no_such_name);
+  server.reset();
+  EXPECT_EQ(outcome("unknown"), DnsOutcome::no_such_name);
+  run_for(config.dns_ttl);
+  EXPECT_EQ(outcome("unknown"), DnsOutcome::server_failure);
+  EXPECT_EQ(outcome(layout.name_of(35)), DnsOutcome::fine);
+  EXPECT_EQ(outcome(layout.name_of(36)), DnsOutcome::server_failure);
+  EXPECT_EQ(outcome(layout.name_of(6)), DnsOutcome::fine);
+}
+
+}  // namespace
+}  // namespace starling::agent

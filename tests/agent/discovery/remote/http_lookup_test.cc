@@ -1,0 +1,56 @@
+#include "agent/discovery/remote/http_lookup.h"
+
+#include "tests/agent/cells_fixture.h"
+
+namespace starling::agent {
+namespace {
+
+HttpRoutes routes_that_return(const std::string& text) {
+  HttpRoutes routes;
+  for (const std::string_view path : {"/v1/members", "/v1/stream", "/v1/kv"}) {
+    routes.add({.method = "GET",
+                .path = path,
+                .handler = [text](const HttpRequest& request, const HttpDone& done) {
+                  done({.body = text + std::string(request.argument("topics"))});
+                }});
+  }
+  return routes;
+}
+
+TEST_F(LookupTest, OnlyRoutesAboutMembersReachTheDirectory) {
+  HttpRoutes remote = routes_that_return("remote"), local = routes_that_return("local");
+  serve(http_lookups(directory(), remote));
+  HttpForwarder forwarder(client(), cluster.host(5).mirror, local);
+  const auto get = [&](const HttpRequest& request) {
+    HttpResponse response;
+    local.find("GET", request.path).route->handler(request, [&](HttpResponse given) {
+      response = std::move(given);
+    });
+    run_for(100ms);
+    return response.rest ? read_all(*response.rest) : response.body;
+  };
+  EXPECT_EQ(get({.path = "/v1/members"}), "remote");
+  EXPECT_EQ(get({.path = "/v1/members", .arguments = {{"scope", "cell"}}}), "local");
+  EXPECT_EQ(get({.path = "/v1/kv"}), "local");
+
+  const auto forge = [&](const std::string& path) {
+    return call(fleet::ChannelKind::http_lookup, {address_of(0)},
+                fleet::encode_fields(std::tuple(path, Tags{{"topics", "kv,map"}}, std::string())));
+  };
+  EXPECT_EQ(forge("/v1/kv").error, "unknown route");
+  EXPECT_EQ(forge("/v1/stream").responses.at(1), "remotemap");
+}
+
+TEST(MergedEventStreams, NeverSplitAnEvent) {
+  std::list<std::string> first{"a", "", "b\n", "\n", "c\n\n"}, second{"x\n\n", "y\n\n"};
+  const auto merged =
+      merge_event_streams({std::make_unique<ListedChunks>(first, ChunkSource::Then::wait),
+                           std::make_unique<ListedChunks>(second, ChunkSource::Then::wait)});
+  std::string all;
+  for (std::string chunk; merged->read(chunk) == ChunkSource::Then::more; chunk.clear())
+    all += chunk;
+  EXPECT_EQ(all, "ab\n\nx\n\nc\n\ny\n\n");
+}
+
+}  // namespace
+}  // namespace starling::agent

@@ -1,0 +1,139 @@
+// Tests replay protection for datagrams, the cluster clock and the set of Serf endpoints.
+#include "core/state/freshness.h"
+
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "io/environment.h"
+#include "tests/support/timed_node.h"
+
+namespace starling::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::vector<SentPacket> ping_with(TimedNode& node, EnvelopeKind kind, std::int64_t age_s = 0) {
+  node.receive(node.sealed(Ping{.sequence = SequenceNumber{1}, .node = "me"}, kind, age_s));
+  return node.take_packets();
+}
+
+std::uint64_t reported_offset(TimedNode& node, TraceKind kind) {
+  for (const CapturedEvent& event : node.take_events()) {
+    if (event.is(kind)) return event.number();
+  }
+  return 0;
+}
+
+TEST(Freshness, StalePingGetsTheTimeButNoAck) {
+  for (const EnvelopeKind kind : {EnvelopeKind::timed, EnvelopeKind::contact}) {
+    TimedNode node;
+    EXPECT_EQ(node.envelope_of(ping_with(node, kind, 31).at(0).bytes).time, EnvelopeTime{1000});
+    EXPECT_EQ(reported_offset(node, TraceKind::stale_envelope), 31u);
+    EXPECT_EQ(node.stats().counters.pings_answered, 0u);
+    ping_with(node, kind, 30);
+    EXPECT_EQ(node.stats().counters.pings_answered, 1u);
+  }
+}
+
+TEST(Freshness, TimeNoticesAreRateLimited) {
+  TimedNode node;
+  std::size_t notices = 0;
+  for (int i = 0; i < 100; ++i) notices += ping_with(node, EnvelopeKind::timed, 99).size();
+  EXPECT_EQ(notices, 64u);
+  EXPECT_EQ(node.stats().counters.stale_envelopes, 100u);
+}
+
+TEST(Freshness, LaterTimeIsAdoptedAndReported) {
+  TimedNode node;
+  const SentPacket ack = ping_with(node, EnvelopeKind::timed, -500).at(0);
+  EXPECT_EQ(node.envelope_of(ack.bytes).time, EnvelopeTime{1500});
+  EXPECT_EQ(reported_offset(node, TraceKind::clock_stepped), 500u);
+  node.advance(40s);
+  EXPECT_NEAR(static_cast<double>(reported_offset(node, TraceKind::clock_behind)), 500, 1);
+  ping_with(node, EnvelopeKind::timed, -460);
+  EXPECT_EQ(node.stats().counters.stale_envelopes, 1u) << "the adopted time must keep running";
+}
+
+TEST(Freshness, EnvelopeFollowsThePeerAtAnAddress) {
+  using enum EnvelopeKind;
+  TimedNode node;
+  for (const EnvelopeKind kind : {timed, serf, contact, serf, timed})
+    EXPECT_EQ(node.envelope_of(ping_with(node, kind).at(0).bytes).kind,
+              kind == serf ? serf : timed);
+}
+
+TEST(Freshness, DisabledSerfEnvelopeIsRejected) {
+  TimedNode node(/*serf_envelope=*/false);
+  EXPECT_TRUE(ping_with(node, EnvelopeKind::serf).empty());
+  EXPECT_EQ(node.stats().counters.packets_dropped, 1u);
+  EXPECT_EQ(node.envelope_of(ping_with(node, EnvelopeKind::contact).at(0).bytes).kind,
+            EnvelopeKind::timed);
+}
+
+// Returns whether a parent and its child use the same nonce for their next ack.
+bool fork_repeats_nonce(const Environment& environment) {
+  TimedNode peer;
+  EngineOptions options = peer.options();
+  options.environment = environment;
+  LoneNode node(options);
+  const auto next_nonce = [&] {
+    node.receive(
+        peer.sealed(Ping{.sequence = SequenceNumber{1}, .node = "me"}, EnvelopeKind::serf));
+    return to_vector(Bytes(node.take_packets().at(0).bytes).subspan(1, nonce_bytes));
+  };
+  next_nonce();  // leaves unused nonces in memory
+  std::array<int, 2> ends;
+  CHECK(::pipe(ends.data()) == 0);
+  const pid_t child = ::fork();
+  const ByteVector own = next_nonce();
+  if (child == 0) ::_exit(::write(ends[1], own.data(), own.size()) < 0);
+  ::close(ends[1]);
+  ByteVector other(own.size());
+  EXPECT_EQ(::read(ends[0], other.data(), other.size()), std::ssize(other));
+  ::close(ends[0]);
+  ::waitpid(child, nullptr, 0);
+  return own == other;
+}
+
+TEST(Freshness, NoncesDifferAfterFork) {
+  EXPECT_FALSE(fork_repeats_nonce(io::system_environment()));
+  EXPECT_TRUE(fork_repeats_nonce({}));
+}
+
+TEST(ClusterClock, PauseBeforeWitnessingIsNotCountedTwice) {
+  std::atomic<EnvelopeTime> latest{};
+  ClusterClock clock(latest, Instant(1s));
+  clock.witness(EnvelopeTime{5'000});
+  clock.tick(Instant(101s));
+  clock.tick(Instant(103s));
+  EXPECT_EQ(clock.time(), EnvelopeTime{5'002});
+}
+
+TEST(SerfEndpoints, OverflowLosesNoEndpoint) {
+  ByteVector memory(SerfEndpoints::footprint(1) + cache_line_bytes);
+  Arena arena(memory);
+  SerfEndpoints endpoints(arena, 1);
+  const IpAddress address = IpAddress::v4(10, 0, 0, 1);
+  for (std::uint16_t port = 0; port < 999; ++port) endpoints.add({address, port});
+  for (std::uint16_t port = 0; port < 99; ++port) endpoints.remove({address, port});
+  for (std::uint16_t port = 99; port < 999; ++port)
+    EXPECT_TRUE(endpoints.contains({address, port}));
+}
+
+TEST(SerfEndpoints, LargeSetAddsAndRemovesBeyondItsFrontTable) {
+  constexpr std::uint32_t count = 80'000;
+  std::vector<std::byte> memory(SerfEndpoints::footprint(131'072) + cache_line_bytes);
+  Arena arena(memory);
+  SerfEndpoints set(arena, 131'072);
+  const auto peer = [](std::uint32_t i) {
+    return Endpoint{IpAddress::v4(10, 0, 0, static_cast<std::uint8_t>(i)),
+                    static_cast<std::uint16_t>(i >> 8)};
+  };
+  for (std::uint32_t i = 0; i < count; ++i) set.add(peer(i));
+  for (std::uint32_t i = 0; i < count; i += 2) set.remove(peer(i));
+  for (std::uint32_t i = 0; i < count; ++i) ASSERT_EQ(set.contains(peer(i)), i % 2 == 1) << i;
+}
+
+}  // namespace
+}  // namespace starling::test

@@ -1,0 +1,38 @@
+#include "tests/lib/c/cluster.h"
+
+namespace starling::test {
+namespace {
+
+TEST_F(Cluster, ExplainShowsRttAndASuspicion) {
+  const Options swim{{"detect", "off"}, {"disable_coordinates", "false"}};
+  Program &a = start("a", 1, swim), &b = start("b", 2, swim);
+  join(b, 1);
+  run(5000);
+  EXPECT_TRUE(finish(a, starling_explain(a.node, "b")).pairs.contains("rtt_us"));
+  EXPECT_EQ(finish(a, starling_explain(a.node, "c")).result, STARLING_ENOTFOUND);
+  b.reached = false;
+  run(3000);
+  EXPECT_EQ(names(a, STARLING_MEMBER_SUSPECT), std::set<std::string>{"b"});
+  auto known = finish(a, starling_explain(a.node, "b")).pairs;
+  EXPECT_EQ(known["state"] + " by " + known["accusers"], "suspect by a");
+}
+
+TEST_F(Cluster, RestoredNodeRejoinsWithItsKeysAndAHigherIncarnation) {
+  const Options encrypted{{"encrypt_key", first_key}};
+  Program &a = start("a", 1, encrypted), &b = start("b", 2, encrypted);
+  join(b, 1);
+  run(2000);
+  const std::string state = finish(b, starling_save_state(b.node)).text;
+  finish(b, starling_leave(b.node));
+  const Config again = config("b", 3, {{"encrypt_key", second_key}});
+  ASSERT_EQ(starling_config_restore(again.get(), state.data(), state.size()), STARLING_OK);
+  b.reached = false;
+  start(3, again);
+  run(10'000);
+  auto known = finish(a, starling_explain(a.node, "b")).pairs;
+  EXPECT_EQ(known["status"], "alive");
+  EXPECT_GT(std::stoi(known["incarnation"]), 64);
+}
+
+}  // namespace
+}  // namespace starling::test

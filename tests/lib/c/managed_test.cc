@@ -1,0 +1,134 @@
+#include <poll.h>
+
+#include <thread>
+#include <utility>
+
+#include "tests/lib/c/application.h"
+
+namespace starling::test {
+namespace {
+
+constexpr int wait_ms = 60'000;
+
+struct Managed {
+  Managed(const std::string& name, const Options& more) {
+    const Config config =
+        config_of({{"node_name", name}, {"bind", "127.0.0.1:0"}, {"encrypt_key", first_key}}, more);
+    result = starling_start(config.get(), &node);
+  }
+  ~Managed() { starling_stop(node, 0); }
+  std::string address(const std::string& host = "127.0.0.1") const {
+    starling_address own{};
+    starling_local_address(node, &own);
+    return host + ":" + std::to_string(own.port);
+  }
+  // Skips events until one of `kind` with `request` as its request id.
+  ReportedEvent next(starling_event_kind kind, starling_request request = 0) const {
+    starling_event event{.size = sizeof event};
+    while (starling_next_event(node, &event, wait_ms) == 1) {
+      if (event.kind == kind && event.request_id == request) return ReportedEvent(event);
+    }
+    ADD_FAILURE() << "no event of kind " << kind;
+    return {};
+  }
+  void wait_for_peer() const {
+    for (int joins = 0; joins < 2; ++joins) next(STARLING_MEMBER_JOIN);
+  }
+  void broadcast(int number) const {
+    const std::string name = std::to_string(number);
+    next(STARLING_COMPLETE, starling_broadcast(node, name.c_str(), nullptr, 0, nullptr));
+  }
+  starling_node* node = nullptr;
+  int result = STARLING_OK;
+};
+
+TEST(ManagedNode, JoinsByNameListsMembersAndLeaves) {
+  Managed a("a", {{"shards", "2"}}), b("b", {{"start_join", a.address("localhost")}});
+  ASSERT_EQ(b.result, STARLING_OK) << starling_last_error();
+  starling_member* members = nullptr;
+  EXPECT_EQ(starling_members(b.node, &members), 2);
+  starling_free(members);
+  starling_broadcast(b.node, "last", nullptr, 0, nullptr);
+  EXPECT_EQ(starling_stop(std::exchange(b.node, nullptr), wait_ms), STARLING_OK);
+  EXPECT_EQ(a.next(STARLING_USER_EVENT).name, "last");
+  EXPECT_EQ(a.next(STARLING_MEMBER_LEAVE).name, "b");
+}
+
+TEST(ManagedNode, StartReportsAUsedPortAndAFailedJoin) {
+  const Managed a("a", {});
+  EXPECT_EQ(Managed("b", {{"bind", a.address()}}).result, STARLING_ESYSTEM);
+  EXPECT_EQ(Managed("b", {{"start_join", "127.0.0.1:1"}}).result, STARLING_EFAILED);
+  EXPECT_TRUE(std::string(starling_last_error()).contains("127.0.0.1:1"));
+}
+
+TEST(ManagedNode, DescriptorIsReadableOnlyWhileEventsArePending) {
+  const Managed a("a", {});
+  pollfd events{.fd = starling_event_fd(a.node), .events = POLLIN};
+  EXPECT_EQ(poll(&events, 1, wait_ms), 1);
+  a.next(STARLING_MEMBER_JOIN);
+  EXPECT_EQ(poll(&events, 1, 0), 0);
+}
+
+TEST(ManagedNode, EventsOfConcurrentThreadsAllArrive) {
+  const Managed a("a", {}), b("b", {{"start_join", a.address()}});
+  a.wait_for_peer();
+  std::vector<std::jthread> threads;
+  for (const char* name : {"x", "y", "z"}) {
+    threads.emplace_back([&b, name] {
+      for (char i = 0; i < 100; ++i) EXPECT_GT(starling_broadcast(b.node, name, &i, 1, nullptr), 0);
+    });
+  }
+  std::map<std::string, int> received;
+  for (int i = 0; i < 300; ++i) {
+    const ReportedEvent event = a.next(STARLING_USER_EVENT);
+    ASSERT_EQ(event.text.at(0), received[event.name]++);
+  }
+}
+
+TEST(ManagedNode, ApplicationThatReadsNothingStillTakesKeysAndLearnsOfItsLoss) {
+  const Managed idle("a", {{"event_queue_bytes", "65536"}});
+  const Managed b("b", {{"start_join", idle.address()}});
+  for (int i = 0; i < 500; ++i) b.broadcast(i);
+  std::this_thread::sleep_for(std::chrono::seconds(2));  // the application stalls
+  const starling_request install = starling_keys(b.node, STARLING_KEYS_INSTALL, second_key);
+  EXPECT_EQ(b.next(STARLING_COMPLETE, install).count, 2u);
+  EXPECT_GT(idle.next(STARLING_OVERFLOW).count, 0u);
+  EXPECT_TRUE(idle.next(STARLING_KEYS_CHANGED).pairs.contains(second_key));
+}
+
+TEST(ManagedNode, StalledApplicationReceivesEveryAckedMessage) {
+  const Managed idle("a", {{"event_queue_bytes", "65536"}});
+  const Managed b("b", {{"start_join", idle.address()}});
+  std::this_thread::sleep_for(std::chrono::milliseconds(1100));  // the application stalls
+  const std::string text(100'000, 'x');
+  int acked = 0;
+  for (; acked < 1'000; ++acked) {
+    const starling_request request = starling_send(b.node, "a", text.data(), text.size(), 1);
+    if (b.next(STARLING_COMPLETE, request).result != STARLING_OK) break;
+  }
+  ASSERT_TRUE(acked > 0 && acked < 1'000) << acked;
+  for (; acked > 0; --acked) ASSERT_TRUE(idle.next(STARLING_MESSAGE).text == text);
+}
+
+TEST(ManagedNode, SlowReaderWithAFullQueueStillTakesKeys) {
+  const Managed slow("a", {{"event_queue_bytes", "65536"}});
+  const Managed b("b", {{"start_join", slow.address()}});
+  slow.wait_for_peer();
+  for (const std::size_t bytes : {1, 100'000}) {
+    // These completions keep the reader busy, ahead of the large message.
+    for (int i = 0; i < 200; ++i) starling_keys(slow.node, STARLING_KEYS_LOCAL, nullptr);
+    const std::string text(bytes, 'x');
+    b.next(STARLING_COMPLETE, starling_send(b.node, "a", text.data(), bytes, 1));
+  }
+  const std::jthread reader([&](std::stop_token stop) {
+    for (starling_event event{.size = sizeof event}; !stop.stop_requested();) {
+      starling_next_event(slow.node, &event, 0);
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+  });
+  EXPECT_EQ(b.next(STARLING_COMPLETE, starling_keys(b.node, STARLING_KEYS_LIST, nullptr)).count,
+            2u);
+}
+
+}  // namespace
+}  // namespace starling::test

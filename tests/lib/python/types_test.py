@@ -1,0 +1,26 @@
+"""Runs `mypy --strict` on the package and the examples, and checks that it rejects misuse of both interfaces."""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+# With --strict, an ignore comment without an error is itself an error.
+MISUSE = """
+import starling
+async def misuse(node: starling.Node, other: starling.AsyncNode) -> None:
+    count: int = node.join("seed") + await other.join("seed")
+    node.join(7)  # type: ignore[arg-type]
+    node.query("name").absent  # type: ignore[attr-defined]
+    await other.kv_set("key", "value", ttl="1s")  # type: ignore[arg-type]
+"""
+
+if not shutil.which("mypy"):
+    print("mypy is not installed")
+    sys.exit(77)
+with tempfile.TemporaryDirectory() as directory:
+    pathlib.Path(directory, "misuse.py").write_text(MISUSE)
+    sys.exit(subprocess.call(["mypy", "--strict", f"--cache-dir={os.devnull}", ROOT / "lib/python/starling", "misuse.py",
+                              *ROOT.glob("docs/examples/managed/*.py")], cwd=directory, env=os.environ | {"PYTHONPATH": ""}))

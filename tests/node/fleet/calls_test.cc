@@ -1,0 +1,94 @@
+#include "node/fleet/calls.h"
+
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, CallSkipsASilentServerAndRunsOnlyOnce) {
+  int executions = 0;
+  const CallServer::Options echo{.kind = ChannelKind{99},
+                                 .handler = [&](Bytes request, const auto& reply) {
+                                   ++executions;
+                                   reply->send(as_text(request));
+                                   reply->finish();
+                                 }};
+  const CallServer first(cluster.fleet_node(25).channels, echo),
+      second(cluster.fleet_node(15).channels, echo);
+  const std::vector servers{address_of(35), address_of(25), address_of(15)};
+  cluster.power_off(35);
+  cluster.world().network().conditions().loss = 0.15;
+  for (int calls = 1; calls <= 10; ++calls) {
+    EXPECT_EQ(call(ChannelKind{99}, servers, "x").responses, std::vector<std::string>{"x"});
+    EXPECT_EQ(executions, calls);
+  }
+}
+
+TEST_F(FleetTest, CallFailsOverAndKeepsTheErrorIfNoOtherServerAccepts) {
+  const CallServer failing(cluster.fleet_node(25).channels,
+                           {.kind = ChannelKind{99}, .handler = [](Bytes, const auto& reply) {
+                              reply->finish("isolated");
+                            }});
+  const CallServer healthy(
+      cluster.fleet_node(15).channels,
+      {.kind = ChannelKind{99}, .handler = [](Bytes, const auto& reply) { reply->finish(); }});
+  for (const auto& [second, expected] : {std::pair(15u, ""), std::pair(35u, "isolated")}) {
+    std::string error = "running";
+    const Call running(cluster.fleet_node(5).channels,
+                       {.kind = ChannelKind{99},
+                        .servers = {address_of(25), address_of(second)},
+                        .failover = true,
+                        .on_end = [&](std::string_view text) { error = text; }});
+    run_for(7s);
+    EXPECT_EQ(error, expected);
+  }
+}
+
+TEST_F(FleetTest, ReplayedRequestIsNotExecuted) {
+  int executions = 0;
+  const CallServer server(
+      cluster.fleet_node(25).channels,
+      {.kind = ChannelKind{99}, .handler = [&](Bytes, const auto&) { ++executions; }});
+  std::string recorded;
+  for (int i = 0; i < 2; ++i) {
+    const auto channel = cluster.fleet_node(5).channels.open(address_of(25), ChannelKind{99});
+    channel->on_message = [&](Bytes accepted) {
+      if (recorded.empty()) recorded.assign("\x02").append(as_text(accepted.subspan(1)));
+      channel->send(recorded);
+    };
+    run_for(1s);
+    EXPECT_EQ(executions, 1);
+  }
+}
+
+TEST_F(FleetTest, IdleClientIsEvictedAndSilentServerTimesOut) {
+  Channels& client = cluster.fleet_node(5).channels;
+  const CallServer silent(
+      cluster.fleet_node(25).channels,
+      {.kind = ChannelKind{99}, .calls_max = 1, .handler = [](Bytes, const auto&) {}});
+  const auto idle = client.open(address_of(25), ChannelKind{99});
+  run_for(CallServer::eviction_time);
+  std::string error;
+  const Call waiting(client, {.kind = ChannelKind{99},
+                              .servers = {address_of(25)},
+                              .response_timeout = 1s,
+                              .on_end = [&](std::string_view text) { error = text; }});
+  run_for(2s);
+  EXPECT_EQ(error, "timed out");
+}
+
+TEST_F(FleetTest, CallNamesTheCauseOfItsFailure) {
+  std::weak_ptr<Reply> served;
+  const CallServer flood(cluster.fleet_node(25).channels,
+                         {.kind = ChannelKind{99}, .handler = [&](Bytes, const auto& reply) {
+                            served = reply;
+                            for (int i = 0; i < 20; ++i) reply->send(std::string(60'000, 'x'));
+                          }});
+  EXPECT_EQ(call(ChannelKind{99}, {address_of(25)}, "").error, "the response is too large");
+  EXPECT_TRUE(within(100ms, [&] { return served.expired(); }));
+  EXPECT_EQ(call(ChannelKind{99}, {}, "").error, "none is alive");
+  EXPECT_EQ(call(ChannelKind{99}, {address_of(35)}, "").error, "not ready, or busy");
+}
+
+}  // namespace
+}  // namespace starling::fleet

@@ -1,0 +1,45 @@
+#include "node/fleet/channels.h"
+
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, ChannelDeliversInOrderDespiteLossAndReportsItsClose) {
+  std::shared_ptr<Channel> accepted;
+  std::vector<std::string> sent, received;
+  cluster.fleet_node(35).channels.listen(ChannelKind{99}, [&](std::shared_ptr<Channel> channel) {
+    accepted = std::move(channel);
+    accepted->on_message = [&](Bytes message) { received.emplace_back(as_text(message)); };
+  });
+  cluster.world().network().conditions().loss = 0.1;
+  const auto opened = cluster.fleet_node(5).channels.open(address_of(35), ChannelKind{99});
+  bool closed = false;
+  opened->on_closed = [&] { closed = true; };
+  for (std::size_t i = 1; i < 30; ++i) opened->send(sent.emplace_back(300 * i, 'x'));
+  run_for(2 * Channels::timeout);
+  EXPECT_EQ(received, sent);
+  EXPECT_FALSE(closed);
+  accepted = nullptr;
+  EXPECT_TRUE(within(3s, [&] { return closed; }));
+}
+
+TEST_F(FleetTest, OversizedMessageClosesTheChannel) {
+  const auto opened =
+      cluster.fleet_node(5).channels.open(address_of(35), ChannelKind::recent_events);
+  bool closed = false;
+  opened->on_closed = [&] { closed = true; };
+  opened->send(std::string(1u << 20, 'x'));
+  EXPECT_TRUE(within(1s, [&] { return closed; }));
+}
+
+TEST_F(FleetTest, ChannelToASilentAgentTimesOut) {
+  const auto opened = cluster.fleet_node(5).channels.open(address_of(35), ChannelKind{99});
+  cluster.power_off(35);
+  bool closed = false;
+  opened->on_closed = [&] { closed = true; };
+  EXPECT_TRUE(within(Channels::timeout + 2s, [&] { return closed; }));
+}
+
+}  // namespace
+}  // namespace starling::fleet

@@ -1,0 +1,56 @@
+#include "node/fleet/feed_server.h"
+
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, SubscriberListsAMemberOnlyWhileItHasTheTag) {
+  EXPECT_EQ(status_at(1, 35), MemberStatus::none);
+  set_tags(35, {{"svc.db", "5432"}});
+  EXPECT_TRUE(within(2s, [&] { return status_at(1, 35) == MemberStatus::alive; }));
+  set_tags(35, {});
+  EXPECT_TRUE(within(2s, [&] { return status_at(1, 35) == MemberStatus::none; }));
+  EXPECT_EQ(status_at(0, 35), MemberStatus::alive);
+}
+
+// A client of the directory at agent 0.
+struct FeedClient {
+  FeedClient(FleetTest& test, const std::vector<std::string>& subscriptions, std::uint32_t credit)
+      : channel(test.cluster.fleet_node(5).channels.open(test.address_of(0),
+                                                         ChannelKind::subscription)) {
+    channel->on_message = [this](Bytes message) {
+      if (const auto row = decode_row(message)) statuses.push_back(row->status);
+    };
+    channel->send(encode_fields(subscriptions));
+    channel->send(encode_fields(credit));
+    test.run_for(1s);
+  }
+  std::shared_ptr<Channel> channel;
+  std::vector<MemberStatus> statuses;
+};
+
+TEST_F(FleetTest, FeedWithoutCreditHoldsItsSnapshotAndChanges) {
+  FeedClient client(*this, {}, 1);
+  set_tags(35, {{"version", "2"}});
+  run_for(2s);
+  EXPECT_EQ(client.statuses.size(), 1u);
+  client.channel->send(encode_fields(100'000u));
+  run_for(1s);
+  EXPECT_EQ(client.statuses.size(), 41u);
+}
+
+TEST_F(FleetTest, ChangeIsSentOnceToEachMatchingSubscriber) {
+  FeedClient parent(*this, {"a.b"}, 9999), value(*this, {"a.b.c=Xy"}, 9999),
+      both(*this, {"a", "a.b.c"}, 9999), other(*this, {"a.b=xy", "a.b.c=z", "a.", "a.b.c.d"}, 9999);
+  set_tags(35, {{"a.b.c", "xY"}});
+  run_for(2s);
+  set_tags(35, {{"ab", "xy"}});
+  run_for(2s);
+  for (const FeedClient* client : {&parent, &value, &both})
+    EXPECT_EQ(client->statuses, (std::vector{MemberStatus::alive, MemberStatus::none}));
+  EXPECT_TRUE(other.statuses.empty());
+}
+
+}  // namespace
+}  // namespace starling::fleet

@@ -1,0 +1,66 @@
+#include "node/fleet/requests.h"
+
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+struct RequestsTest : FleetTest {
+  member::QueryTicket ping() {
+    return cluster.fleet_node(5).requests.send_query(
+        {.name = "_serf_ping", .want_acks = true},
+        {.on_ack = [this](std::string_view) { ++acks; },
+         .on_done = [this] { done = true; },
+         .on_incomplete = [this](std::string_view cell, std::string_view) { incomplete += cell; }},
+        [](const std::string& error) { EXPECT_EQ(error, ""); });
+  }
+  int acks = 0;
+  bool done = false;
+  std::string incomplete;
+};
+
+TEST_F(RequestsTest, QueryReachesACellWhoseBridgesHaveJustFailed) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  for (const std::size_t bridge : {bridges[0], bridges[1]}) cluster.power_off(bridge);
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 38);
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(RequestsTest, QueryNamesTheCellThatDoesNotRespond) {
+  power_off_last_cell();
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 30);
+  EXPECT_EQ(incomplete, "cell-3");
+}
+
+TEST_F(RequestsTest, ForgottenQueryReportsNothing) {
+  for (const Duration delay : {0ms, 3ms, 12ms, 30ms}) {
+    const member::QueryTicket ticket = ping();
+    run_for(delay);
+    cluster.fleet_node(5).requests.forget(ticket);
+    acks = 0;
+    run_for(1s);
+    EXPECT_EQ(acks, 0);
+  }
+}
+
+TEST_F(RequestsTest, NewKeyReachesAllCellsAndTheBackbone) {
+  const std::string key = "MDEyMzQ1Njc4OWFiY2RlZg==";
+  for (const char* change : {"install-key", "use-key"}) {
+    std::uint64_t responses = 0;
+    cluster.fleet_node(5).requests.request_keys(
+        {change, key}, [&](const member::KeyOutcome& outcome, const std::string& error) {
+          EXPECT_EQ(error, "");
+          responses = outcome.num_resp;
+        });
+    ASSERT_TRUE(within(20s, [&] { return responses == 40; }));
+  }
+  EXPECT_TRUE(cluster.fleet_node(20).topology.backbone()->keys().keyring().primary() ==
+              member::decode_key(key).value());
+}
+
+}  // namespace
+}  // namespace starling::fleet

@@ -1,0 +1,21 @@
+#include "node/fleet/roster.h"
+
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, AgentPrefersTheDirectoryOfItsZoneUntilItFails) {
+  const std::size_t agent = in_last_cell(sim::FleetRole::ordinary).front();
+  const auto directories = [&] { return cluster.fleet_node(agent).roster.directories(); };
+  ASSERT_EQ(directories().size(), 3u);
+  EXPECT_EQ(directories().front(), address_of(0));
+  cluster.power_off(0);
+  EXPECT_TRUE(within(1100ms, [&] { return directories().size() == 2; }));
+  cluster.power_off(agent);
+  cluster.start(agent);
+  EXPECT_TRUE(within(1s, [&] { return directories().size() == 2; }));
+}
+
+}  // namespace
+}  // namespace starling::fleet

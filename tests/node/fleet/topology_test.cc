@@ -1,0 +1,37 @@
+#include "node/fleet/topology.h"
+
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(FleetTest, NewBridgesReplaceFailedOnesAndLeaveWhenTheyReturn) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  ASSERT_EQ(bridges.size(), 3u);
+  cluster.power_off(0);  // the only seed
+  for (const std::size_t bridge : bridges) cluster.power_off(bridge);
+  EXPECT_TRUE(within(10s, [&] { return cluster.lists_as_failed(10, bridges[0]); }));
+  EXPECT_EQ(in_last_cell(sim::FleetRole::bridge).size(), 3u);
+  cluster.start(0);
+  for (const std::size_t bridge : bridges) cluster.start(bridge);
+  EXPECT_TRUE(within(
+      30s, [&] { return in_last_cell(sim::FleetRole::bridge) == bridges && cluster.converged(); }));
+  EXPECT_EQ(cluster.checker().violations(), 0u);
+}
+
+TEST_F(FleetTest, OnlyFleetMessagesCrossCells) {
+  std::vector<std::string> received;
+  cluster.host(35).member().direct().read(
+      {DirectMessageKind{63}, DirectMessageKind{100}},
+      [&](const ReplyTo&, Bytes message) { received.emplace_back(as_text(message)); });
+  member::Member& sender = cluster.host(5).member();
+  for (const std::string_view message : {"\x3f", "\x64"})
+    sender.direct().reply({.at = address_of(35), .fleet = message == "\x64"}, as_bytes(message));
+  sender.commands().send(commands::Join{.at = address_of(35)}, {});
+  run_for(1s);
+  EXPECT_EQ(received, std::vector<std::string>{"\x64"});
+  EXPECT_EQ(sender.mirror().size(), 10u);
+}
+
+}  // namespace
+}  // namespace starling::fleet

@@ -1,0 +1,86 @@
+#include "node/order/holdback_queue.h"
+
+#include "tests/node/order/order_cluster.h"
+
+namespace starling::order {
+namespace {
+
+class Holdback : public OrderCluster {
+ protected:
+  // The effect reaches `c` before its cause.
+  void publish_cause_and_effect() {
+    c.holds = {a.number};
+    a.publish({.name = "cause"});
+    run(10ms);
+    b.publish({.order = Order::causal, .name = "effect"});
+    b.publish({.name = "next"});
+    run(10ms);
+  }
+  Node &a = add(), &b = add(), &c = add();
+};
+
+TEST_F(Holdback, CausalEventAndItsSendersLaterEventsWaitForTheCause) {
+  run(3s);
+  publish_cause_and_effect();
+  run(10s);
+  EXPECT_EQ(c.status().held_back, 2u);
+  c.holds = {};
+  run(1ms);
+  EXPECT_EQ(c.got.names, (Texts{"cause", "effect", "next"}));
+}
+
+TEST_F(Holdback, EventThatStaysInACellIsNoDependency) {
+  run(3s);
+  b.peers_are_cell_only = true;
+  publish_cause_and_effect();
+  EXPECT_EQ(c.got.names, (Texts{"effect", "next"}));
+}
+
+TEST_F(Holdback, MissingCauseYieldsAGapAndIsLateIfItArrives) {
+  run(3s);
+  publish_cause_and_effect();
+  run(30s);
+  c.holds = {};
+  run(1ms);
+  ASSERT_EQ(c.got.names, (Texts{"gap", "effect", "next", "cause"}));
+  EXPECT_TRUE(c.got.all[3].late);
+}
+
+TEST_F(Holdback, NewMemberDoesNotWaitForACauseFromBeforeItsJoin) {
+  a.publish({.name = "cause"});
+  run(1s);
+  Node& late = add();
+  b.publish({.order = Order::causal, .name = "effect"});
+  run(10ms);
+  EXPECT_EQ(late.got.names, Texts{"effect"});
+}
+
+TEST_F(Holdback, TimeOrderSortsWithinTheDelayAndMarksLaterArrivals) {
+  c.holds = {a.number};
+  b.holds = {a.number};
+  a.publish({.order = Order::time, .name = "1"});
+  run(10ms);
+  b.publish({.order = Order::time, .name = "2"});
+  run(1s);
+  b.holds = {};
+  run(1s);
+  c.holds = {};
+  run(2s);
+  EXPECT_EQ(b.got.names, (Texts{"1", "2"}));
+  ASSERT_EQ(c.got.names, (Texts{"2", "1"}));
+  EXPECT_TRUE(c.got.all[1].late && !c.got.all[0].late && !b.got.all[0].late);
+}
+
+TEST_F(Holdback, TimestampFollowsAReceivedOneUnlessThatIsFarAhead) {
+  for (const Duration error : {5s, 3600s}) {
+    a.clock_error = error;
+    const auto first = a.publish({.order = Order::time});
+    run(10ms);
+    const auto second = b.publish({.order = Order::time});
+    run(10ms);
+    EXPECT_EQ(second->timestamp > first->timestamp, error == 5s);
+  }
+}
+
+}  // namespace
+}  // namespace starling::order

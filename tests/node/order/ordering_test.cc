@@ -1,0 +1,122 @@
+#include "node/order/ordering.h"
+
+#include "node/order/token.h"
+#include "tests/node/order/order_cluster.h"
+
+namespace starling::order {
+namespace {
+
+using OrderedMembers = OrderCluster;
+
+TEST_F(OrderedMembers, StatusShowsTheLeaderWhileItIsHeard) {
+  Node &a = add(), &leader = add_sequencer();
+  const auto outcome = a.total("a");
+  run(5s);
+  const OrderStatus status = a.status();
+  EXPECT_EQ(status.groups.at(0).head, outcome->position);
+  EXPECT_EQ(status.topics.at(0).sequencer, leader.name);
+  EXPECT_EQ(status.topics.at(0).last, to_text(Cursor{{GroupId::all, outcome->position}}));
+  crash(leader);
+  run(3s);
+  EXPECT_EQ(a.status().groups.at(0).leader, "");
+}
+
+TEST_F(OrderedMembers, AlteredBatchIsRejectedAndTheOriginalIsFetched) {
+  Node &a = add(), &leader = add_sequencer();
+  a.holds = {leader.number};
+  leader.publish({.order = Order::total, .name = "a", .payload = as_bytes("1")});
+  run(10ms);
+  a.inbox[leader.number].rbegin()[1].payload.back() = '2';  // the last is the Serf copy
+  a.holds = {};
+  run(2s);
+  EXPECT_EQ(a.status().counters.rejected, 1u);
+  EXPECT_EQ(a.got.names, Texts{"a"});
+  EXPECT_EQ(a.got.payload, "1");
+}
+
+TEST_F(OrderedMembers, EventOutsideTheTopicsOfItsSequencerIsRejected) {
+  Node &a = add(), &leader = add_sequencer({.sequencer_topics = "logs"});
+  a.holds = {leader.number};
+  leader.total("forged", "logs");
+  run(10ms);
+  auto& batch = a.inbox[leader.number].rbegin()[1];  // the last is the Serf copy
+  batch.payload.replace(batch.payload.find("logs"), 4, "cash");
+  BatchStamp stamp = decode_batch_stamp(as_bytes(batch.stamp)).value();
+  const Token token =
+      TokenKeys().make(TokenKeys::Purpose::broadcast, stamp, as_bytes(batch.payload));
+  stamp.token = token.view();
+  std::array<std::byte, stamp_bytes_max> buffer;
+  Writer out(buffer);
+  encode_batch_stamp(stamp, out);
+  batch.stamp = as_text(out.written());
+  a.holds = {};
+  run(1s);
+  EXPECT_EQ(a.got.names, Texts{});
+  EXPECT_TRUE(a.logged.contains("outside the sequencer's topics"));
+}
+
+TEST_F(OrderedMembers, TopicListWithTheIdOfAnotherGroupIsRejected) {
+  ASSERT_EQ(group_of("cash36965"), group_of("logs69196"));
+  Node &a = add(), &leader = add_sequencer({.sequencer_topics = "cash36965"});
+  a.total("before", "cash36965");
+  run(1s);
+  Node& other = add(&separate, {.sequencer_topics = "logs69196"});
+  run(10s);
+  other.total("foreign", "logs69196");
+  ASSERT_FALSE(a.ordering->publish(a.now(), {.order = Order::total, .topic = "logs69196"}, {}, 0));
+  a.total("after", "cash36965");
+  run(10s);
+  EXPECT_EQ(a.got.names, (Texts{"before", "after"}));
+  EXPECT_EQ(a.status().groups.at(0).leader, leader.name);
+  EXPECT_TRUE(a.logged.contains("same group id"));
+  EXPECT_EQ(other.got.names, Texts{"foreign"}) << "a sequencer prefers its own list";
+}
+
+TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
+  const SigningKey key = SigningKey::generate();
+  const auto trusted = Ed25519Key::from_public(key.open);
+  OrderOptions options{.sequencer_trust = [&](std::string_view) {
+    return SequencerTrust{.hmac = false, .keys = {&*trusted}};
+  }};
+  Node &a = add(nullptr, options), &insider = add(&(separate = {}), {.sequencer_topics = "x"});
+  options.signing_key.assign(key.secret.begin(), key.secret.end());
+  add_sequencer(options).total("signed");
+  insider.total("unsigned", "x");
+  run(1s);
+  EXPECT_EQ(insider.got.names, Texts{"unsigned"});
+  EXPECT_EQ(a.got.names, Texts{"signed"});
+  EXPECT_TRUE(a.logged.contains("invalid token"));
+}
+
+TEST_F(OrderedMembers, VerifiedTopicRejectsEventsThatAreNotSequenced) {
+  Node &a = add(nullptr, {.verified_topics = {"t"}}), &leader = add_sequencer();
+  leader.publish({.topic = "t", .name = "fifo"});
+  leader.total("total");
+  run(1s);
+  EXPECT_EQ(a.got.names, Texts{"total"});
+  EXPECT_EQ(a.status().counters.rejected, 1u);
+}
+
+TEST_F(OrderedMembers, GapInASenderLogKeepsItsPlace) {
+  Node& a = add();
+  a.publish({.name = "before"});
+  run(1ms);
+  a.ordering->on_gap(time, {.count = 3, .sender = 1, .name = a.name});
+  a.publish({.name = "after"});
+  run(1ms);
+  ASSERT_EQ(a.got.names, (Texts{"before", "gap", "after"}));
+  EXPECT_EQ(a.got.all[1].missed, 3u);
+}
+
+TEST_F(OrderedMembers, StatusKeepsTheMostRecentlyUsedTopics) {
+  Node& a = add();
+  for (int i = 0; i <= 4'096; ++i) a.publish({.topic = std::to_string(i)});
+  run(10ms);
+  const auto topics = a.status().topics;
+  EXPECT_EQ(topics.size(), 4'096u);
+  EXPECT_EQ(std::ranges::count(topics, "0", &OrderStatus::Topic::name), 0);
+  EXPECT_EQ(a.got.names.size(), 4'097u);
+}
+
+}  // namespace
+}  // namespace starling::order

@@ -1,0 +1,165 @@
+#include "node/order/sequencer.h"
+
+#include "tests/node/order/order_cluster.h"
+
+namespace starling::order {
+namespace {
+
+using Sequencing = OrderCluster;
+
+TEST_F(Sequencing, EventIsNeitherAckedNorDeliveredBeforeItIsDurable) {
+  Node &a = add(), &leader = add_sequencer();
+  shared.full = true;
+  const auto outcome = a.total("a");
+  run(1s);
+  EXPECT_FALSE(outcome->done);
+  EXPECT_EQ(leader.got.names, Texts{});
+  EXPECT_EQ(leader.status().sequencer_detail, "disk full");
+  shared.full = false;
+  run(1s);
+  EXPECT_TRUE(outcome->ok());
+  EXPECT_EQ(a.got.names, Texts{"a"});
+  EXPECT_EQ(leader.state(), SequencerState::serving);
+}
+
+TEST_F(Sequencing, AppendThatFailsAfterItsWriteIsDeliveredOnce) {
+  Node &a = add(), &leader = add_sequencer();
+  leader.journal->fails_after_write = true;
+  const auto first = a.total("a"), second = a.total("b");
+  run(2s);
+  EXPECT_TRUE(first->ok() && second->ok());
+  EXPECT_EQ(second->position.counter, 2u);
+  EXPECT_EQ(a.got.names, (Texts{"a", "b"}));
+}
+
+TEST_F(Sequencing, RetransmittedFirstAttemptIsNotSequencedAgainAfterRetention) {
+  Node &a = add(), &leader = add_sequencer({.journal_retention_bytes = 1});
+  leader.journal->fails_after_write = true;
+  const auto outcome = a.total("a");
+  run(2ms);  // the leader has responded to the empty opening frame
+  a.drops_messages = a.drops_broadcasts = true;
+  run(2s);
+  a.drops_messages = false;
+  run(1s);
+  EXPECT_EQ(leader.got.names, Texts{"a"});
+  EXPECT_TRUE(outcome->uncertain) << outcome->error;
+}
+
+TEST_F(Sequencing, RetriesAndClientIdsAreDeduplicatedAcrossAFailover) {
+  Node &a = add(), &b = add(), &old = add_sequencer(), &standby = add_sequencer();
+  const auto keyed = a.publish({.order = Order::total, .name = "keyed", .client_id = "k"});
+  run(20ms);
+  a.drops_messages = true;
+  const auto unacked = a.total("unacked");
+  run(20ms);
+  crash(old);
+  const auto unsent = a.total("unsent");
+  ASSERT_FALSE(unacked->done);
+  a.drops_messages = false;
+  report(old, MemberStatus::failed);
+  const auto again = b.publish({.order = Order::total, .name = "again", .client_id = "k"});
+  run(1s);
+  EXPECT_TRUE(again->ok() && again->duplicate);
+  EXPECT_EQ(again->position, keyed->position);
+  EXPECT_TRUE(unacked->ok() && !unacked->duplicate);
+  EXPECT_EQ(unacked->position, (Position{keyed->position.epoch, 2}));
+  EXPECT_GT(unsent->position.epoch, keyed->position.epoch);
+  EXPECT_EQ(b.got.names, (Texts{"keyed", "unacked", "unsent"}));
+  EXPECT_EQ(standby.status().counters.duplicates, 2u);
+}
+
+TEST_F(Sequencing, DeposedLeaderNeitherAcksNorReportsAFalseGap) {
+  Node &a = add(), &b = add(), &old = add_sequencer(), &standby = add_sequencer();
+  old.journal->stalled = true;
+  old.side = b.side = 1;
+  report(old, MemberStatus::failed);
+  const auto current = a.total("current"), stale = b.total("stale");
+  run(1s);
+  ASSERT_TRUE(current->ok());
+  TestReader& reader = b.subscribe({.after = Cursor{{GroupId::all, current->position}}});
+  run(1s);
+  EXPECT_FALSE(stale->done);
+  EXPECT_EQ(old.state(), SequencerState::serving);
+  old.side = b.side = 0;
+  run(2s);
+  EXPECT_TRUE(stale->ok());
+  EXPECT_EQ(reader.names, Texts{"stale"});
+  EXPECT_EQ(old.got.names, (Texts{"current", "stale"}));
+  EXPECT_EQ(standby.status().counters.sequenced, 2u);
+}
+
+TEST_F(Sequencing, EventTooLargeForTheJournalFailsAlone) {
+  Node& a = add();
+  add_sequencer();
+  const Buffer payload(3u << 20);
+  const auto large = a.publish({.order = Order::total, .payload = payload, .fallback = true});
+  a.total("small");
+  run(1s);
+  EXPECT_TRUE(large->error.starts_with("ordered event exceeds the journal's limit"))
+      << large->error;
+  EXPECT_EQ(a.got.names, Texts{"small"});
+}
+
+TEST_F(Sequencing, ReplacedJournalYieldsOneGapEvenIfTheOldClockWasAhead) {
+  Node &a = add(), &old = add(&shared, {}, 1000h);
+  const auto before = a.total("before");
+  run(1s);
+  crash(old);
+  report(old, MemberStatus::left);
+  shared = {};
+  const Node& fresh = add_sequencer();
+  run(1s);
+  const auto after = a.total("after");
+  run(1s);
+  EXPECT_TRUE(fresh.logged.contains("use the same journal")) << fresh.logged;
+  EXPECT_GT(after->position, before->position);
+  EXPECT_EQ(a.got.names, (Texts{"before", "gap", "after"}));
+  TestReader& resumed = a.subscribe({.after = Cursor{{GroupId::all, before->position}}});
+  run(1s);
+  EXPECT_EQ(resumed.names, (Texts{"gap", "after"}));
+}
+
+TEST_F(Sequencing, RandomFailoversUnderLossKeepOneOrderWithoutLossOrRepetition) {
+  Node &a = add(), &b = add();
+  for (int i = 0; i < 3; ++i) add_sequencer();
+  TestReader& reader = b.subscribe({});
+  loss_percent = 10;
+  Rng random(2);
+  Texts sent;
+  for (int i = 0; i < 600; ++i) {
+    a.publish(
+        {.order = Order::total, .name = sent.emplace_back(std::to_string(i)), .timeout = 1min});
+    b.drops_broadcasts = random.next() % 4 == 0;
+    if (random.next() % 25 == 0) nodes[2 + random.next() % 3].journal->fails_after_write = true;
+    if (random.next() % 100 == 0) shared.holder = {.version = shared.holder.version + 1};
+    run(random.next() % 20 * 1ms);
+  }
+  b.drops_broadcasts = false;
+  run(5s);
+  for (Node& node : nodes) EXPECT_EQ(node.got.names, sent) << node.name;
+  EXPECT_EQ(reader.names, sent);
+  EXPECT_EQ(a.status().counters.published, sent.size());
+  EXPECT_GT(b.got.all.back().position.epoch, b.got.all.front().position.epoch);
+}
+
+TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
+  Node &a = add(), &leader = add_sequencer();
+  ReplyTo from{.proven = true};
+  from.at.port = static_cast<std::uint16_t>(a.number + 1);
+  for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    encode_frame({.connection = id, .opening = true, .data = as_bytes(std::string_view("\0", 1))},
+                 out);
+    leader.ordering->on_direct_message(time, from, out.written());
+  }
+  const auto outcome = a.publish({.order = Order::total, .name = "a", .timeout = 30s});
+  run(2s);
+  EXPECT_FALSE(outcome->done);
+  EXPECT_TRUE(leader.logged.contains("too many connections")) << leader.logged;
+  run(15s);
+  EXPECT_TRUE(outcome->ok());
+}
+
+}  // namespace
+}  // namespace starling::order

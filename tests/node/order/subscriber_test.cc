@@ -1,0 +1,190 @@
+#include "node/order/subscriber.h"
+
+#include "tests/node/order/order_cluster.h"
+
+namespace starling::order {
+namespace {
+
+class Subscribing : public OrderCluster {
+ protected:
+  // Sequences each event in a record of its own.
+  void fill(Node& node, int count, std::string_view topic) {
+    for (int i = 0; i < count; ++i) {
+      node.total(std::string(topic) + std::to_string(i), topic);
+      run(20ms);
+    }
+  }
+  const OrderOptions small{.retention_bytes = 1, .journal_retention_bytes = 4'000};
+};
+
+TEST_F(Subscribing, ResumesExactlyAfterEachEventOfABatchOnAnyMember) {
+  Node& a = add();
+  add_sequencer();
+  const Texts names{"a", "b", "c", "d"};
+  for (const std::string& name : names) a.total(name);
+  run(1s);
+  for (Node* const node : {&a, &add()}) {
+    for (std::ptrdiff_t i = 0; i < 4; ++i) {
+      const Position position = a.got.all.at(static_cast<std::size_t>(i)).position;
+      TestReader& reader = node->subscribe({.after = Cursor{{GroupId::all, position}}});
+      run(300ms);
+      EXPECT_EQ(reader.names, Texts(names.begin() + i + 1, names.end()));
+      EXPECT_EQ(reader.consumer->lag(), 0u);
+    }
+  }
+  EXPECT_EQ(a.status().counters.fetches, 0u);
+}
+
+TEST_F(Subscribing, NewMemberStartsWithTheNextEventOrTheOldest) {
+  Node& leader = add_sequencer();
+  fill(leader, 1, "old");
+  run(1s);
+  Node& late = add();
+  TestReader &next = late.subscribe({}), &oldest = late.subscribe({.oldest = true});
+  late.drops_broadcasts = true;
+  fill(leader, 1, "new");
+  late.drops_broadcasts = false;
+  run(2s);
+  EXPECT_EQ(next.names, Texts{"new0"});
+  EXPECT_EQ(oldest.names, (Texts{"old0", "new0"}));
+}
+
+TEST_F(Subscribing, RetentionYieldsAGapOnlyForTopicsThatLostEvents) {
+  Node& leader = add_sequencer(small);
+  fill(leader, 1, "quiet");
+  const Cursor cursor{{GroupId::all, leader.got.all.at(0).position}};
+  fill(leader, 10, "busy");
+  TestReader& busy = leader.subscribe({.topic = "busy", .after = cursor});
+  TestReader& quiet = leader.subscribe({.topic = "quiet", .after = cursor});
+  run(1s);
+  ASSERT_EQ(busy.names, (Texts{"gap", "busy7", "busy8", "busy9"}));
+  EXPECT_EQ(busy.all[0].missed, 7u);
+  EXPECT_EQ(quiet.names, Texts{});
+  EXPECT_EQ(quiet.consumer->cursor(), busy.consumer->cursor());
+}
+
+TEST_F(Subscribing, CommitSurvivesRetentionAndAFailover) {
+  Node &a = add(), &old = add_sequencer(small), &standby = add_sequencer(small);
+  fill(a, 1, "t");
+  const Position position = a.got.all.at(0).position;
+  const auto commit = a.commit("me", Cursor{{GroupId::all, position}});
+  fill(a, 10, "u");
+  EXPECT_TRUE(commit->ok());
+  crash(old);
+  report(old, MemberStatus::failed);
+  run(1s);
+  TestReader& reader = a.subscribe({.name = "me"});
+  run(1s);
+  ASSERT_EQ(reader.names.at(0), "gap");
+  EXPECT_EQ(reader.all[0].after, position);
+  EXPECT_EQ(standby.status().named_consumers.at(0).lag, 10u);
+  a.commit("me", std::nullopt);
+  run(1s);
+  EXPECT_TRUE(standby.status().named_consumers.empty());
+}
+
+TEST_F(Subscribing, CommittedPositionReplacesTheStart) {
+  Node &a = add(), &leader = add_sequencer();
+  fill(a, 3, "t");
+  a.commit("me", Cursor{{GroupId::all, a.got.all.at(1).position}});
+  run(1s);
+  TestReader &known = leader.subscribe({.oldest = true, .name = "me"}),
+             &fresh = a.subscribe({.name = "new"});
+  fill(a, 1, "u");
+  run(1s);
+  EXPECT_EQ(known.names, (Texts{"t2", "u0"}));
+  EXPECT_EQ(fresh.names, Texts{"u0"});
+}
+
+TEST_F(Subscribing, CursorCoversEveryGroup) {
+  MemoryStore& billing = separate = {};
+  Node &a = add(), &all = add_sequencer(), &bills = add(&billing, {.sequencer_topics = "bill"});
+  run(1s);
+  TestReader& reader = a.subscribe({});
+  fill(a, 1, "bill");
+  fill(a, 1, "web");
+  const Cursor cursor = reader.consumer->cursor();
+  EXPECT_FALSE(reader.consumer->cursor_is_id());
+  fill(a, 1, "bills");
+  fill(a, 1, "www");
+  TestReader& resumed = add().subscribe({.after = cursor});
+  run(1s);
+  EXPECT_EQ(std::multiset(resumed.names.begin(), resumed.names.end()),
+            (std::multiset<std::string>{"bills0", "www0"}));
+  EXPECT_EQ(all.status().counters.sequenced, 2u);
+  EXPECT_EQ(bills.status().counters.sequenced, 2u);
+}
+
+TEST_F(Subscribing, MemberWaitsAtAHoleUntilItIsSkipped) {
+  Node &a = add(), &leader = add_sequencer();
+  EXPECT_FALSE(a.ordering->skip("t"));
+  a.drops_broadcasts = a.drops_messages = true;
+  fill(leader, 1, "lost");
+  a.drops_broadcasts = false;
+  fill(leader, 1, "t");
+  EXPECT_EQ(a.status().waiting, 1u);
+  EXPECT_EQ(a.got.names, Texts{});
+  EXPECT_TRUE(a.ordering->skip("t"));
+  run(10ms);
+  EXPECT_EQ(a.got.names, (Texts{"gap", "t0"}));
+}
+
+TEST_F(Subscribing, StepOfTheLeadersClockDoesNotDelayTheStart) {
+  Node& leader = add_sequencer();
+  Node& late = add();
+  late.holds.insert(leader.number);
+  TestReader& reader = late.subscribe({});
+  fill(leader, 2, "t");
+  leader.clock_error = 1h;
+  late.holds.clear();
+  run(2s);
+  EXPECT_EQ(reader.names, (Texts{"t0", "t1"}));
+}
+
+TEST_F(Subscribing, SerfCopiesOfSequencedEventsAreSentAndNotDelivered) {
+  Node& leader = add_sequencer();
+  Node& other = add();
+  other.holds.insert(leader.number);
+  fill(leader, 2, "t");
+  const auto is_copy = [](const Broadcast& event) {
+    return stamp_kind(as_bytes(event.stamp)) == StampKind::serf_copy;
+  };
+  EXPECT_EQ(std::ranges::count_if(other.inbox[leader.number], is_copy), 2);
+  EXPECT_EQ(leader.got.names, (Texts{"t0", "t1"}));
+}
+
+TEST_F(Subscribing, StartIncludesMissedEventsAfterAStepOfTheLeadersClock) {
+  Node& leader = add_sequencer();
+  fill(leader, 1, "old");
+  run(1s);
+  Node& late = add();
+  late.drops_broadcasts = true;
+  TestReader& reader = late.subscribe({});
+  run(1s);
+  fill(leader, 2, "t");
+  leader.clock_error = 1h;
+  late.drops_broadcasts = false;
+  run(2s);
+  EXPECT_EQ(reader.names, (Texts{"t0", "t1"}));
+}
+
+TEST_F(Subscribing, CursorKeepsAnUnknownGroupUntilItIsSkipped) {
+  Node& a = add();
+  add_sequencer();
+  run(11s);
+  const GroupId retired = group_of("a/");
+  TestReader& reader = a.subscribe({.after = Cursor{{retired, {.epoch = 5, .counter = 1}}}});
+  fill(a, 1, "a/x");
+  run(30s);
+  EXPECT_EQ(reader.names, Texts{"a/x0"});
+  EXPECT_TRUE(reader.consumer->cursor().contains(retired));
+  EXPECT_EQ(a.status().waiting, 1u);
+  EXPECT_TRUE(a.ordering->skip("a/x"));
+  run(1s);
+  EXPECT_EQ(reader.names, (Texts{"a/x0", "gap"}));
+  EXPECT_EQ(a.status().waiting, 0u);
+  EXPECT_FALSE(reader.consumer->cursor().contains(retired));
+}
+
+}  // namespace
+}  // namespace starling::order
