@@ -1,4 +1,4 @@
-project('starling', ['c', 'cpp'], version: '1.0.0', license: 'Apache-2.0', meson_version: '>=1.0',
+project('starling', ['c', 'cpp'], version: '2.0.0-dev', license: 'Apache-2.0', meson_version: '>=1.0',
   default_options: ['warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release'])
 
 # Meson 1.0 (Debian 12) does not support cpp_std=c++23.

@@ -122,15 +122,15 @@ def one_title(root):
 def one_version(root):
     """Files that are used without Meson repeat the version of meson.build."""
     project = root / "meson.build"
-    found = project.exists() and re.search(r"^project\(.*? version: '([\d.]+)'", project.read_text())
+    found = project.exists() and re.search(r"^project\(.*? version: '([^']+)'", project.read_text())
     if not found:
         return
     version = found[1]
-    macros = zip(("MAJOR", "MINOR", "PATCH"), version.split("."))
+    macros = zip(("MAJOR", "MINOR", "PATCH"), re.split(r"[.-]", version))
     for name, text in {
         "CHANGELOG.md": f"## {version}\n",
         "README.md": f"version {version}",
-        "debian/changelog": f"starling ({version})",
+        "debian/changelog": f"starling ({version.replace('-', '~')})",
         "docs/guides/edge.md": f"starling:{version}",
         "docs/guides/kubernetes.md": f"starling:{version}",
         "docs/examples/kubernetes/Chart.yaml": f"version: {version}\nappVersion: {version}\n",

@@ -21,7 +21,7 @@ pkgconfig.generate(name: 'starling-static', description: description + ' (static
 foreach name : ['starling-config.cmake', 'starling-config-version.cmake']
   configure_file(input: name + '.in', output: name, install_dir: get_option('libdir') / 'cmake/starling',
     install_tag: 'devel', configuration: {
-      'version': meson.project_version(),
+      'version': meson.project_version().split('-')[0],
       'libdir': get_option('prefix') / get_option('libdir'),
       'includedir': get_option('prefix') / get_option('includedir'),
       'static_link_flags': ';'.join(static_link_flags),

@@ -12,7 +12,7 @@ extern "C" {
 #define STARLING_API __attribute__((visibility("default")))
 
 /* The version of this header; starling_version() returns that of the library. */
-#define STARLING_VERSION_MAJOR 1
+#define STARLING_VERSION_MAJOR 2
 #define STARLING_VERSION_MINOR 0
 #define STARLING_VERSION_PATCH 0
 
@@ -88,7 +88,7 @@ STARLING_API int starling_address_format(const starling_address* address, char* 
    before the process aborts. Applies to the whole process. NULL removes the hook. */
 STARLING_API void starling_set_abort_hook(void (*hook)(const char* message));
 
-/* Returns the library version, such as "1.0.0", as a static string. */
+/* Returns the library version, such as "2.0.0" or "2.1.0-dev", as a static string. */
 STARLING_API const char* starling_version(void);
 
 #ifdef __cplusplus

@@ -9,8 +9,8 @@ from typing import Any
 
 from .errors import InvalidError, LibraryError, from_code
 
-SONAME = "libstarling.so.1"
-VERSION_MAJOR, VERSION_MINOR = 1, 0
+SONAME = "libstarling.so.2"
+VERSION_MAJOR, VERSION_MINOR = 2, 0
 ADDRESS_TEXT_BYTES = 56
 KEYS_LIST, KEYS_INSTALL, KEYS_USE, KEYS_REMOVE, KEYS_LOCAL = 0, 1, 2, 3, 16
 

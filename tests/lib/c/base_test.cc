@@ -25,9 +25,10 @@ TEST(CapiBase, EachCodeHasItsOwnText) {
 }
 
 TEST(CapiBase, HeaderAndLibraryHaveOneVersion) {
-  EXPECT_EQ(starling_version(), std::to_string(STARLING_VERSION_MAJOR) + "." +
-                                    std::to_string(STARLING_VERSION_MINOR) + "." +
-                                    std::to_string(STARLING_VERSION_PATCH));
+  const std::string version = starling_version();
+  EXPECT_EQ(version.substr(0, version.find('-')), std::to_string(STARLING_VERSION_MAJOR) + "." +
+                                                      std::to_string(STARLING_VERSION_MINOR) + "." +
+                                                      std::to_string(STARLING_VERSION_PATCH));
 }
 
 TEST(CapiBase, FailedAssertionCallsTheHook) {

@@ -68,7 +68,7 @@ class HeaderTest(unittest.TestCase):
 
     def test_package_has_the_version_of_the_header(self):
         version = ".".join(re.findall(r"#define STARLING_VERSION_\w+ (\d+)", HEADERS))
-        self.assertIn(f'version = "{version}"', (ROOT / "lib/python/pyproject.toml").read_text())
+        self.assertRegex((ROOT / "lib/python/pyproject.toml").read_text(), f'version = "{version}(-dev)?"')
 
 
 if __name__ == "__main__":
