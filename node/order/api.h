@@ -125,7 +125,8 @@ struct Subscription {
   std::optional<Cursor> after = {};
   bool oldest = false;
   // The name of a durable consumer, at most consumer_name_bytes_max bytes. In each log for which
-  // the name has a committed position (Ordering::commit), that position replaces the start.
+  // the name has a committed position (Ordering::commit), that position replaces the start. In the
+  // other logs, the leader commits the start before the first progress delivery.
   std::string name = {};
   bool optimistic = false;  // also deliver tentative and void events
   bool total_only = false;  // omit FIFO, causal and time order events and their gaps

@@ -1,6 +1,7 @@
 #include "node/order/archive.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace starling::order {
 
@@ -111,12 +112,21 @@ bool Archive::commit(const Commit& commit) {
              *commit.position > stored || stored > head()) {
     // A position beyond the head is not from this journal, and must not block later commits.
     stored = *commit.position;
+    known->second.at_oldest = false;
   }
+  return true;
+}
+
+bool Archive::register_consumer(const Fetch& fetch, TimeWindow window) {
+  if (consumers_.contains(fetch.name)) return true;
+  if (!commit({fetch.name, locate(fetch, window)})) return false;
+  consumers_.find(fetch.name)->second.at_oldest = fetch.start == Fetch::Start::oldest;
   return true;
 }
 
 std::uint64_t Archive::complete_record(Buffer& record, Names names, std::size_t retention_bytes) {
   std::uint64_t needed = first_number_;
+  Position next_start = start_;
   std::size_t bytes = bytes_ + record.size() + record_overhead_bytes;
   for (auto old = records_.begin(); old != records_.end() && bytes > retention_bytes; ++old) {
     for (Reader in(old->commits); in.left() > 0;) {
@@ -124,11 +134,14 @@ std::uint64_t Archive::complete_record(Buffer& record, Names names, std::size_t 
       if (known != consumers_.end() && known->second.record == needed) names.insert(known->first);
     }
     bytes -= cost_of(*old);
+    next_start = old->stored.batch.end();
     ++needed;
   }
   for (const std::string& name : names) {
     Commit commit{.name = name, .position = std::nullopt};
     if (const auto known = consumers_.find(name); known != consumers_.end()) {
+      // Otherwise the consumer would begin with a gap for the events that this record displaces.
+      if (std::exchange(known->second.at_oldest, false)) known->second.position = next_start;
       known->second.record = next_number();
       commit.position = known->second.position;
     }

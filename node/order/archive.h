@@ -43,6 +43,7 @@ class Archive {
   struct Committed {
     Position position;
     std::uint64_t record = 0;  // the newest record that has it
+    bool at_oldest = false;    // `position` follows start() until a record has it
   };
   const std::map<std::string, Committed, std::less<>>& consumers() const { return consumers_; }
   // Applies a commit that will be in a later record. Returns false at consumers_max.
@@ -60,6 +61,8 @@ class Archive {
     Position position = {};
     std::uint64_t from_us = UINT64_MAX, to_us = 0;
   };
+  // Commits the start of a fetch, unless its name has a position. Returns false at consumers_max.
+  bool register_consumer(const Fetch& fetch, TimeWindow window);
   // Returns at least one batch, if any follows the start, and otherwise at most `bytes_max`. The
   // views are valid until add().
   Fetched read(const Fetch& fetch, TimeWindow window, std::size_t bytes_max) const;

@@ -117,7 +117,7 @@ struct Fetch {
   Start start = Start::after;
   Position after = {};
   std::string_view topic;  // the reader's; a loss of only other topics is no gap
-  std::string_view name;   // if this consumer has a committed position, it replaces the start
+  std::string_view name;   // a known consumer's position replaces the start; a new one commits it
 };
 void append_fetch(const Fetch& fetch, Buffer& out);
 Decoded<Fetch> decode_fetch(Bytes body);

@@ -300,6 +300,7 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
   if (!request) return false;
   witness(request->head);
   Reply reply{.connection = connection, .response = {}};
+  std::string_view consumer;  // its position must be durable before the reply
   Reader in(request->body);
   if (request->kind == Request::Kind::submit) {
     const BatchEntry entry = read_entry(in);
@@ -309,7 +310,7 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     const Commit commit = read_commit(in);
     if (!in.ok() || commit.name.empty()) return false;
     if (archive_->commit(commit)) {
-      pending_with_space(0).names.emplace(commit.name);
+      consumer = commit.name;
     } else {
       reply.response.status = Response::Status::too_many_consumers;
     }
@@ -317,9 +318,17 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     const Decoded<Fetch> fetch = decode_fetch(request->body);
     if (!fetch) return false;
     reply.response.number = request->number;
-    append_fetch(*fetch, reply.fetch);
     const std::chrono::microseconds age(std::min(request->age_us, age_max_us));
     reply.subscribed_at = state_.now.at - age - transit_time;
+    consumer = fetch->name;
+    if (!consumer.empty() &&
+        !archive_->register_consumer(*fetch, window_since(reply.subscribed_at))) {
+      // A refusal appends no record, so that its retries do not displace events.
+      reply.response.status = Response::Status::too_many_consumers;
+      send_reply(reply);
+      return true;
+    }
+    append_fetch(*fetch, reply.fetch);
     // A deposed leader lacks the newest events and commits. A read that depends on their absence
     // therefore waits for an append, which only the journal's writer can complete.
     peer.fetching = !fetch->name.empty() || fetch->start == Fetch::Start::age ||
@@ -330,7 +339,9 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     }
   }
   reply.response.number = request->number;
-  pending_with_space(0).replies.push_back(std::move(reply));
+  Pending& pending = pending_with_space(0);
+  if (!consumer.empty()) pending.names.emplace(consumer);
+  pending.replies.push_back(std::move(reply));
   return true;
 }
 

@@ -9,6 +9,7 @@ namespace {
 constexpr Duration progress_interval = std::chrono::seconds(1);
 // The pause after a fetch that returned nothing, as a deposed leader's does.
 constexpr Duration fetch_retry_interval = std::chrono::milliseconds(100);
+constexpr Duration registration_retry_interval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -29,6 +30,13 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   place.fetch = 0;
   place.fetch_at = state_.now.at + fetch_retry_interval;
   const std::uint64_t arrival = ++state_.arrivals;
+  if (response.status == Response::Status::too_many_consumers) {
+    place.fetch_at = state_.now.at + registration_retry_interval;
+    return state_.host.log(Host::Severity::warning, "order-consumers",
+                           "Sequencer has too many named consumers: waiting=" +
+                               in_quotes(subscriber.subscription_.name) +
+                               "; delete unused ones with 'starling topics -delete-consumer'");
+  }
 
   Reader in(response.body);
   const Decoded<BatchStamp> stamp = decode_batch_stamp(read_sized(in, stamp_bytes_max));
@@ -109,7 +117,7 @@ void Subscribers::add_status(OrderStatus& status) const {
   for (const auto& [number, subscriber] : all_) {
     status.waiting += !subscriber->unknown_.empty() ||
                       std::ranges::any_of(subscriber->places_, [](const auto& place) {
-                        return place.second.fetch != 0;
+                        return place.second.fetch != 0 || !place.second.located;
                       });
     if (subscriber->role_ == Subscriber::Role::member) continue;
     ++status.consumers;
@@ -185,6 +193,13 @@ void Subscriber::add_places(bool at_start) {
 bool Subscriber::waits_for(GroupId id) const {
   const auto place = places_.find(id);
   return place != places_.end() && place->second.fetch != 0;
+}
+
+// A progress record guarantees to a named consumer that every known group has stored its start.
+bool Subscriber::has_progress() const {
+  if (!moved_ || subscription_.name.empty()) return moved_;
+  return !places_.empty() &&
+         std::ranges::all_of(places_, [](const auto& place) { return place.second.located; });
 }
 
 void Subscriber::start_fetch(GroupId id, Place& place) {
@@ -392,17 +407,17 @@ const Delivery* Subscriber::next() {
   // Otherwise void_expired() could precede the log's own void event.
   if (now >= void_at_) owner_.log_.expire_copies();
   // A new start is reported before any event, so that the client can store it.
-  const bool started = moved_ && progress_at_ == Instant{};
+  const bool started = progress_at_ == Instant{} && has_progress();
   const Delivery* delivery = started ? nullptr : skip_unknown_group();
   if (delivery == nullptr && !started) delivery = read_any();
-  if (delivery == nullptr && moved_ && (started || now >= progress_at_)) {
+  if (delivery == nullptr && has_progress() && (started || now >= progress_at_)) {
     delivery_ = {.kind = Delivery::Kind::progress, .topic = subscription_.topic};
     delivery = &delivery_;
   }
   if (delivery == nullptr) {
     idle_since_ = state_.arrivals;
     wake_at_ = std::min(wake_at_, void_at_);
-    if (moved_) wake_at_ = std::min(wake_at_, progress_at_);
+    if (has_progress()) wake_at_ = std::min(wake_at_, progress_at_);
     // The application may call next() outside poll(), which must then learn of the new time.
     if (wake_at_ != Instant::max()) state_.request_poll();
     return nullptr;

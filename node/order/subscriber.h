@@ -86,6 +86,7 @@ class Subscriber final : public Consumer {
   }
   std::uint64_t local_epoch() const { return state_.run >> 32; }
   bool waits_for(GroupId id) const;
+  bool has_progress() const;
 
   Subscribers& owner_;
   OrderState& state_;

@@ -78,11 +78,8 @@ void OrderChecker::on_resume_named(ReaderId id, const order::Cursor& acknowledge
   std::map<order::GroupId, Step>& next = reader(id).next;
   next.clear();
   for (const auto& [group, position] : attempted)
-    next[group] = {.from = position, .from_oldest = true, .from_commit = true};
-  for (const auto& [group, position] : acknowledged) {
-    next[group].floor = position;
-    next[group].from_oldest = false;
-  }
+    next[group] = {.from = position, .from_commit = true};
+  for (const auto& [group, position] : acknowledged) next[group].floor = position;
 }
 
 void OrderChecker::on_delivery(ReaderId id, const order::Delivery& delivery,

@@ -61,7 +61,8 @@ class OrderChecker {
   void on_listening(ReaderId id);
   // The reader resumes at its cursor. Only the same process can resume the events of other orders.
   void on_resume(ReaderId id, bool same_local_log);
-  // A named reader resumes between its last acknowledged commit and its last attempted one.
+  // A named reader resumes between its last acknowledged commit and its last attempted one. Its
+  // start counts as a commit.
   void on_resume_named(ReaderId id, const order::Cursor& acknowledged,
                        const order::Cursor& attempted);
   // No further delivery is expected.

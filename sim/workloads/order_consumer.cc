@@ -35,7 +35,7 @@ OrderConsumer::OrderConsumer(World& world, OrderChecker& checker, Random random,
       commits_(std::make_shared<Commits>()) {
   const bool named = random_.chance(0.3);
   subscription_ = {.topic = std::move(topic),
-                   .oldest = random_.chance(0.5) || named,
+                   .oldest = random_.chance(0.5),
                    .name = named ? name : "",
                    .optimistic = random_.chance(0.5) && !named,
                    .total_only = random_.chance(0.2) || named,
@@ -86,6 +86,8 @@ void OrderConsumer::read(std::size_t deliveries_max) {
     const order::Delivery* const delivery = consumer_->next();
     if (delivery == nullptr) return;
     cursor_ = consumer_->cursor();
+    // The leader has committed the start, which is at most the first position in each group.
+    commits_->attempted.insert(cursor_.begin(), cursor_.end());
     local_log_ =
         cursor_.contains(order::GroupId::local) ? std::optional(host_->process()) : std::nullopt;
     world_.trace().note(world_.now(), name_ + " receives " + delivery_text(*delivery) + " cursor " +

@@ -18,7 +18,7 @@ UNPRIVILEGED = 65534  # the user and group that own no files
 HANDSHAKE = request("handshake", 1, {"Version": 1})
 SERF_WRITES = [("keys", "-list"), *[("keys", f"-{change}={new_key()}") for change in ("install", "use", "remove")], ("event", "x"),
                ("query", "x"), ("tags", "-set=a=b"), ("join", "127.0.0.1:1"), ("force-leave", "x"), ("monitor",), ("leave",)]
-OWN_WRITES = [("kv", "set", "a", "b"), ("kv", "delete", "a"), ("host", "x"), ("event", "-order=fifo", "x")]
+OWN_WRITES = [("kv", "set", "a", "b"), ("kv", "delete", "a"), ("host", "x"), ("event", "-order=fifo", "x"), ("follow", "-consumer=x")]
 
 
 def token_files(stage, **tokens):
@@ -96,6 +96,7 @@ def access_reader_changes_nothing_and_obtains_no_key(stage, token, read_only):
     for route in json.load(fetch(agent, "/v1/"))["paths"]:
         if route["method"] != "GET":
             expect_equal(fetch(agent, route["path"], token, method=route["method"], body="{}").status, 403, route["path"])
+    expect_equal(fetch(agent, "/v1/follow?consumer=x", token).status, 403, "a named consumer")
     streams = [dial(stage, agent, 7373, HANDSHAKE + request("auth", 2, {"AuthKey": token}) + request("stream", 3, {"Type": "*"})),
                dial(stage, agent, 7380, b"GET /v1/stream?topics=queries HTTP/1.1\r\nHost: localhost\r\n\r\n")]
     read_until(streams[0], b"Seq\x03")

@@ -165,7 +165,14 @@ def http_publishes_follows_and_commits(stage):
 
     named, lag = "/v1/follow?topic=bill&after=oldest&consumer=invoices", 'named_consumer_lag_events{consumer="invoices"}'
     reading.write("PUT", "/v1/consumers/invoices", large["id"].encode())
-    expect_equal(writing.first_event(named)["id"], small["id"], "the named consumer's next event")
+    token = {"Authorization": f"Bearer {TOKEN}"}
+    expect_equal(writing.first_event(named, token)["id"], small["id"], "the named consumer's next event")
     stage.wait("the leader reports the lag", lambda: (leading.metric(lag) == 1, leading.metric(lag)), 5)
     reading.write("DELETE", "/v1/consumers/invoices")
-    expect_equal(writing.first_event(named)["id"], large["id"], "the first event of a deleted consumer")
+    expect_equal(writing.first_event(named, token)["id"], large["id"], "the first event of a deleted consumer")
+
+    fresh = "/v1/follow?topic=bill&consumer=fresh"
+    with writing.open(fresh, headers=token) as response:
+        expect(b"event: progress\n" in response, "the new consumer received no progress record")
+    missed = writing.write("POST", path, b"while disconnected")
+    expect_equal(reading.first_event(fresh + "&after=oldest", token)["id"], missed["id"], "the first event without a commit")

@@ -21,6 +21,8 @@ constexpr auto privilege_table = std::to_array<PrivilegeRow>({
     {"rpc", "explain", Privilege::read},
     {"rpc", "trace-event", Privilege::read},
     {"rpc", "follow", Privilege::read},
+    // The start of a named consumer is a commit.
+    {"follow", "consumer", Privilege::admin},
     {"rpc", "stop", Privilege::read},
     // Internal queries, which carry keys, reach no stream.
     {"rpc", "stream", Privilege::read},
@@ -83,6 +85,7 @@ constexpr auto privilege_table = std::to_array<PrivilegeRow>({
     {"POST", "/v1/force-leave", Privilege::admin},
     {"POST", "/v1/publish", Privilege::admin},
     {"GET", "/v1/follow", Privilege::read},
+    {"/v1/follow", "consumer", Privilege::admin},
     {"PUT", "/v1/consumers/NAME", Privilege::admin},
     {"DELETE", "/v1/consumers/NAME", Privilege::admin},
     {"GET", "/v1/kv", Privilege::read},

@@ -15,7 +15,8 @@ enum class Privilege : std::uint8_t {
 };
 
 // Looks up an operation in the table. `kind` is "rpc" with a command as `name`, an RPC command
-// with one of its variants, or an HTTP method with the path of a route.
+// with one of its variants, an HTTP method with the path of a route, or such a path with a query
+// parameter that requires more than the route.
 std::optional<Privilege> listed_privilege(std::string_view kind, std::string_view name);
 
 // Like listed_privilege(), but an operation that is not in the table requires `admin`.

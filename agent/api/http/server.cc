@@ -487,20 +487,24 @@ void HttpServer::Impl::dispatch(Exchange& exchange) {
 }
 
 void HttpServer::Impl::admit(Exchange& exchange, const HttpRoute& route) {
-  const auto handle = [&route](Exchange& one) {
-    one.authorized = route.privilege != Privilege::none;
+  Privilege required = route.privilege;
+  for (const auto& [key, value] : exchange.request.arguments) {
+    required = std::max(required, listed_privilege(route.path, key).value_or(required));
+  }
+  const auto handle = [&route, required](Exchange& one) {
+    one.authorized = required != Privilege::none;
     route.handler(one.request, [weak = one.weak_from_this()](HttpResponse response) {
       if (const auto locked = weak.lock()) locked->server.respond(*locked, std::move(response));
     });
   };
-  HttpAccess::Decision decision = authorize(exchange, route.privilege);
+  HttpAccess::Decision decision = authorize(exchange, required);
   if (decision.refusal) return respond(exchange, std::move(*decision.refusal));
   if (!decision.token) return handle(exchange);
   const bool throttled = !access_.tokens().bypasses_throttle(*decision.token);
-  const auto compare = [this, handle, throttled, token = std::move(*decision.token), &route,
+  const auto compare = [this, handle, throttled, token = std::move(*decision.token), required,
                         &exchange] {
     exchange.token_timer = 0;
-    auto refusal = verify(exchange, token, route.privilege, throttled);
+    auto refusal = verify(exchange, token, required, throttled);
     if (refusal) return respond(exchange, std::move(*refusal));
     handle(exchange);
   };

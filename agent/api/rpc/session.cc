@@ -815,6 +815,7 @@ void RpcSession::stream(const StreamRequest& request) {
 }
 
 void RpcSession::follow(const FollowRequest& request) {
+  if (!request.consumer.empty() && !authorize("follow", "consumer", false)) return;
   auto subscription = subscription_of(request);
   respond(subscription ? streams_.follow(header_.sequence, std::move(*subscription))
                        : subscription.error());

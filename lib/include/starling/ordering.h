@@ -44,7 +44,8 @@ typedef struct {
 } starling_subscription;
 
 /* Creates a consumer, which advances only as the application reads its STARLING_ORDERED_* events.
-   The request completes after starling_unsubscribe(). Returns STARLING_EINVAL for a bad cursor. */
+   The request completes after starling_unsubscribe(). Returns STARLING_EINVAL for a bad cursor.
+   The start of a new named consumer is committed before its first STARLING_ORDERED_PROGRESS. */
 STARLING_API starling_request starling_subscribe(starling_node* node,
                                                  const starling_subscription* subscription);
 

@@ -216,7 +216,8 @@ class Requests(Reads):
         """Subscribes to the ordered events of `topic`, or of all topics. Close the result after use.
 
         `after` is a cursor, an id or "oldest"; by default delivery starts with the next event. The committed cursor of
-        `consumer` replaces `after`. `total_only` omits other orders. `optimistic` adds tentative and void events.
+        `consumer` replaces `after`; a new name commits its start.
+        `total_only` omits other orders. `optimistic` adds tentative and void events.
         """
         return AsyncSubscription(self._waiter, native.Subscription(
             sizeof(native.Subscription), string(topic), string(after), string(consumer), total_only, optimistic))

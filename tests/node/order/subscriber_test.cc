@@ -1,5 +1,6 @@
 #include "node/order/subscriber.h"
 
+#include "node/order/archive.h"
 #include "tests/node/order/order_cluster.h"
 
 namespace starling::order {
@@ -94,6 +95,91 @@ TEST_F(Subscribing, CommittedPositionReplacesTheStart) {
   run(1s);
   EXPECT_EQ(known.names, (Texts{"t2", "u0"}));
   EXPECT_EQ(fresh.names, Texts{"u0"});
+}
+
+TEST_F(Subscribing, NamedConsumerWithoutACommitResumesAtItsStartAfterAFailover) {
+  Node &a = add(), &old = add_sequencer(), &standby = add_sequencer();
+  fill(a, 2, "t");
+  a.subscribe({.name = "next"});
+  a.subscribe({.oldest = true, .name = "oldest"});
+  a.subscribe({.after = Cursor{{GroupId::all, a.got.all.at(0).position}}, .name = "after"});
+  run(1s);
+  Node& late = add();
+  late.subscribe({.name = "late"});
+  run(1s);
+  a.readers.clear();
+  late.readers.clear();
+  fill(a, 1, "u");
+  crash(old);
+  report(old, MemberStatus::failed);
+  run(1s);
+  const std::map<std::string, Texts> expected{
+      {"next", {"u0"}}, {"late", {"u0"}}, {"after", {"t1", "u0"}}, {"oldest", {"t0", "t1", "u0"}}};
+  for (const auto& [name, events] : expected) {
+    TestReader& reader = standby.subscribe({.name = name});
+    run(1s);
+    EXPECT_EQ(reader.names, events) << name;
+  }
+}
+
+TEST_F(Subscribing, NamedConsumerKeepsItsStartWhenTheAppendIsRetried) {
+  Node &a = add(), &leader = add_sequencer();
+  leader.journal->fails_after_write = true;
+  TestReader& first = a.subscribe({.name = "me"});
+  fill(a, 2, "t");
+  run(2s);
+  TestReader& second = a.subscribe({.name = "me"});
+  run(1s);
+  EXPECT_EQ(first.names, (Texts{"t0", "t1"}));
+  EXPECT_EQ(second.names, first.names);
+}
+
+TEST_F(Subscribing, NamedConsumerOfTheOldestEventGetsAGapOnlyForLaterLosses) {
+  Node& leader = add_sequencer(small);
+  fill(leader, 10, "t");
+  TestReader& first = leader.subscribe({.oldest = true, .name = "me"});
+  run(1s);
+  EXPECT_EQ(first.names, (Texts{"t8", "t9"}));
+  fill(leader, 10, "u");
+  TestReader& second = leader.subscribe({.oldest = true, .name = "me"});
+  run(1s);
+  EXPECT_EQ(second.names, (Texts{"gap", "u8", "u9"}));
+}
+
+TEST_F(Subscribing, NamedConsumerGetsNoProgressUntilEveryGroupHasStoredItsStart) {
+  Node& a = add_sequencer();
+  add(&(separate = {}), {.sequencer_topics = "bill"});
+  run(1s);
+  separate.full = true;
+  const auto consumer = a.ordering->subscribe(a.now(), {.topic = "bill", .name = "me"}).value();
+  EXPECT_EQ(consumer->next(), nullptr);
+  run(2s);
+  EXPECT_EQ(consumer->next(), nullptr);
+  separate.full = false;
+  run(2s);
+  const Delivery* const delivery = consumer->next();
+  ASSERT_NE(delivery, nullptr);
+  EXPECT_EQ(delivery->kind, Delivery::Kind::progress);
+}
+
+TEST_F(Subscribing, NewNameAboveTheLimitWaitsUntilAnotherIsDeleted) {
+  Node &a = add(), &leader = add_sequencer();
+  for (std::size_t i = 0; i < Archive::consumers_max; ++i) {
+    a.commit(std::to_string(i), Cursor{{GroupId::all, {}}});
+  }
+  run(1s);
+  TestReader &known = a.subscribe({.name = "1"}), &fresh = a.subscribe({.name = "new"});
+  fill(a, 1, "t");
+  const std::uint64_t appends = leader.status().counters.appends;
+  run(3s);
+  EXPECT_EQ(known.names, Texts{"t0"});
+  EXPECT_EQ(fresh.names, Texts{});
+  EXPECT_EQ(a.status().waiting, 1u);
+  EXPECT_TRUE(a.logged.contains("too many named consumers"));
+  EXPECT_EQ(leader.status().counters.appends, appends);
+  a.commit("0", std::nullopt);
+  run(2s);
+  EXPECT_EQ(fresh.names, Texts{"t0"});
 }
 
 TEST_F(Subscribing, CursorCoversEveryGroup) {
