@@ -95,7 +95,7 @@ void Site::add_topics() {
         {{"failed", report_.count(MemberState::dead)}, {"suspicions", suspected_.size()}});
   });
   // The page subscribes to these topics, but only a member receives their messages.
-  for (const std::string_view topic : {"events", "queries", "suspicions"})
+  for (const std::string_view topic : {"previews", "suspicions"})
     streams_.add(topic, [](const auto&, auto&) { return std::make_unique<StreamTopic>(); });
 }
 

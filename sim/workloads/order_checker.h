@@ -17,6 +17,7 @@
 
 #include <map>
 #include <set>
+#include <utility>
 
 #include "node/order/api.h"
 #include "sim/world/node_id.h"

@@ -10,6 +10,7 @@ import chromium
 import consumers
 import made_up_cluster
 from harness import check, expect, expect_equal
+from servers import exchange, request
 
 HOSTILE = "<img src=x onerror=alert(1)>"
 # The time allowed until the page has painted a million members, on an idle machine.
@@ -83,6 +84,10 @@ def page_shows_failure_without_reload(stage):
                  ",".join(sorted([HOSTILE, "one", "two"])), "the names in the cells")
     two.cli("event", "deploy", HOSTILE)
     stage.wait("the event appears in the feed", lambda: (HOSTILE in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
+    burst = [request("event", number, {"Name": f"bulk{number}", "Payload": b"x" * 400}) for number in range(2, 200)]
+    exchange(one, [request("handshake", 1, {"Version": 1}), *burst])
+    stage.wait("the feed shows previews and a gap",
+               lambda: ("x…" in (seen := page.run("document.getElementById('feed').textContent")) and "not shown" in seen, seen), 10)
     for name, shown in (("two", f"role={HOSTILE}"), (HOSTILE, f"{hostile.address}:7946")):
         page.run(f"choose({{name: {name!r}}})")
         stage.wait(f"the details of {name} are shown",

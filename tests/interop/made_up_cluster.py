@@ -253,7 +253,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             for begin in range(0, len(rows), ROWS_PER_BATCH):
                 self.send_event("map-rows", base64.b64encode(rows[begin:begin + ROWS_PER_BATCH]).decode())
             for event, payload in (("deploy", "v42"), ("cache-flush", "")):
-                self.send_event("event", {"name": event, "payload": payload})
+                self.send_event("preview", {"kind": "event", "name": event, "bytes": len(payload), "payload": payload})
             while True:
                 self.send_event("stats", cluster.stats())
                 until = time.monotonic() + 1

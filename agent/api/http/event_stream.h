@@ -43,6 +43,8 @@ class StreamOutput {
   void send_gap(std::string_view sender, std::uint64_t count);
   // Returns false once the client lags too far. It then receives only a final `reload` event.
   bool open() const { return !overflowed_; }
+  // Returns the bytes that wait for the client.
+  std::size_t buffered() const { return waiting_.size() - taken_; }
   // Drops the buffered events and ends the stream with a `reload` event. Use it when a client is
   // too slow or too expensive to serve.
   void end_with_reload();
@@ -54,7 +56,6 @@ class StreamOutput {
 
   void append(std::string_view event, std::string_view data);
   void take(std::string& chunk);
-  std::size_t buffered() const { return waiting_.size() - taken_; }
 
   Backpressure::Consumer consumer_;
   std::string waiting_;

@@ -158,6 +158,60 @@ class StatsTopic : public StreamTopic {
   CallbackHandle subscription_;
 };
 
+// Returns a prefix of at most `bytes_max` bytes that does not end within a UTF-8 character.
+std::string_view preview_of(std::string_view text, std::size_t bytes_max) {
+  if (text.size() <= bytes_max) return text;
+  constexpr std::size_t continuation_bytes_max = 3;
+  std::size_t size = bytes_max;
+  while (size + continuation_bytes_max > bytes_max && (text[size] & 0xc0) == 0x80) --size;
+  return text.substr(0, size);
+}
+
+// Sends a sample of the user events and queries to a monitoring client, and counts the others. It
+// takes no part in Backpressure, and its output is bounded at any event size and rate.
+class PreviewsTopic : public StreamTopic {
+ public:
+  PreviewsTopic(const TopicSources& sources, StreamOutput& out)
+      : out_(out),
+        events_(sources.events.add([this](const HandlerEvent& event) { send_preview(event); })),
+        seconds_(sources.readings.updates().add([this](const auto&) { begin_second(); })) {}
+
+ private:
+  // One line of text, and more lines than a person can read.
+  static constexpr std::size_t text_bytes_max = 80, per_second_max = 20;
+  // Far below StreamOutput::waiting_bytes_max, so that previews do not end the stream.
+  static constexpr std::size_t buffered_bytes_max = 64U << 10;
+
+  bool lags() const { return out_.buffered() >= buffered_bytes_max; }
+
+  void send_preview(const HandlerEvent& event) {
+    const bool is_query = event.kind == HandlerEvent::Kind::query;
+    if (!is_query && event.kind != HandlerEvent::Kind::user) return;
+    if (event.position && event.position->already_delivered) return;
+    if (omitted_ > 0 || sent_ == per_second_max || lags()) {
+      ++omitted_;
+      return;
+    }
+    ++sent_;
+    std::string line = fmt::format("{{\"kind\": \"{}\", \"name\": ", is_query ? "query" : "event");
+    append_json(line, preview_of(event.name, text_bytes_max));
+    line += fmt::format(", \"bytes\": {}, ", event.payload.size());
+    append_json_bytes(line, "payload", preview_of(event.payload, text_bytes_max));
+    out_.send("preview", line + '}');
+  }
+
+  void begin_second() {
+    sent_ = 0;
+    if (omitted_ == 0 || lags()) return;
+    out_.send("preview-gap", fmt::format("{{\"count\": {}}}", std::exchange(omitted_, 0)));
+  }
+
+  StreamOutput& out_;
+  std::size_t sent_ = 0;       // in this second
+  std::uint64_t omitted_ = 0;  // since the last gap
+  CallbackHandle events_, seconds_;
+};
+
 std::string event_line(const HandlerEvent& event) {
   std::string line = "{\"name\": ";
   append_json(line, event.name);
@@ -213,6 +267,9 @@ void add_topics(EventStreams& streams, const TopicSources& sources) {
       });
   streams.add("events", events_topic(sources.events, send_user_event_or_gap));
   streams.add("queries", events_topic(sources.events, send_query_event));
+  streams.add("previews", [sources](const HttpRequest&, StreamOutput& out) {
+    return std::make_unique<PreviewsTopic>(sources, out);
+  });
   streams.add("suspicions", [sources](const HttpRequest&, StreamOutput& out) {
     return std::make_unique<LiveTopic>(
         sources.accusations.changes().add([sources, &out](const Accusations::Change& change) {

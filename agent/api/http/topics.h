@@ -1,4 +1,4 @@
-// The stream topics counts, members, events, queries, suspicions and stats.
+// The stream topics counts, members, events, queries, previews, suspicions and stats.
 //
 // docs/reference/http-api.md describes the events of each topic. Control thread only.
 #pragma once

@@ -84,6 +84,47 @@ TEST(Topics, EventsAndQueriesAreEscapedAndSentOnce) {
   EXPECT_TRUE(more(queries).starts_with("event: query\n"));
 }
 
+TEST(Topics, PreviewsAreShortAndEndAtACharacter) {
+  PagesFixture f;
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=previews");
+  ASSERT_EQ(stream.status, 200U);
+  const std::string text(79, 'x');
+  f.events.notify({.kind = HandlerEvent::Kind::query, .name = text + "yz", .payload = text + "€"});
+  EXPECT_EQ(more(stream), "event: preview\ndata: {\"kind\": \"query\", \"name\": \"" + text +
+                              "y\", \"bytes\": 82, \"payload\": \"" + text + "\"}\n\n");
+}
+
+TEST(Topics, PreviewsAboveTheRateLimitBecomeOneGap) {
+  PagesFixture f;
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=previews");
+  ASSERT_EQ(stream.status, 200U);
+  for (int second = 0; second < 2; ++second) {
+    for (int i = 0; i < 1'000; ++i) f.events.notify({.kind = HandlerEvent::Kind::user});
+    f.readings.add(EventLoop::now(), {});
+    EXPECT_TRUE(more(stream).ends_with("event: preview-gap\ndata: {\"count\": 980}\n\n"));
+  }
+}
+
+TEST(Topics, PreviewClientThatDoesNotReadPausesNoLogAndGetsAGap) {
+  PagesFixture f;
+  RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=previews");
+  ASSERT_EQ(stream.status, 200U);
+  const HandlerEvent event{.kind = HandlerEvent::Kind::user, .payload = std::string(32'768, 'x')};
+  for (int second = 0; second < 10'000; ++second) {
+    f.events.notify(event);
+    f.readings.add(EventLoop::now(), {});
+  }
+  EXPECT_FALSE(f.backend.logs_paused);
+  EXPECT_EQ(f.backend.consumers.missed(), 0U);
+  const std::string buffered = more(stream);
+  EXPECT_LT(buffered.size(), 65U << 10);
+  f.readings.add(EventLoop::now(), {});
+  const std::string omitted = std::to_string(10'000 - std::ranges::count(buffered, '{'));
+  EXPECT_EQ(more(stream), "event: preview-gap\ndata: {\"count\": " + omitted + "}\n\n");
+  f.events.notify(event);
+  EXPECT_TRUE(more(stream).starts_with("event: preview\n"));
+}
+
 TEST(Topics, SuspicionsIncludeRow) {
   PagesFixture f;
   f.backend.mirror.apply(joined("x"));
