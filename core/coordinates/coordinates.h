@@ -4,7 +4,7 @@
 // members. Only shard 0 updates it. The other shards send their measurements to shard 0, which
 // sends the resulting coordinate back. Every shard includes that coordinate in its acks.
 //
-// This is the only header that other directories use; see node/component.h.
+// This is the only header that other directories use; see state/component.h.
 #pragma once
 
 #include "core/api/commands.h"

@@ -1,5 +1,5 @@
 // Event gossip: the user events that spread without a sender log, and the Serf copies of the
-// others. This is the only header that other directories use; see node/component.h.
+// others. This is the only header that other directories use; see state/component.h.
 //
 // It deduplicates events (user_events.h), delivers them in Lamport order (lamport_order.h), and
 // pushes them to starling peers (rounds.h). It requests the events that a peer announces

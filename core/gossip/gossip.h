@@ -11,7 +11,7 @@
 // An overloaded shard sends no surplus rounds. Otherwise gossip would crowd out acks, and each lost
 // ack would cause more updates.
 //
-// This is the only header that other directories use; see node/component.h.
+// This is the only header that other directories use; see state/component.h.
 #pragma once
 
 #include "core/state/component.h"

@@ -10,7 +10,7 @@
 // rows. Until the rebuild ends, the node exchanges full states. It also starts no digest exchange
 // for one push/pull interval, because its peers change their keys at about the same time.
 //
-// This is the only header that other directories use; see node/component.h.
+// This is the only header that other directories use; see state/component.h.
 #pragma once
 
 #include "core/api/commands.h"

@@ -138,7 +138,7 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
   const Bytes forwarded =
       origin.quiet ? Bytes{} : message_to_forward(alive, versions, at, origin, buffer);
   if (!origin.quiet) {
-    // Only metadata changes and new remote members are announced by id (node/member_announce.h).
+    // Only metadata changes and new remote members are announced by id (state/member_announce.h).
     // Refutations are sent in full. So is a hosted member's first alive message, because peers need
     // it to detect a name conflict.
     const bool changed = before == MemberState::alive && meta_changed;

@@ -1,5 +1,5 @@
 // Membership: the changes to the member table. This is the only header that other directories use;
-// see node/component.h.
+// see state/component.h.
 //
 // It applies memberlist's alive, suspect and dead messages (alive.h, suspect.cc, dead.cc) and
 // Serf's intents (status.h), and fetches updates that were announced by id (member_fetch.h). It

@@ -2,7 +2,7 @@
 // with ClusterProtocol::memberlist, broadcasts and push/pull state (delegate.h). Its arena memory
 // stays untouched until a payload is sent or received.
 //
-// This is the only header that other directories use; see node/component.h.
+// This is the only header that other directories use; see state/component.h.
 #pragma once
 
 #include "core/api/commands.h"

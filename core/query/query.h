@@ -1,4 +1,4 @@
-// Serf queries. This is the only header that other directories use; see node/component.h.
+// Serf queries. This is the only header that other directories use; see state/component.h.
 //
 // protocol.h starts queries, responds to them and collects the replies. It tracks this node's
 // queries in open_queries.h and those of peers in answerable_queries.h. The query clock is part of

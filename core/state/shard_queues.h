@@ -5,7 +5,7 @@
 // counts the record, as a socket would, so a shard never blocks on another. Anti-entropy repairs
 // dropped network messages. Application commands are small: part of each ring is reserved for them,
 // and no command is accepted unless that space is free. A shard that waits for a response resends
-// its request (node/shard_requests.h).
+// its request (state/shard_requests.h).
 #pragma once
 
 #include <array>

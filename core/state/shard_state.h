@@ -180,13 +180,13 @@ struct ShardState {
   Dissemination broadcasts;
   GossipLimits gossip_limits;
   std::uint32_t dead_gossip_targets = 0;  // dead members that still receive gossip
-  // An IHAVE for starling peers was queued in this poll; see node/member_announce.h.
+  // An IHAVE for starling peers was queued in this poll; see state/member_announce.h.
   bool announcements_queued = false;
   OverloadState overload;
   AllowList admission;
   std::uint32_t sequence = 0;
   // Alive or suspect members that other nodes host, the starling peers among them, and those
-  // that receive sender logs. Maintained by node/live_row.h.
+  // that receive sender logs. Maintained by state/live_row.h.
   std::uint32_t live_others = 0, live_starling_peers = 0, live_log_peers = 0;
   std::uint32_t live_kv_peers = 0, live_ordering_peers = 0;  // starling peers with each service
   std::uint64_t slowest_reporter = 0;  // for Stats; maintained by the sender logs

@@ -4,7 +4,7 @@
 // arrived before it began. Later requests wait for the next collection, so a response is never
 // older than its request. With one shard the response is immediate.
 //
-// This is the only header that other directories use; see node/component.h.
+// This is the only header that other directories use; see state/component.h.
 #pragma once
 
 #include "core/state/component.h"

@@ -1,7 +1,7 @@
 // The state of anti-entropy with starling peers: pending requests and the running exchange.
 //
-// The logic is in digest_sync.h. Each shard keeps the digest of its own rows (node/digest_state.h),
-// and shard 0 runs the exchange.
+// The logic is in digest_sync.h. Each shard keeps the digest of its own rows
+// (state/digest_state.h), and shard 0 runs the exchange.
 #pragma once
 
 #include <array>

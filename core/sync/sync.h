@@ -1,5 +1,5 @@
 // Sync: joins and anti-entropy. This is the only header that other directories use; see
-// node/component.h.
+// state/component.h.
 //
 // A push/pull sends the local state (local_state.h) over a stream (stream_sessions.h), and merges
 // the peer's state (merge.h). Starling peers compare digests instead, and send only the rows that
