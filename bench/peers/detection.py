@@ -9,8 +9,8 @@ import time
 from common import ROOT, Recorder, identity, program
 
 sys.path.append(str(ROOT / "tests/interop"))
-import degraded_scenarios as scenarios  # noqa: E402
-import harness  # noqa: E402
+import degraded_scenarios as scenarios
+import harness
 
 LIMIT_SECONDS = 60
 ETHERNET_HEADER_BYTES = 14

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Sums up a meson test run: prints "PASSED FAILED SKIPPED" to stdout and the output of failed tests to stderr.
+"""Sums up a meson test run: prints "PASSED FAILED SKIPPED" to stdout and the skips and failures to stderr.
 
     scripts/checks/count_tests.py BUILD/meson-logs/testlog.json
 
@@ -41,6 +41,14 @@ def failed_cases(output, lines_max=30):
     return lines
 
 
+def skips(test):
+    """Returns (name, reason) for a skipped test, or for each skipped case of a GoogleTest program."""
+    output = (test.get("stdout") or "") + (test.get("stderr") or "")
+    if test["result"] == "SKIP":
+        return [(test["name"], output)]
+    return [(name, reason) for reason, name in re.findall(r": Skipped\n(.*?)^\[  SKIPPED \] (\S+)", output, re.M | re.S)]
+
+
 def main():
     sums = [0, 0, 0]
     with open(sys.argv[1], encoding="utf-8") as log:
@@ -48,6 +56,8 @@ def main():
             test = json.loads(line)
             counts = count(test)
             sums = [total + one for total, one in zip(sums, counts)]
+            for name, reason in skips(test):
+                print(f"skip {name}: {' '.join(reason.split())}", file=sys.stderr)
             if counts[1]:
                 print(f"---- {test['name']}: {test['result']}", file=sys.stderr)
                 text = (test.get("stdout") or "") + (test.get("stderr") or "")

@@ -39,8 +39,12 @@ def read_programs(build):
     for test in json.loads((build / "meson-info/intro-tests.json").read_text()):
         target = by_file.get(os.path.normpath(test["cmd"][0]))
         own = [name for name in sources_of(target) if name.startswith("tests/")] if target else []
+        if target and target["name"] == "fuzz":
+            own = [f"tests/fuzz/{test['cmd'][1].removeprefix('--target=')}_fuzz.cc"]
         if own:
-            programs.append((os.path.relpath(target["filename"][0], build), test["cmd"], own))
+            program = (os.path.relpath(target["filename"][0], build), test["cmd"], own)
+            if program not in programs:  # the shards of a program differ only in their environment
+                programs.append(program)
     return programs
 
 
@@ -49,10 +53,10 @@ def inside(source, directory):
     return source.startswith(f"tests/{directory}/") or source in (f"tests/{directory}_test.cc", f"tests/{directory}_fuzz.cc")
 
 
-def chosen_tests(command, directory, pattern, build):
-    """Yields the GoogleTest names of the tests in this directory that match the pattern."""
+def chosen_tests(command, directory, build):
+    """Yields the names of the tests in this directory that a GoogleTest command runs."""
     with tempfile.NamedTemporaryFile(suffix=".json") as listed:
-        subprocess.run([*command, "--gtest_list_tests", f"--gtest_output=json:{listed.name}", f"--gtest_filter={pattern}"],
+        subprocess.run([*command, "--gtest_list_tests", f"--gtest_output=json:{listed.name}"],
                        check=True, stdout=subprocess.DEVNULL, cwd=build)
         suites = json.load(listed)["testsuites"]
     for suite in suites:
@@ -83,11 +87,13 @@ def main():
 
     failed = ran = 0
     for target, command in selected:
-        if target.endswith("_fuzz"):
+        if target.endswith("/fuzz"):
             ran += 1
             failed += subprocess.run(command, cwd=build).returncode != 0
             continue
-        names = list(chosen_tests(command, directory, pattern, build))
+        # The command has its own filter, which keeps isolated tests in a separate process.
+        names = set(chosen_tests(command, directory, build))
+        names &= set(chosen_tests([command[0], f"--gtest_filter={pattern}"], directory, build))
         if not names:
             continue
         ran += len(names)

@@ -7,12 +7,11 @@ The top-level directories and the directories of `core` have a fixed order. Else
 each other and the files beside them in any way that forms no cycle.
 """
 import collections
-import graphlib
 import pathlib
 import re
 import sys
 
-# Each directory of the product, and the other top-level directories that it may include.
+# Each checked directory, and the other top-level directories that it may include.
 MAY_INCLUDE = {
     "wire": "",
     "core": "wire",
@@ -22,6 +21,7 @@ MAY_INCLUDE = {
     "lib": "wire core node io",
     "sim": "wire core node",
     "sim/lab/cli": "wire core node io agent",  # a command, with the flags and the output of the other commands
+    "bench": "wire core node io agent lib sim tests",
 }
 # The directories of core, lowest first. Those on one line must not include each other.
 CORE_LAYERS = [
@@ -57,7 +57,7 @@ INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
 
 def includes(root):
-    """Yields (file, line number, included file) for the product, with paths from the root."""
+    """Yields (file, line number, included file) for the checked directories, with paths from the root."""
     for path in sorted({path for directory in MAY_INCLUDE for path in (root / directory).rglob("*")}):
         if path.suffix in {".h", ".hpp", ".cc", ".def"}:
             for number, line in enumerate(path.read_text(errors="replace").splitlines(), 1):
@@ -86,8 +86,21 @@ def order_violation(source, target):
 def siblings(source, target):
     """Returns the two entries of one directory that contain the files. A source and its header are one entry."""
     source, target = source.with_suffix(".*").parts, target.with_suffix(".*").parts
-    depth = next((depth for depth, (a, b) in enumerate(zip(source, target), 1) if a != b), 0)
+    depth = next((depth for depth, (a, b) in enumerate(zip(source, target), 1) if a != b), len(source))
     return "/".join(source[:depth]), "/".join(target[:depth])
+
+
+def cycle_through(start, uses):
+    """Returns the places of the includes of a shortest cycle through an entry, or None."""
+    paths, queue = {start: []}, [start]
+    for user in queue:
+        for used, place in uses.get(user, {}).items():
+            if used == start:
+                return [*paths[user], place]
+            if used not in paths:
+                paths[used] = [*paths[user], place]
+                queue.append(used)
+    return None
 
 
 def violations(root):
@@ -98,15 +111,12 @@ def violations(root):
             yield f'{place}: "{target}" is not a path from the root of the tree'
         elif reason := order_violation(source, target):
             yield f"{place}: must not include {target}: {reason}"
-        elif source.parent != target.parent:
+        else:
             user, used = siblings(source, target)
             uses[user].setdefault(used, place)
-    try:
-        graphlib.TopologicalSorter(uses).prepare()
-    except graphlib.CycleError as error:
-        cycle = error.args[1][::-1]
-        places = [uses[user][used] for user, used in zip(cycle, cycle[1:])]
-        yield f"include cycle: {' -> '.join(cycle)}; remove one of the includes at {', '.join(places)}"
+    for directory in [entry for entry in uses if (root / entry).is_dir()]:
+        if places := cycle_through(directory, uses):
+            yield f"{directory} is in an include cycle; remove one of the includes at {', '.join(places)}"
 
 
 def main():

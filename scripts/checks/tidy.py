@@ -3,30 +3,28 @@
 
     scripts/checks/tidy.py [ROOT]     prints one line per violation and exits with status 1
 """
+import os
 import pathlib
 import re
 import sys
 
-SOURCE_DIRECTORIES = ["wire", "core", "capi", "io", "fleet", "kv", "member", "order", "sim", "agent", "tools"]
-OTHER_DIRECTORIES = ["tests", "bench", "examples"]
-TEXT_SUFFIXES = {".h", ".cc", ".def", ".py", ".md", ".build", ".txt", ".json", ".go", ".sh", ".yml", ""}
-TAB_SUFFIXES = {".go"}
+DIRECTORIES = ["wire", "core", "node", "io", "agent", "lib", "sim", "tests", "bench", "docs"]
+SANS_IO = ["wire", "core", "node", "sim"]
+# The simulator's command lines, which measure, print and run seeds in parallel.
+PROGRAMS = ("sim/lab/cli/", "sim/main.cc")
 
-# Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths with reasons.
+# Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths.
 BANNED = [
-    ("a clock", r"\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b",
-     ["wire", "core", "sim", "fleet", "kv", "member", "order"], {}),
-    ("a thread", r"\bstd::j?thread\b|\bpthread_create\b", ["wire", "core", "sim", "fleet", "kv", "member"], {}),
-    ("a lock", r"\bstd::(recursive_|shared_|timed_)?mutex\b|\bstd::(lock_guard|unique_lock|scoped_lock|condition_variable)\b",
-     ["wire", "core", "sim", "fleet", "kv", "member"], {}),
-    ("an exception", r"\b(throw|try|catch)\b", ["wire", "core", "io", "sim", "fleet", "kv", "member"], {}),
-    ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", ["wire", "core", "sim", "fleet", "kv", "member"], {}),
-    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", ["wire", "core", "io", "sim", "fleet", "kv", "member"],
-     {"wire/base/check.cc": "prints the failed check before it aborts",
-      "sim/main.cc": "a command-line program"}),
-    ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], {}),
-    ("a DPDK name", r"\brte_\w+", ["wire", "core", "io", "fleet", "kv", "member", "order", "sim", "agent", "tools", "tests", "bench"],
-     {"io/dpdk/": "the DPDK transport", "tests/io/dpdk/": "tests of the DPDK transport", "bench/": "DPDK benchmarks"}),
+    ("a clock", r"\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b", SANS_IO, PROGRAMS),
+    ("a thread", r"\bstd::j?thread\b|\bpthread_create\b", SANS_IO, PROGRAMS),
+    ("a lock", r"\bstd::(\w*mutex|lock_guard|unique_lock|scoped_lock|condition_variable)\b", SANS_IO, PROGRAMS),
+    # protozero reports malformed input with an exception.
+    ("an exception", r"\b(throw|try|catch)\b", [*SANS_IO, "io"], (*PROGRAMS, "io/journal/etcd_messages.cc")),
+    ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", SANS_IO, ()),
+    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", [*SANS_IO, "io"],
+     (*PROGRAMS, "wire/base/check.cc")),
+    ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], ()),
+    ("a DPDK name", r"\brte_\w+", [*SANS_IO, "io", "agent", "tests"], ("io/dpdk/", "tests/io/dpdk/")),
 ]
 
 COMMENT_OR_LITERAL = re.compile(
@@ -46,10 +44,10 @@ def sources(root, directories, suffixes):
 
 
 def banned_words(root):
-    for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".h", ".cc", ".def"}):
+    for name, path in sources(root, DIRECTORIES, {".h", ".cc", ".def"}):
         code = None
         for what, pattern, directories, excepted in BANNED:
-            if name.split("/")[0] not in directories or any(name.startswith(prefix) for prefix in excepted):
+            if name.split("/")[0] not in directories or name.startswith(excepted):
                 continue
             code = code if code is not None else code_only(path.read_text(errors="replace"))
             for match in re.finditer(pattern, code):
@@ -59,24 +57,10 @@ def banned_words(root):
 
 def built_sources(root):
     """Each .cc must be named by a meson.build of its directory or of one above it."""
-    for name, path in sources(root, SOURCE_DIRECTORIES + OTHER_DIRECTORIES, {".cc"}):
-        named = False
-        directory = path.parent
-        while not named:
-            build_file = directory / "meson.build"
-            if build_file.exists():
-                text = build_file.read_text()
-                inside = path.relative_to(directory).as_posix()
-                # A loop over bare names: ['a', 'b'] with name + '_test.cc' or '@0@_test.cc'.
-                stem = inside[:-len(".cc")]
-                endings = [ending for ending in ("_test", "_fuzz", "_bench", "") if stem.endswith(ending)]
-                named = f"'{inside}'" in text or any(
-                    re.search(r"'" + re.escape(stem[:len(stem) - len(ending)]) + r"'", text)
-                    and re.search(r"(@0@|'){}\.cc'".format(ending), text) for ending in endings)
-            if directory == root:
-                break
-            directory = directory.parent
-        if not named:
+    for name, path in sources(root, DIRECTORIES, {".cc"}):
+        build_files = filter(pathlib.Path.exists, (root / above / "meson.build" for above in pathlib.Path(name).parents))
+        listed = str(path).removesuffix("_fuzz.cc")  # a fuzz target is listed by its name
+        if not any(f"'{os.path.relpath(listed, file.parent)}'" in file.read_text() for file in build_files):
             yield f"{name}: no meson.build names it"
 
 
@@ -90,33 +74,6 @@ def walk(root):
         elif path.is_dir() and path.name != "shared":
             yield from (found for found in sorted(path.rglob("*"))
                         if found.is_file() and "__pycache__" not in found.parts and "bin" not in found.parts)
-
-
-def clean_text(root):
-    for path in walk(root):
-        if path.suffix not in TEXT_SUFFIXES:
-            continue
-        name = path.relative_to(root).as_posix()
-        data = path.read_bytes()
-        allowed = {9, 10} if path.suffix in TAB_SUFFIXES or name == "debian/rules" else {10}  # make requires tabs
-        for number, line in enumerate(data.split(b"\n"), 1):
-            for byte in line:
-                if (byte < 32 and byte not in allowed) or byte == 127:
-                    yield f"{name}:{number}: control character 0x{byte:02x}"
-                    break
-
-
-def one_title(root):
-    for path in walk(root):
-        if path.suffix != ".md":
-            continue
-        titles, fenced = 0, False
-        for line in path.read_text(errors="replace").splitlines():
-            if line.startswith("```"):
-                fenced = not fenced
-            titles += not fenced and line.startswith("# ")
-        if titles != 1:
-            yield f"{path.relative_to(root).as_posix()}: {titles} level-1 titles, not one"
 
 
 def one_version(root):
@@ -145,7 +102,7 @@ def one_version(root):
 def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2]).resolve()
     bad = 0
-    for rule in (banned_words, built_sources, clean_text, one_title, one_version):
+    for rule in (banned_words, built_sources,  one_version):
         for violation in rule(root):
             print(violation)
             bad += 1

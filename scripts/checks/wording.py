@@ -5,8 +5,6 @@
 
 No file name, identifier, comment, string or page may contain a retired word. Comments and documentation may each contain
 at most 10 indefinite pronouns per 10,000 words; --counts prints these two rates.
-
-A page that must quote an old name encloses it in `<!-- retired-words: off -->` and `<!-- retired-words: on -->`.
 """
 import argparse
 import pathlib
@@ -50,7 +48,6 @@ EXEMPT = {
     "tests/fuzz/corpus/": "fuzzer input",
     "tests/vectors/": "recorded from Serf",
 }
-SUSPENDED = re.compile(r"<!-- retired-words: off -->.*?<!-- retired-words: on -->", re.S)
 WORD_BOUNDARY = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])|\\[nt]")
 
 PRONOUN = re.compile(r"\b(?:who|whom|whoever|(?:some|no|every|any)body|(?:some|no |every|any)one)\b", re.I)
@@ -75,8 +72,6 @@ def retired_in(line):
 def retired_words(files):
     for name, text in files:
         yield from (f"{name}: {complaint}" for complaint in retired_in(name))
-        if name.endswith(".md"):
-            text = SUSPENDED.sub(lambda match: "\n" * match[0].count("\n"), text)
         for number, line in enumerate(text.split("\n"), 1):
             yield from (f"{name}:{number}: {complaint}" for complaint in retired_in(line))
 

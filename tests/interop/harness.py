@@ -428,6 +428,7 @@ class Check:
     name: str
     run: object
     seconds: float
+    module: str
 
 
 CHECKS = []
@@ -438,7 +439,7 @@ def check(seconds, cases=None):
     def register(function):
         for label, arguments in (cases or {"": ()}).items():
             CHECKS.append(Check(function.__name__ + (f"[{label}]" if label else ""),
-                                lambda stage, arguments=arguments: function(stage, *arguments), seconds))
+                                lambda stage, arguments=arguments: function(stage, *arguments), seconds, function.__module__))
         return function
     return register
 

@@ -196,7 +196,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(text)
 
-    def do_GET(self):  # noqa: N802, the name is set by http.server
+    def do_GET(self):  # the name is set by http.server
         url = urllib.parse.urlsplit(self.path)
         parameters = {name: values[0] for name, values in urllib.parse.parse_qs(url.query, keep_blank_values=True).items()}
         cluster = self.cluster

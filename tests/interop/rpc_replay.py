@@ -230,7 +230,7 @@ def replay_raw(exchange, agent, address_map, before=None):
         values = [address_map.translated(value) for value in unpack_all(data)[0]]
         closes = step.get("connection_closed_by_server", False)
         if values:
-            connection.read(lambda received: len(received) >= len(values), 60)  # noqa: B023
+            connection.read(lambda received: len(received) >= len(values), 60)
         if closes:
             connection.read(lambda received: False, 60)
             expect(connection.ended, f"{label(exchange)}: the connection was not closed")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests that `scripts/test DIRECTORY [FILTER]` builds and runs a directory's tests, or lists the valid directories.
 
-Uses the build directory given as the argument, and builds the small test programs of wire/base in it.
+Uses the build directory given as the argument, and builds the test program of wire in it.
 """
 import pathlib
 import subprocess

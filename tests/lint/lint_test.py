@@ -3,7 +3,6 @@
 import json
 import pathlib
 import subprocess
-import sys
 import tempfile
 import unittest
 
@@ -16,7 +15,7 @@ CLEAN = {
                     'const char* text = "throw new std::thread";\n',
     "core/swim/rules.h": '#pragma once\n#include "wire/word.h"\n',
     "core/serf/tags.h": '#pragma once\n#include "core/swim/rules.h"\n',
-    "tests/meson.build": "foreach name : ['wire/word']\n  test(name, executable(name + '_test.cc'))\nendforeach\n",
+    "tests/meson.build": "files('wire/word_test.cc')\n",
     "tests/wire/word_test.cc": '#include "wire/word.h"\n',
 }
 
@@ -44,30 +43,46 @@ class Layers(unittest.TestCase):
     def test_clean_tree_passes(self):
         self.check({}, "")
 
+    def check_include(self, source, target, expected):
+        self.check({target: "", source: f'  #  include "{target}"\n'}, expected)
+
     def test_include_of_higher_layer_is_reported(self):
-        self.check({"wire/word.h": '#include "core/swim/rules.h"\n'}, "wire/word.h:1: wire must not include core/swim")
-        self.check({"core/base/time.h": '#include "core/engine/shard.h"\n'}, "higher layer")
-        self.check({"io/port.h": '  #  include "sim/world/world.h"\n'}, "higher layer")
+        self.check_include("wire/a.h", "core/swim/b.h", "wire/a.h:1: must not include core/swim/b.h")
+        self.check_include("core/base/a.h", "core/engine/b.h", "not in a layer below core/base")
+        self.check_include("node/a.h", "io/b.h", "not in a layer below node")
 
     def test_include_of_sibling_layer_is_reported(self):
-        self.check({"core/swim/rules.h": '#include "core/serf/tags.h"\n'}, "sibling layer")
-        self.check({"io/uring/transport.h": '#include "io/sockets/transport.h"\n'}, "sibling layer")
+        self.check_include("core/swim/a.h", "core/digest/b.h", "not in a layer below core/swim")
+        self.check_include("agent/a.h", "lib/c/b.h", "not in a layer below agent")
+
+    def test_only_the_command_of_the_simulator_may_use_io(self):
+        self.check_include("sim/world/a.h", "io/b.h", "not in a layer below sim")
+        self.check_include("sim/lab/cli/a.h", "io/b.h", "")
+
+    def test_other_directories_may_have_any_order_without_a_cycle(self):
+        chain = {"agent/a/x.h": '#include "agent/b/c/x.h"\n', "agent/b/c/x.h": '#include "agent/top.h"\n', "agent/top.h": ""}
+        self.check(chain, "")
+        self.check(chain | {"agent/b/y.h": '#include "agent/a/x.h"\n'}, "include cycle")
+        self.check(chain | {"agent/top.cc": '#include "agent/a/x.h"\n'}, "agent/top.cc:1")
+        self.check(chain | {"agent/top.cc": '#include "agent/z.h"\n', "agent/z.h": '#include "agent/a/x.h"\n'}, "include cycle")
 
     def test_private_detector_header_is_reported_outside_the_detector_and_tests(self):
-        private = '#include "core/detector/state.h"\n'
-        self.check({"core/shard/explain.h": private}, "core/shard/explain.h:1: core/shard must not include core/detector/state.h")
-        self.check({"bench/scale_bench.cc": private}, "it is private; include core/detector/detector.h")
-        self.check({"core/shard/explain.h": '#include "core/detector/detector.h"\n'}, "")
-        self.check({"core/detector/probe.h": private, "tests/core/detector/state_test.cc": private}, "")
+        for source in ("core/shard/a.h", "bench/a.cc"):
+            self.check_include(source, "core/detector/state.h", "it is private; include core/detector/detector.h")
+            self.check_include(source, "core/detector/detector.h", "")
+        for source in ("core/detector/a.h", "tests/core/a.cc"):
+            self.check_include(source, "core/detector/state.h", "")
 
     def test_tests_are_the_top_layer(self):
-        self.check({"agent/agent.h": '#include "tests/support/pair.h"\n'}, "higher layer")
-        self.check({"tests/wire/word_test.cc": '#include "agent/agent.h"\n'}, "")
+        self.check_include("agent/a.h", "tests/support/b.h", "not in a layer below agent")
+        self.check_include("tests/wire/a.cc", "agent/b.h", "")
 
     def test_include_paths_must_start_at_the_root(self):
         self.check({"wire/other.h": '#include "word.h"\n'}, "not a path from the root")
-        self.check({"wire/other.h": '#include "core/unknown/word.h"\n'}, "higher layer")
-        self.check({"core/swim/rules.h": '#include "order2/word.h"\n'}, "not a path from the root")
+        self.check({"wire/other.h": '#include "wire/../core/swim/rules.h"\n'}, "not a path from the root")
+
+    def test_new_directory_of_core_needs_a_layer(self):
+        self.check_include("core/shard/a.h", "core/unknown/b.h", "core/unknown belongs to no layer")
 
 
 class Tidy(unittest.TestCase):
@@ -101,72 +116,55 @@ class Tidy(unittest.TestCase):
                     "agent/agent.h": "void f() { throw 1; }\n",
                     "core/base/arena.h": "void f(void* p) { ::new (p) int; }\nvoid* operator new(unsigned long);\n"}, "")
 
-    def test_a_source_needs_a_test(self):
-        self.check({"tests/wire/word_test.cc": None}, "wire/word.cc: no test at tests/wire/word_test.cc")
-
     def test_a_source_needs_a_build_file(self):
         self.check({"wire/meson.build": "files('sword.cc')\n"}, "wire/word.cc: no meson.build names it")
         self.check({"tests/meson.build": ""}, "tests/wire/word_test.cc: no meson.build names it")
 
-    def test_control_characters_are_reported(self):
-        self.check({"wire/word.h": "#pragma once\n\tint x;\n"}, "wire/word.h:2: control character 0x09")
-        self.check({"README.md": "# title\x07\n"}, "control character 0x07")
-
-    def test_a_page_needs_exactly_one_title(self):
-        self.check({"README.md": "# one\n# two\n"}, "README.md: 2 level-1 titles")
-        self.check({"core/NOTES.md": "## none\n"}, "core/NOTES.md: 0 level-1 titles")
-
-    def test_shard_impl_is_limited_to_400_lines(self):
-        files = {"core/shard/shard_impl.cc": "\n" * 401, "core/meson.build": "files('shard/shard_impl.cc')\n",
-                 "tests/core/shard/shard_impl_test.cc": "", "tests/core/meson.build": "files('shard/shard_impl_test.cc')\n"}
-        self.check(files, "401 lines")
-        self.check(files | {"core/shard/shard_impl.cc": "\n" * 400}, "")
-
-    def test_sources_are_limited_to_500_lines(self):
-        files = {"core/long.h": "\n" * 501}
-        self.check(files, "core/long.h: 501 lines")
-        self.check({"core/long.h": "\n" * 500}, "")
-        self.check({"tests/core/long.h": "\n" * 501}, "tests/core/long.h: 501 lines")
-        self.check({"bench/long.h": "\n" * 501}, "bench/long.h: 501 lines")
-
 
 class Headers(unittest.TestCase):
-    def test_results_are_cached_until_a_header_changes(self):
-        with tempfile.TemporaryDirectory() as cache:
-            def check(files, *arguments):
-                return run("checks/headers.py", files, "--root", "ROOT", "--cache", cache, *arguments)
-            end = "do not compile alone\n"
-            self.assertEqual(check(CLEAN), (0, f"3 headers, 1 verified by the build, 0 cached, 0 {end}"))
-            self.assertEqual(check(CLEAN), (0, f"3 headers, 1 verified by the build, 2 cached, 0 {end}"))
-            self.assertEqual(check(CLEAN, "--all"), (0, f"3 headers, 0 verified by the build, 2 cached, 0 {end}"))
-            # Changing the lowest header recompiles every header that includes it.
-            broken = CLEAN | {"wire/word.h": "#pragma once\nstd::size_t words();\n"}
-            status, output = check(broken, "--all")
-            self.assertEqual(status, 1)
-            for name in ("wire/word.h", "core/swim/rules.h", "core/serf/tags.h"):
-                self.assertIn(f"{name} does not compile alone", output)
-            # An earlier include can hide a missing one, so such a source does not verify the header.
-            broken |= {"wire/word.cc": '#include <cstddef>\n#include "wire/word.h"\n',
-                       "tests/wire/word_test.cc": '#include <cstddef>\n#include "wire/word.h"\n'}
-            self.assertIn("wire/word.h does not compile alone", check(broken)[1])
+    def check(self, files, *arguments):
+        return run("checks/headers.py", files, "--root", "ROOT", *arguments)
+
+    def test_missing_include_is_reported_for_each_affected_header(self):
+        self.assertEqual(self.check(CLEAN), (0, "3 files, 1 verified by the build, 0 do not compile alone\n"))
+        broken = CLEAN | {"wire/word.h": "#pragma once\nstd::size_t words();\n"}
+        status, output = self.check(broken, "--all")
+        self.assertEqual(status, 1)
+        for name in ("wire/word.h", "core/swim/rules.h", "core/serf/tags.h"):
+            self.assertIn(f"{name} does not compile alone", output)
+        # An earlier include can hide a missing one, so such a source does not verify the header.
+        broken |= dict.fromkeys(["wire/word.cc", "tests/wire/word_test.cc"], '#include <cstddef>\n#include "wire/word.h"\n')
+        self.assertIn("wire/word.h does not compile alone", self.check(broken)[1])
 
     def test_header_without_include_guard_is_reported(self):
-        with tempfile.TemporaryDirectory() as cache:
-            status, output = run("checks/headers.py", {"wire/word.h": "struct Word {};\n"}, "--root", "ROOT", "--cache", cache)
-            self.assertEqual(status, 1)
-            self.assertIn("redefinition", output)
+        status, output = self.check({"wire/word.h": "struct Word {};\n"})
+        self.assertEqual(status, 1)
+        self.assertIn("redefinition", output)
 
 
 class Format(unittest.TestCase):
-    def test_check_accepts_formatted_and_rejects_unformatted_code(self):
-        good = {"wire/word.h": "#pragma once\n\nstruct Word {};\n"}
-        status, output = run("format", good, "--check", "--root", "ROOT")
+    def check(self, kind, name, good, *bad):
+        status, output = run("format", {name: good}, "--check", "--root", "ROOT", kind)
         if status == 77:
-            self.skipTest("clang-format is not installed")
+            self.skipTest(output)
         self.assertEqual(status, 0, output)
-        status, output = run("format", {"wire/word.h": "struct   Word{ };\n"}, "--check", "--root", "ROOT")
-        self.assertNotEqual(status, 0)
-        self.assertIn("word.h", output)
+        for text in bad:
+            status, output = run("format", {name: text}, "--check", "--root", "ROOT", kind)
+            self.assertEqual(status, 1, text)
+            self.assertIn(name, output)
+
+    def test_unformatted_cpp_is_reported(self):
+        self.check("cpp", "wire/word.h", "struct Word {};\n", "struct   Word{ };\n")
+
+    def test_unformatted_python_and_unknown_names_are_reported(self):
+        self.check("python", "tests/a.py", "x = 1\n", "x=1\n", "x = y\n")
+        self.check("python", "scripts/a", "#!/bin/sh\nx=1\n", "#!/usr/bin/env python3\nx=1\n")
+
+    def test_a_page_needs_exactly_one_title(self):
+        self.check("markdown", "README.md", CLEAN["README.md"], "# one\n\n# two\n", "## none\n")
+
+    def test_control_characters_are_reported(self):
+        self.check("text", "wire/word.h", "int x;\n", "\tint x;\n", "// \x07\n")
 
 
 class CountTests(unittest.TestCase):
@@ -184,6 +182,11 @@ class CountTests(unittest.TestCase):
         printed = self.check([{"result": "FAIL", "stdout": output}], "50 1 0")
         self.assertIn("a_test.cc:7", printed)
         self.assertNotIn("A.c", printed)
+
+    def test_prints_each_skip_with_its_reason(self):
+        output = "[ RUN      ] A.b\na_test.cc:7: Skipped\nno etcd\n[  SKIPPED ] A.b (0 ms)\n[  SKIPPED ] 1 test, listed below:\n"
+        printed = self.check([{"result": "OK", "stdout": output}, {"result": "SKIP", "stderr": "no Go\n"}], "0 0 2")
+        self.assertEqual(printed, "skip A.b: no etcd\nskip x: no Go\n")
 
     def test_counts_passed_failed_and_skipped_tests(self):
         googletest = "[  PASSED  ] 12 tests.\n[  SKIPPED ] 2 tests, listed below:\n"

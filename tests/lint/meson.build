@@ -9,12 +9,14 @@ test('reference', python, args: [scripts / 'reference', '--check', starling_prog
 test('limits_page', python, args: [scripts / 'checks/limits.py'], suite: 'lint', timeout: 300)
 test('pages', python, args: [scripts / 'checks/pages.py'], suite: 'lint', timeout: 300)
 test('picture', python, args: [scripts / 'bench', '--check'], suite: 'lint', timeout: 300)
-test('format', find_program(scripts / 'format'), args: ['--check'], suite: 'lint', timeout: 600)
+foreach kind : ['cpp', 'python', 'markdown', 'text']
+  test('format_' + kind, find_program(scripts / 'format'), args: ['--check', kind], suite: 'lint', timeout: 600)
+endforeach
 # These compile many files, so only scripts/test --all runs them.
 test('headers', python, suite: 'headers', timeout: 3600, is_parallel: false,
-  args: [scripts / 'checks/headers.py', '--cache', meson.current_build_dir() / 'headers'])
+  args: [scripts / 'checks/headers.py'])
 test('benchmarks', python, suite: 'headers', timeout: 3600,
-  args: [scripts / 'checks/headers.py', '--benchmarks', '--cache', meson.current_build_dir() / 'headers'])
+  args: [scripts / 'checks/headers.py', '--benchmarks'])
 test('compatibility', python, args: [files('compatibility_test.py'), starling_program], suite: 'lint', timeout: 600)
 test('install', python, args: [files('install_test.py'), meson.project_build_root()], suite: 'lint', timeout: 1800)
 test('lint_scripts', python, args: [files('lint_test.py')], suite: 'lint', timeout: 1800)

@@ -33,12 +33,6 @@ class Wording(unittest.TestCase):
     def test_longer_words_that_contain_a_retired_word_are_accepted(self):
         self.assertEqual(self.violations("core/a.h", '// data plane, kind, doorbell, Reporter, stale'), "")
 
-    def test_markers_suspend_the_check_only_between_them_and_only_in_pages(self):
-        text = "<!-- retired-words: off -->\n-lanes\n<!-- retired-words: on -->\n"
-        self.assertEqual(self.violations("docs/a.md", text), "")
-        self.assertIn("docs/a.md:4:", self.violations("docs/a.md", text + "lane"))
-        self.assertIn("core/a.h:2:", self.violations("core/a.h", text))
-
     def test_pronouns_are_rejected_above_the_limit(self):
         for name, start, kind in [("docs/a.md", "", "documentation"), ("core/a.h", "// ", "comments"), ("a.py", "# ", "comments")]:
             with self.subTest(name):
