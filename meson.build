@@ -55,8 +55,7 @@ if not get_option('agent')
 endif
 subdir('agent')
 subdir('sim')
-subdir('agent/man')
-subdir('agent/completion')
+subdir('agent/cli')
 if get_option('tests')
   subdir('tests')
 endif
