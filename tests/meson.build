@@ -4,6 +4,7 @@ gtest = declare_dependency(dependencies: [dependency('gtest_main'), json], compi
 
 # One GoogleTest program per layer. Each directory adds dictionaries with these keys:
 #   program   the executable
+#   suite     'batch' if no test uses real time, so that the program may run at low priority
 #   shards    the number of processes that share its tests (default 1)
 #   isolated  name -> filter of the tests that need a process of their own
 test_programs = []
@@ -18,16 +19,17 @@ subdir('lib')
 
 foreach entry : test_programs
   program = entry['program']
+  suite = entry.get('suite', [])
   excluded = []
   foreach name, filter : entry.get('isolated', {})
-    test(name, program, args: '--gtest_filter=' + filter, suite: 'unit', timeout: 600, priority: 1)
+    test(name, program, args: '--gtest_filter=' + filter, suite: suite, timeout: 600, priority: 1)
     excluded += filter
   endforeach
   shards = entry.get('shards', 1)
   foreach shard : range(shards)
     test('@0@_@1@'.format(program.name(), shard), program, args: '--gtest_filter=-' + ':'.join(excluded),
       env: {'GTEST_TOTAL_SHARDS': shards.to_string(), 'GTEST_SHARD_INDEX': shard.to_string()},
-      suite: 'unit', timeout: 600, priority: 1)
+      suite: suite, timeout: 600, priority: 1)
   endforeach
 endforeach
 

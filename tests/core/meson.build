@@ -192,5 +192,6 @@ core_tests = files(
 )
 test_programs += {
   'program': executable('core_test', core_tests, dependencies: [test_support, alloc_counter, threads, gtest]),
+  'suite': 'batch',
   'shards': 3,
 }

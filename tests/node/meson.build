@@ -74,5 +74,6 @@ node_tests = files(
 )
 test_programs += {
   'program': executable('node_test', node_tests, dependencies: [sim, test_support, gtest]),
+  'suite': 'batch',
   'shards': 2,
 }

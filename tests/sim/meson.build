@@ -78,6 +78,7 @@ sim_tests = files(
 )
 test_programs += {
   'program': executable('sim_test', sim_tests, dependencies: [sim, lab, gtest]),
+  'suite': 'batch',
   'shards': 3,
   # Memory that other tests have freed would lower the measurement.
   'isolated': {'resident_memory': 'ResidentMemory.*'},
@@ -87,11 +88,11 @@ test('lab_program', python, args: [files('lab/cli/program_test.py'), starling_pr
 # A fixed campaign in which every kind of fault and behavior must occur. Builds with sanitizers run only its first
 # seeds.
 whole = get_option('b_sanitize') == 'none'
-test('sim_smoke', starling_sim, timeout: 300,
+test('sim_smoke', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
 # Short runs of the broadcast workload, with 1 to 8 shards per node.
-test('sim_smoke_broadcast', starling_sim, timeout: 300,
+test('sim_smoke_broadcast', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '1', '--quiet', '--broadcast', '--short', '--seeds', whole ? '100' : '30'])
 # A shorter campaign with several shards per node.
-test('sim_smoke_shards', starling_sim, timeout: 300,
+test('sim_smoke_shards', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '101', '--quiet', '--shards', '3', '--seeds', whole ? '25' : '10'])

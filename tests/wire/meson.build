@@ -40,4 +40,5 @@ if ipsec_mb.found()
 endif
 test_programs += {
   'program': executable('wire_test', wire_tests, dependencies: [test_support, alloc_counter, gtest]),
+  'suite': 'batch',
 }
