@@ -149,13 +149,17 @@ void Detector::explain(Slot slot, Explanation& explanation) const {
 }
 
 void Detector::on_member_alive(Instant now, Slot slot, const AliveChange& change) {
-  queue_successor_check(state_, slot, change.joined);
+  queue_successor_check(state_, slot);
   const Endpoint& at = state_.shard.members.endpoint(slot);
   if (change.returned) cancel_host_failure(state_, now, at);
   HeartbeatTarget* const row = change.joined ? observed_row(state_, slot) : nullptr;
   if (row == nullptr) return;
   if (row->measured_at != at) forget_path(*row);
   if (change.returned) resume_heartbeats(state_, now, *row);
+}
+
+void Detector::on_versions_changed(Slot slot) {
+  queue_successor_check(state_, slot);
 }
 
 void Detector::on_member_gone(Instant now, Slot slot, bool confirmed) {
@@ -177,6 +181,7 @@ void Detector::on_suspicion_end(Instant now, Slot slot) {
 
 void Detector::on_unhost(Hosted& member) {
   end_probe(state_, member);
+  if (member.slot != no_slot) queue_successor_check(state_, member.slot);
 }
 
 void Detector::on_stream_ping_acked(Instant now, SequenceNumber sequence) {

@@ -56,6 +56,7 @@ class Detector final : private ShardListener {
 
  private:
   void on_member_alive(Instant now, Slot slot, const AliveChange& change) override;
+  void on_versions_changed(Slot slot) override;
   void on_member_gone(Instant now, Slot slot, bool confirmed) override;
   void on_suspicion_deadline(Instant now, Slot slot, Instant ends) override;
   void on_suspicion_end(Instant now, Slot slot) override;

@@ -30,8 +30,9 @@ namespace starling {
 // An all-zero row is unused.
 struct HeartbeatTarget {
   bool used = false;
-  bool seen = false;     // included in the current rebuild
-  bool counted = false;  // included in the per-address counts
+  bool seen = false;      // included in the current rebuild
+  bool counted = false;   // included in the per-address counts
+  bool observer = false;  // the member sends heartbeats itself
   // This member is the representative of its address: an update sent to it reaches all members at
   // that address.
   bool represents_address = false;
@@ -148,55 +149,25 @@ class HeartbeatTable {
   }
 
   // Chooses one live member to represent each address. A member with an enforced detection time is
-  // preferred, because only such a representative gets a liveness connection. `is_live` takes a
-  // HeartbeatTarget. `endpoint_of` takes a Slot and is called only for live members.
+  // preferred, because only such a representative gets a liveness connection, and among those an
+  // observer. `is_live` takes a HeartbeatTarget. `endpoint_of` takes a Slot and is called only for
+  // live members.
   template <class IsLive, class EndpointOf>
   void choose_representatives(const IsLive& is_live, const EndpointOf& endpoint_of) {
     std::ranges::fill(representatives_, 0u);
     std::ranges::fill(representative_bits_, 0u);
     living_ = lone_ = addresses_ = 0;
     for (HeartbeatTarget& row : rows_.first(end_)) row.counted = row.represents_address = false;
-    for (const bool enforced : {true, false}) {
+    for (const int preference : {2, 1, 0}) {
       for (HeartbeatTarget& row : rows_.first(end_)) {
-        if (row.used && row.time.is_enforced() == enforced && is_live(row))
-          count_at_address(row, is_live, endpoint_of);
+        if (row.used && (row.time.is_enforced() ? 1 + row.observer : 0) == preference &&
+            is_live(row))
+          count_at_address(row, endpoint_of);
       }
     }
   }
-  // Counts a member that has become live since choose_representatives. The counts are never
-  // decremented, so they may be too high until the next choose_representatives.
-  template <class IsLive, class EndpointOf>
-  void count_at_address(HeartbeatTarget& row, const IsLive& is_live,
-                        const EndpointOf& endpoint_of) {
-    // Keep at least one entry free, so that linear probing terminates.
-    if (row.counted || addresses_ + 1 == representatives_.size()) return;
-    const std::uint32_t index = index_of_row(row);
-    const std::size_t mask = representatives_.size() - 1;
-    const Endpoint& at = endpoint_of(row.slot);
-    std::size_t probe = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
-    // An entry is also free if its representative is no longer live, or if it refers to this
-    // member's row, which a previous member may have used.
-    const auto is_free = [&] {
-      return representatives_[probe] == 0 || representatives_[probe] == index + 1 ||
-             !is_live(rows_[representatives_[probe] - 1]);
-    };
-    while (!is_free() && !(endpoint_of(rows_[representatives_[probe] - 1].slot) == at))
-      probe = (probe + 1) & mask;
-    row.counted = true;
-    row.represents_address = is_free();
-    ++living_;
-    if (row.represents_address) {
-      representatives_[probe] = index + 1;
-      representative_bits_[index / 64] |= std::uint64_t{1} << index % 64;
-      row.beside = 0;
-      ++addresses_;
-      ++lone_;
-    } else if (HeartbeatTarget& successor = rows_[representatives_[probe] - 1]; successor.lone()) {
-      lone_ -= ++successor.beside == HeartbeatTarget::crowd;
-    }
-  }
   // Returns the first representative at or after `index`, or end(). A bitmap avoids scanning the
-  // rows: with gateways, only a few of a million rows are representatives.
+  // rows: with gateways, only a few of them are representatives.
   std::uint32_t next_representative(std::uint32_t index) const {
     for (; index < end_; index = (index | 63) + 1) {
       const std::uint64_t ahead = representative_bits_[index / 64] >> index % 64;
@@ -259,6 +230,28 @@ class HeartbeatTable {
   }
 
  private:
+  template <class EndpointOf>
+  void count_at_address(HeartbeatTarget& row, const EndpointOf& endpoint_of) {
+    const std::uint32_t index = index_of_row(row);
+    const std::size_t mask = representatives_.size() - 1;
+    const Endpoint& at = endpoint_of(row.slot);
+    std::size_t probe = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
+    const auto is_free = [&] { return representatives_[probe] == 0; };
+    while (!is_free() && !(endpoint_of(rows_[representatives_[probe] - 1].slot) == at))
+      probe = (probe + 1) & mask;
+    row.counted = true;
+    row.represents_address = is_free();
+    ++living_;
+    if (row.represents_address) {
+      representatives_[probe] = index + 1;
+      representative_bits_[index / 64] |= std::uint64_t{1} << index % 64;
+      row.beside = 0;
+      ++addresses_;
+      ++lone_;
+    } else if (HeartbeatTarget& successor = rows_[representatives_[probe] - 1]; successor.lone()) {
+      lone_ -= ++successor.beside == HeartbeatTarget::crowd;
+    }
+  }
   static constexpr std::size_t representative_entries(std::uint32_t rows_max) {
     return std::bit_ceil(2 * std::size_t{rows_max});
   }

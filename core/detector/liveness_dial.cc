@@ -172,12 +172,15 @@ void choose_liveness_targets(DetectorState& detector, Instant now) {
   if (!shard.options.swim.streams) return;
   std::array<LivenessTarget, LivenessConnections::outbound_max> targets;
   std::size_t count = 0;
-  for (std::uint32_t index = detector.heartbeats.next_representative(0);
-       index < detector.heartbeats.end() && count < targets.size();
-       index = detector.heartbeats.next_representative(index + 1)) {
-    const HeartbeatTarget& row = detector.heartbeats.at(index);
-    if (!needs_liveness(shard, row)) continue;
-    targets[count++] = {.member = row.hash, .at = shard.members.endpoint(row.slot)};
+  // Observers come first, because hosted members can contribute the address of every gateway.
+  for (const bool observer : {true, false}) {
+    for (std::uint32_t index = detector.heartbeats.next_representative(0);
+         index < detector.heartbeats.end() && count < targets.size();
+         index = detector.heartbeats.next_representative(index + 1)) {
+      const HeartbeatTarget& row = detector.heartbeats.at(index);
+      if (row.observer != observer || !needs_liveness(shard, row)) continue;
+      targets[count++] = {.member = row.hash, .at = shard.members.endpoint(row.slot)};
+    }
   }
   if (count == 0 && !detector.liveness.has_targets) return;
   const Bytes all = std::as_bytes(std::span(targets).first(count));

@@ -17,6 +17,10 @@ std::size_t detector_record_bytes(const EngineOptions& options) {
   return sizeof(DetectorMessage) + 16 + options.tx_buffer_bytes() + sizeof(VoterSample);
 }
 
+bool needs_ring_index(const CapacityOptions& capacity) {
+  return capacity.members_max > capacity.heartbeat_targets_max;
+}
+
 }  // namespace
 
 std::size_t DetectorState::footprint(const EngineOptions& options) {
@@ -34,6 +38,7 @@ std::size_t DetectorState::footprint(const EngineOptions& options) {
   need.bytes(QuorumProbe::probes_max * capacity.name_bytes_max);
   need.make_zeroed<Voters>(1);
   need.make_zeroed<AddressScan>(1);
+  if (needs_ring_index(capacity)) need.add(RingIndex::footprint(capacity.members_max));
   return need.total();
 }
 
@@ -59,6 +64,9 @@ DetectorState::DetectorState(Arena& arena, ShardState& its_shard, const Detector
           .entries = arena.make_zeroed<QuorumProbe>(QuorumProbe::probes_max),
           .names = arena.bytes(QuorumProbe::probes_max * shard.options.capacity.name_bytes_max)},
       voters(arena.make_zeroed<Voters>(1).front()),
-      address_scan(arena.make_zeroed<AddressScan>(1).front()) {}
+      address_scan(arena.make_zeroed<AddressScan>(1).front()) {
+  if (needs_ring_index(shard.options.capacity))
+    successors.index.emplace(arena, shard.options.capacity.members_max);
+}
 
 }  // namespace starling

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <span>
 
 #include "core/coordinates/coordinates.h"
@@ -13,6 +14,7 @@
 #include "core/detector/liveness_state.h"
 #include "core/detector/messages.h"
 #include "core/detector/rate_window.h"
+#include "core/detector/ring_index.h"
 #include "core/detector/voter_table.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/gossip/gossip.h"
@@ -124,14 +126,8 @@ struct AddressScan {
 
 // The ring successors between two rebuilds; see successors.h.
 struct Successors {
-  // refreshes left before the next full scan; always 0 if the successor list is short
-  std::uint32_t scans_to_skip = 0;
-  std::uint64_t reach = 0;     // hash distance from the local member at which the last scan ended
-  Duration min_detect_time{};  // shorter detection times are raised to this minimum
-  // Members with a detection time that joined since the last refresh. Members that do not fit wait
-  // for the next full scan.
-  std::array<Slot, 64> newcomers{};
-  std::uint32_t count = 0;  // entries in use
+  std::optional<RingIndex> index;  // empty if the heartbeat table can hold all members
+  Duration min_detect_time{};      // shorter detection times are raised to this minimum
   Instant rebuilt_at{};
   // Observers among the successors that have failed: recently on any shard, and on this shard since
   // the other shards were last notified.

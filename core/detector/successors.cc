@@ -5,7 +5,6 @@
 #include <bit>
 #include <limits>
 #include <numeric>
-#include <span>
 #include <utility>
 
 #include "core/detector/heartbeat.h"
@@ -17,7 +16,7 @@ namespace starling {
 namespace {
 
 constexpr Duration successor_refresh_interval = std::chrono::seconds(1);
-constexpr std::uint32_t rebuild_rows_per_second = 16'384;
+constexpr Duration index_batch_interval = std::chrono::milliseconds(1);
 constexpr std::uint32_t small_table_rows = 96;
 // A failed member stays in the list this long, so that it is notified of its death.
 constexpr Duration dead_notice_period = std::chrono::minutes(10);
@@ -31,39 +30,77 @@ constexpr double pings_per_second_max = 20'000;
 
 // The forward distance from this node's hash on the ring, modulo 2^64.
 using Distance = std::uint64_t;
-constexpr Distance bucket_width = Distance{1} << (64 - bucket_bits);
 constexpr Distance no_distance = std::numeric_limits<Distance>::max();
 
 Distance ring_distance(NameHash self, NameHash other_hash) {
   return to_number(other_hash) - to_number(self);
 }
 
-// Calls visit(Slot, Distance) for the rows after `self`, bucket by bucket. Before each bucket,
-// calls keep_going(Distance) with the bucket's minimum distance, and stops if it returns false. In
-// a small table, where most buckets are empty, visits all rows in slot order instead.
+bool is_observable(const ShardState& shard, Instant now, Slot slot) {
+  if (!shard.members.occupied(slot) || shard.is_self(slot)) return false;
+  const MemberState state = shard.members.state(slot);
+  if (is_exposed(state)) return shard.members.listed(slot);
+  return state == MemberState::dead &&
+         now - shard.members.state_changed(slot) <= dead_notice_period &&
+         shard.serf.status(slot) == MemberStatus::failed;
+}
+
+RingPriority ring_priority(const ShardState& shard, Instant now, Slot slot) {
+  if (!is_observable(shard, now, slot)) return RingPriority::none;
+  const Versions& versions = shard.members.versions(slot);
+  if ((versions.abilities & ability_heartbeats) != 0) return RingPriority::observer;
+  // A starling node that was learned from a Serf peer may be known only as a log relay.
+  if (speaks_extensions(versions) && (versions.abilities & ability_log_relay) == 0)
+    return detect_time(shard, slot) ? RingPriority::timed_hosted : RingPriority::none;
+  return detect_time(shard, slot) ? RingPriority::timed_node : RingPriority::node;
+}
+
+// Whether the successors may outnumber the rows of the heartbeat table.
+bool uses_ring_index(const DetectorState& detector) {
+  return to_number(detector.shard.members.slots_end()) > detector.heartbeats.capacity();
+}
+
+// Calls visit(Slot, Distance) for the observable rows of one priority after this node, arc by arc.
+// While the index is not in use, all rows have RingPriority::none. Before each arc, calls
+// keep_going(Distance) with the arc's minimum distance, and stops if it returns false or if more
+// rows were read than the heartbeat table holds. In a small table, where most arcs are empty,
+// visits all rows in slot order instead.
 template <class KeepGoing, class Visit>
-void walk(const DetectorState& detector, NameHash self, KeepGoing&& keep_going, Visit&& visit) {
+void walk(DetectorState& detector, Instant now, RingPriority priority, KeepGoing&& keep_going,
+          Visit&& visit) {
   const ShardState& shard = detector.shard;
+  const NameHash self = shard.hosted.at(0).hash;
+  RingIndex* const index = uses_ring_index(detector) ? &*detector.successors.index : nullptr;
+  const bool from_index = priority != RingPriority::none;
+  if (from_index && index == nullptr) return;
   const std::uint32_t rows = to_number(shard.members.slots_end());
-  if (rows <= std::min(small_table_rows, detector.heartbeats.capacity())) {
+  if (index == nullptr && rows <= small_table_rows) {
     for (std::uint32_t row = 0; row < rows; ++row) {
-      if (shard.members.occupied(Slot{row}))
+      if (is_observable(shard, now, Slot{row}))
         visit(Slot{row}, ring_distance(self, shard.members.hash(Slot{row})));
     }
     return;
   }
-  const std::uint32_t own = to_number(bucket_of(self));
-  // This node's bucket is visited twice: first for the hashes after its own, last for the rest.
-  for (std::uint32_t step = 0; step <= bucket_count; ++step) {
-    const auto number = static_cast<std::uint16_t>((own + step) % bucket_count);
-    const Distance start = step == 0 ? 0 : Distance{number} * bucket_width - to_number(self);
-    if (!keep_going(start)) return;
-    shard.members.for_each_in_buckets(Bucket{number}, 1, [&](Slot slot) {
+  const unsigned bits = from_index ? RingIndex::arc_bits : bucket_bits;
+  const std::uint64_t arcs = std::uint64_t{1} << bits;
+  const Distance width = Distance{1} << (64 - bits);
+  std::uint32_t rows_read = 0;
+  // This node's arc is visited twice: first for the hashes after its own, last for the rest.
+  for (std::uint64_t step = 0; step <= arcs; ++step) {
+    const std::uint64_t arc = ((to_number(self) >> (64 - bits)) + step) & (arcs - 1);
+    const Distance start = step == 0 ? 0 : arc * width - to_number(self);
+    if (rows_read > detector.heartbeats.capacity() || !keep_going(start)) return;
+    const auto read = [&](Slot slot) {
+      rows_read += step > 0;
+      if (!is_observable(shard, now, slot)) return from_index ? index->mark(slot) : void();
+      if (!from_index && index != nullptr && index->contains(slot)) return;
       const Distance distance = ring_distance(self, shard.members.hash(slot));
-      const bool near = distance < bucket_width;
-      if ((step == 0 && !near) || (step == bucket_count && near)) return;
+      const bool near = distance < width;
+      if ((step == 0 && !near) || (step == arcs && near)) return;
       visit(slot, distance);
-    });
+    };
+    from_index ? index->for_each(priority, arc, read)
+               : shard.members.for_each_in_buckets(static_cast<Bucket>(arc), 1, read);
   }
 }
 
@@ -101,10 +138,7 @@ bool should_observe(const ShardState& shard, const Nearest& nearest, Slot slot, 
 // node keeps its role, so that a false suspicion does not move members to new observers.
 bool is_working_observer(const DetectorState& detector, Slot slot) {
   const ShardState& shard = detector.shard;
-  if ((shard.members.versions(slot).abilities & ability_heartbeats) == 0 ||
-      !shard.members.listed(slot) || shard.is_self(slot)) {
-    return false;
-  }
+  if ((shard.members.versions(slot).abilities & ability_heartbeats) == 0) return false;
   const MemberState state = shard.members.state(slot);
   const HeartbeatTarget* const row = detector.heartbeats.find(slot);
   if (row != nullptr && row->probing() && row->probe.reason == QuorumReason::process_exit)
@@ -113,20 +147,14 @@ bool is_working_observer(const DetectorState& detector, Slot slot) {
   return row == nullptr || (row->time && row->sent < heartbeat_attempts);
 }
 
-// Finds the nearest observers after this node. Returns the distance at which its successors end.
-Distance find_observers(DetectorState& detector, NameHash self, Nearest& nearest) {
+// Returns the nearest observers after this node. Its successors end at the last of them.
+Nearest find_observers(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
-  Distance end = no_distance;
-  std::uint32_t rows = 0;
+  Nearest nearest{};
   walk(
-      detector, self,
-      [&](Distance start) {
-        // With few starling peers among many members, stop at the capacity of the heartbeat table.
-        if (rows >= detector.heartbeats.capacity()) end = start;
-        return rows < detector.heartbeats.capacity() && nearest.back().distance == no_distance;
-      },
+      detector, now, uses_ring_index(detector) ? RingPriority::observer : RingPriority::none,
+      [&](Distance) { return nearest.back().distance == no_distance; },
       [&](Slot slot, Distance distance) {
-        ++rows;
         if (is_working_observer(detector, slot))
           insert(nearest, {distance, endpoint_hash_of(shard, slot)});
       });
@@ -148,25 +176,40 @@ Distance find_observers(DetectorState& detector, NameHash self, Nearest& nearest
       }
     }
   }
-  return std::min(end, nearest.back().distance);
+  return nearest;
 }
 
-bool is_observable(const ShardState& shard, Instant now, Slot slot) {
-  if (shard.is_self(slot)) return false;
-  const MemberState state = shard.members.state(slot);
-  if (is_exposed(state)) return shard.members.listed(slot);
-  return state == MemberState::dead &&
-         now - shard.members.state_changed(slot) <= dead_notice_period &&
-         shard.serf.status(slot) == MemberStatus::failed;
+// Calls take(Slot) for as many successors as the heartbeat table holds, in order of priority.
+// Returns true if a member with a detection time did not fit.
+template <class Take>
+bool select_successors(DetectorState& detector, Instant now, const Nearest& nearest, Take&& take) {
+  const ShardState& shard = detector.shard;
+  const Distance end = nearest.back().distance;
+  std::uint32_t space = detector.heartbeats.capacity();
+  bool refused = false;
+  for (unsigned priority = 0; priority <= static_cast<unsigned>(RingPriority::none); ++priority) {
+    bool overflowed = false;
+    walk(
+        detector, now, static_cast<RingPriority>(priority),
+        [&](Distance start) { return start <= end && !overflowed; },
+        [&](Slot slot, Distance distance) {
+          if (distance > end || !should_observe(shard, nearest, slot, distance)) return;
+          if (space > 0) {
+            --space;
+            return take(slot);
+          }
+          overflowed = true;
+          refused = refused || detect_time(shard, slot);
+        });
+  }
+  return refused;
 }
 
-// Returns the hosted member that acts as this node's observer, or nullptr if there is none. Only
-// the first hosted member does, because the others would fail with it.
-const Hosted* local_observer(const ShardState& shard) {
+// Only the first hosted member acts as an observer, because the others would fail with it.
+bool is_local_observer(const ShardState& shard) {
   const Hosted& first = shard.hosted.at(0);
-  const bool observes = (shard.options.versions.abilities & ability_heartbeats) != 0 &&
-                        first.used && first.leave == LeaveStage::none;
-  return observes ? &first : nullptr;
+  return (shard.options.versions.abilities & ability_heartbeats) != 0 && first.used &&
+         first.leave == LeaveStage::none;
 }
 
 double heartbeat_rate(Duration within) {
@@ -211,97 +254,59 @@ void load_detect_time(DetectorState& detector, Instant now, HeartbeatTarget& row
   start_heartbeats(detector, now, row, row.time.within < before.within);
 }
 
-// Returns the member's row, creating it if necessary, or nullptr if the table is full.
-HeartbeatTarget* follow(DetectorState& detector, Instant now, Slot slot) {
+// Keeps or creates the member's row. Returns false if the table is full.
+bool follow(DetectorState& detector, Instant now, Slot slot) {
   const NameHash hash = detector.shard.members.hash(slot);
   HeartbeatTarget* const previous = detector.heartbeats.find(slot);
   if (previous != nullptr && previous->hash != hash) stop_heartbeats(detector, now, *previous);
   HeartbeatTarget* const row = detector.heartbeats.follow(slot, hash);
-  if (row == nullptr) ++detector.shard.counters.heartbeat_targets_refused;
-  return row;
-}
-
-auto endpoints_of(const ShardState& shard) {
-  return [&shard](Slot slot) -> const Endpoint& { return shard.members.endpoint(slot); };
+  if (row == nullptr) return false;
+  row->observer = (detector.shard.members.versions(slot).abilities & ability_heartbeats) != 0;
+  return true;
 }
 
 void rebuild_successors(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
-  detector.heartbeats.begin();
-  if (const Hosted* const self = local_observer(shard)) {
-    Nearest nearest{};
-    const Distance end = find_observers(detector, self->hash, nearest);
-    walk(
-        detector, self->hash, [&](Distance start) { return start <= end; },
-        [&](Slot slot, Distance distance) {
-          if (distance > end || !is_observable(shard, now, slot) ||
-              !should_observe(shard, nearest, slot, distance)) {
-            return;
-          }
-          follow(detector, now, slot);
-        });
-    detector.successors.reach = end;
-  }
   HeartbeatTable& table = detector.heartbeats;
+  Nearest nearest{};
+  bool complete = true;
+  const auto take = [&](Slot slot) { complete &= follow(detector, now, slot); };
+  table.begin();
+  if (is_local_observer(shard)) {
+    nearest = find_observers(detector, now);
+    shard.counters.heartbeat_targets_refused += select_successors(detector, now, nearest, take);
+  }
   table.end([&](HeartbeatTarget& row) { stop_heartbeats(detector, now, row); });
+  // The rows of former successors are free only now.
+  if (!complete) select_successors(detector, now, nearest, take);
   detector.successors.min_detect_time = min_detect_time(detector);
   for (std::uint32_t index = 0; index < table.end(); ++index) {
     if (table.at(index).used) load_detect_time(detector, now, table.at(index));
   }
   table.choose_representatives(
       [&](const HeartbeatTarget& row) { return is_exposed(shard.members.state(row.slot)); },
-      endpoints_of(shard));
+      [&](Slot slot) -> const Endpoint& { return shard.members.endpoint(slot); });
   detector.successors.rebuilt_at = now;
   // The other shards read this shard's nearest observers, so they rebuild afterward.
   if (const std::uint32_t lost = std::exchange(detector.successors.lost_unreported, 0))
     send_to_other_shards(detector, detector_messages::ObserversLost{lost});
 }
 
-// Adds a member between rebuilds. Until the next rebuild, this node may be a fourth observer.
-void add_new_successor(DetectorState& detector, Instant now, Slot slot) {
-  ShardState& shard = detector.shard;
-  if (local_observer(shard) == nullptr || !shard.members.occupied(slot)) return;
-  if (!is_exposed(shard.members.state(slot)) || !is_observable(shard, now, slot)) return;
-  HeartbeatTarget* const row = follow(detector, now, slot);
-  if (row == nullptr) return;
-  // Member rows may have been released since the last rebuild.
-  const auto is_live = [&](const HeartbeatTarget& other) {
-    return is_current(shard.members, other) && is_exposed(shard.members.state(other.slot));
-  };
-  detector.heartbeats.count_at_address(*row, is_live, endpoints_of(shard));
-  load_detect_time(detector, now, *row);
-}
-
 }  // namespace
 
 bool refresh_successors(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
-  shard.wheel.arm(detector.timer(DetectorTimer::successors), now + successor_refresh_interval);
-  Successors& successors = detector.successors;
-  const auto newcomers = std::span(successors.newcomers).first(std::exchange(successors.count, 0));
-  if (successors.scans_to_skip > 0) {
-    --successors.scans_to_skip;
-    for (const Slot slot : newcomers) add_new_successor(detector, now, slot);
-    return !newcomers.empty();
-  }
-  // A gateway may have 100,000 successors, and a rebuild then takes several milliseconds.
-  successors.scans_to_skip = detector.heartbeats.size() / rebuild_rows_per_second;
-  rebuild_successors(detector, now);
-  return true;
+  const auto priority_of = [&](Slot slot) { return ring_priority(shard, now, slot); };
+  const bool ready =
+      !uses_ring_index(detector) || detector.successors.index->update(shard.members, priority_of);
+  shard.wheel.arm(detector.timer(DetectorTimer::successors),
+                  now + (ready ? successor_refresh_interval : index_batch_interval));
+  if (ready) rebuild_successors(detector, now);
+  return ready;
 }
 
-void queue_successor_check(DetectorState& detector, Slot slot, bool joined) {
-  const ShardState& shard = detector.shard;
-  Successors& successors = detector.successors;
-  if (successors.scans_to_skip == 0 || successors.count == successors.newcomers.size()) return;
-  const DetectTime time = detect_time_of(shard.members.meta(slot));
-  if (!time || shard.is_self(slot)) return;
-  const NameHash hash = shard.members.hash(slot);
-  if (to_number(hash) - to_number(shard.hosted.at(0).hash) > successors.reach) return;
-  HeartbeatTarget* const row = detector.heartbeats.find(slot);
-  if (row != nullptr && joined) row->counted = false;  // its address may have changed
-  if (row != nullptr && row->hash == hash && row->counted && row->time == time) return;
-  successors.newcomers[successors.count++] = slot;
+void queue_successor_check(DetectorState& detector, Slot slot) {
+  if (detector.successors.index) detector.successors.index->mark(slot);
 }
 
 void lose_successor(DetectorState& detector, Instant now, HeartbeatTarget& row) {
@@ -315,8 +320,6 @@ void replace_lost_observers(DetectorState& detector, Instant now, std::uint32_t 
   Successors& successors = detector.successors;
   successors.lost = count + (now - successors.lost_at < loss_lifetime ? successors.lost : 0);
   successors.lost_at = now;
-  if (detector.heartbeats.size() >= rebuild_rows_per_second) return;
-  successors.scans_to_skip = 0;
   detector.shard.wheel.arm(detector.timer(DetectorTimer::successors),
                            std::max(now, successors.rebuilt_at + rebuild_interval_min));
 }

@@ -6,9 +6,12 @@
 // because they would fail with it. While the nodes' member tables differ, a member may have two or
 // four observers, which is harmless.
 //
-// The member table's buckets are in hash order, so no ring is maintained: the list is rebuilt from
-// the table once a second, and at once when an observer in it fails. A long list is rebuilt less
-// often, and in between only new members with their own detection time are added.
+// The member table's buckets are in hash order. The list is rebuilt from them once a second, and at
+// once when an observer in it fails. If the members outnumber the rows of the heartbeat table, the
+// successors get those rows in order of priority (ring_index.h), so that hosted members cannot
+// displace nodes. Hosted members without a detection time come last: they need no heartbeats, and
+// only show which addresses are gateways. The work of a rebuild is proportional to the capacity of
+// the heartbeat table.
 //
 // Each shard observes the rows that it owns, and publishes the ring positions of its nearest
 // starling peers to the other shards.
@@ -18,12 +21,10 @@
 
 namespace starling {
 
-// Timer handler. Rebuilds or extends the successor list. Returns false if it did neither.
+// Timer handler. Rebuilds the successor list. Returns false if the work continues in a later poll.
 bool refresh_successors(DetectorState& detector, Instant now);
-// Call when a member joins or changes its tags. A member with a detection time is then added at the
-// next refresh, instead of at the next full scan. `joined` is true if the member is new or had
-// failed or left. Members that do not fit in Successors::newcomers wait for the scan.
-void queue_successor_check(DetectorState& detector, Slot slot, bool joined);
+// Call when a member joins, changes its tags or abilities, or is no longer hosted by this node.
+void queue_successor_check(DetectorState& detector, Slot slot);
 
 // Call when a successor has died, seems to have exited, or is suspect and does not ack. If it was
 // an observer, this node takes over the next members on the ring.

@@ -118,6 +118,7 @@ Bytes message_to_forward(const Alive& alive, const Versions& versions, const End
 
 // Serf has no event for a change of versions, but the application's copy of the row needs it.
 void report_versions(ShardState& shard, Instant now, Slot slot) {
+  shard.listener->on_versions_changed(slot);
   if (shard.serf.status(slot) == MemberStatus::none) return;
   shard.report.member(now, shard.members, shard.serf, slot, std::nullopt, shard.counters);
 }

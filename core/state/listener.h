@@ -32,6 +32,8 @@ class ShardListener {
  public:
   // The member in `slot` has joined or changed its tags.
   virtual void on_member_alive(Instant now, Slot slot, const AliveChange& change) = 0;
+  // The member's protocol versions or abilities have changed.
+  virtual void on_versions_changed(Slot slot) = 0;
   // The member has failed or left. `confirmed` is false if only this node marked it failed.
   virtual void on_member_gone(Instant now, Slot slot, bool confirmed) = 0;
   // A suspicion has started or was confirmed, and now expires at `ends`.

@@ -19,12 +19,11 @@ class AddressRepresentatives : public testing::Test {
  protected:
   static constexpr std::uint32_t rows = 256;
 
-  HeartbeatTarget& follow(std::uint32_t member, std::uint16_t port, std::uint64_t name = 0) {
+  HeartbeatTarget& follow(std::uint32_t member, std::uint16_t port) {
     endpoints_[member].port = port;
-    return *list.follow(Slot{member}, NameHash{member + 1 + name});
+    return *list.follow(Slot{member}, NameHash{member + 1});
   }
   void choose() { list.choose_representatives(is_live_, endpoint_of_); }
-  void count(HeartbeatTarget& row) { list.count_at_address(row, is_live_, endpoint_of_); }
   std::vector<std::uint32_t> indexes_from(std::uint32_t index) const {
     std::vector<std::uint32_t> all;
     for (; (index = list.next_representative(index)) < list.end(); ++index) all.push_back(index);
@@ -60,33 +59,14 @@ TEST_F(AddressRepresentatives, IterationStartsAtAnyIndex) {
   EXPECT_EQ(indexes_from(65), Indexes{255}) << "member 200 now shares the address of member 0";
 }
 
-TEST_F(AddressRepresentatives, NewMemberIsCountedOnceAndRepresentsNewAddress) {
-  follow(0, 7);
+TEST_F(AddressRepresentatives, DeadMemberIsNeitherCountedNorChosen) {
+  for (const std::uint32_t member : {0u, 1u, 2u}) follow(member, 7);
+  follow(3, 8);
+  gone = Slot{0};
   choose();
-  for (int twice = 0; twice < 2; ++twice) {
-    count(follow(1, 7));
-    count(follow(2, 8));
-  }
-  EXPECT_EQ(indexes_from(0), (Indexes{0, 2}));
+  EXPECT_EQ(indexes_from(0), (Indexes{1, 3}));
   EXPECT_EQ(list.living(), 3u);
   EXPECT_EQ(list.addresses(), 2u);
-}
-
-TEST_F(AddressRepresentatives, NewMemberReplacesDeadRepresentative) {
-  follow(0, 7);
-  choose();
-  gone = Slot{0};
-  HeartbeatTarget& replacement = follow(1, 7);
-  count(replacement);
-  EXPECT_TRUE(replacement.represents_address);
-}
-
-TEST_F(AddressRepresentatives, NewNameInRepresentativesRowRepresentsAddress) {
-  follow(0, 1);
-  choose();
-  HeartbeatTarget& replacement = follow(0, 1, 1);
-  count(replacement);
-  EXPECT_TRUE(replacement.represents_address);
 }
 
 }  // namespace

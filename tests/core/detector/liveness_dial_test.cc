@@ -55,11 +55,10 @@ TEST(LivenessConnections, OpenedToGatewayWhoseHostedMembersComeFirst) {
   EXPECT_EQ(cluster.failed.size(), 31u);
 }
 
-// A successor list of this size is rebuilt only every four seconds.
-TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLongSuccessorList) {
+TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLargeGateway) {
   constexpr std::uint32_t crowd = 50'000;
   ScriptedSetup setup{.peers = 0, .warm_up = 0s};
-  setup.options.capacity.members_max = setup.options.capacity.heartbeat_targets_max = crowd + 64;
+  setup.options.capacity.members_max = crowd + 64;
   ScriptedCluster cluster(setup);
   const auto announce = [&](const std::string& name, int host, const char* detect,
                             std::uint32_t incarnation) {
@@ -68,7 +67,6 @@ TEST(LivenessConnections, OpenedPromptlyToNewMemberDespiteLongSuccessorList) {
   for (std::uint32_t i = 0; i < crowd; ++i) announce("guest-" + std::to_string(i), 2, "", 1);
   announce("old", 3, "", 1);
   cluster.run(3s);
-  // One of these members joins just after a rebuild.
   for (int host = 3; host < 8; ++host) {
     const std::string name = host == 3 ? "old" : "new-" + std::to_string(host);
     announce(name, host, "1s", 2);

@@ -103,6 +103,84 @@ TEST(Successors, SuspectThatStillAcksRemainsAnObserver) {
   EXPECT_FALSE(cluster.explain(cluster.name(order[3])).observed);
 }
 
+// Host 99 is a gateway whose members would fill the heartbeat table many times. The peers p0 and
+// p1 are starling nodes and p2 is a Serf node. They join when the table is full.
+ScriptedCluster crowded_cluster(std::uint32_t shards, ScriptedMember hosted) {
+  ScriptedSetup setup{.peers = 0, .shards = shards, .warm_up = 0s};
+  setup.options.capacity.members_max = 12'000;
+  setup.options.capacity.heartbeat_targets_max = 64;
+  ScriptedCluster cluster(setup);
+  hosted.host = 99;
+  for (int i = 0; i < 10'000; ++i) {
+    hosted.name = "guest-" + std::to_string(i);
+    cluster.announce(hosted);
+  }
+  cluster.run(2s);
+  cluster.announce({"p0", 0, "1s", observer_abilities});
+  cluster.announce({"p1", 1, "1s", observer_abilities});
+  cluster.announce({"p2", 2, "1s"});
+  cluster.run(3s);
+  return cluster;
+}
+
+TEST(Successors, NodesAreObservedDespiteLargeGateway) {
+  // A push/pull with a Serf peer delivers hosted members without their abilities.
+  for (const ScriptedMember& hosted : {ScriptedMember{.abilities = ability_extensions},
+                                       {.detect = "1s", .abilities = ability_extensions},
+                                       {.abilities = 0}}) {
+    for (const std::uint32_t shards : {1u, 2u}) {
+      ScriptedCluster cluster = crowded_cluster(shards, hosted);
+      EXPECT_TRUE(cluster.explain("p1").observed) << shards;
+      cluster.kill(0);
+      EXPECT_TRUE(cluster.run_until_failed("p0", 100ms)) << shards;
+      cluster.silence(2);
+      EXPECT_TRUE(cluster.run_until_failed("p2", 1s)) << shards;
+      EXPECT_EQ(cluster.counters().heartbeat_targets_refused > 0, !hosted.detect.empty());
+    }
+  }
+}
+
+TEST(Successors, MemberOfLargeGatewayIsObservedOnceItHasDetectionTime) {
+  ScriptedCluster cluster = crowded_cluster(1, {.abilities = ability_extensions});
+  for (const std::uint32_t incarnation : {2u, 3u}) {
+    cluster.announce({"guest-9999", 99, "1s", ability_extensions, incarnation});
+    cluster.run(1100ms);
+    EXPECT_TRUE(cluster.explain("guest-9999").observed);
+    cluster.deliver(dead("guest-9999", incarnation, "guest-9999"));
+    cluster.run(3s);
+  }
+}
+
+TEST(Successors, SerfNodeReceivesDeathsDespiteLargeGateway) {
+  ScriptedCluster cluster = crowded_cluster(1, {.detect = "1s", .abilities = ability_extensions});
+  cluster.announce({"p3", 3});
+  cluster.run(2s);
+  cluster.deliver(dead("p0", 1, "p1"));
+  cluster.run(100ms);
+  EXPECT_GT(std::ranges::count(cluster.deaths_spread(0), 3, &SentMessage::host), 0);
+}
+
+TEST(Successors, AbilitiesLearnedLaterEndTheListDespiteLargeGateway) {
+  for (const std::uint32_t shards : {1u, 2u}) {
+    ScriptedCluster cluster = crowded_cluster(shards, {.abilities = ability_extensions});
+    for (const std::uint8_t abilities : {std::uint8_t{0}, observer_abilities}) {
+      for (int peer = 2; peer < 8; ++peer)
+        cluster.announce({cluster.name(peer), peer, "1s", abilities});
+      cluster.run(3s);
+    }
+    int position = 0;
+    for (const int peer : ring_order(8))
+      EXPECT_EQ(cluster.explain(cluster.name(peer)).observed, position++ < 3) << peer;
+  }
+}
+
+TEST(Successors, NodeGetsLivenessConnectionBeforeHostedMembers) {
+  ScriptedCluster cluster({.peers = 80, .detect = "1s", .abilities = ability_extensions});
+  cluster.announce({"gateway", 79, "1s", observer_abilities});
+  cluster.run(4s);
+  EXPECT_TRUE(cluster.liveness_hosts().contains(79));
+}
+
 TEST(Successors, OnlyFirstHostedMemberAdvertisesHeartbeats) {
   EngineOptions options = LoneNode::options_named("me");
   options.hosted.push_back({.name = "guest", .advertise = options.advertise, .meta = {}});
