@@ -1,8 +1,8 @@
 """Combinations of features that also have their own checks.
 
-Covers ordering with key rotation and floods, load balancers with zone failures, gateways with DNS, and a swarm with the web page.
+Covers ordering with key rotation and floods, load balancers with zone failures, and gateways with DNS and the web page.
 
-    TOGETHER_MEMBERS=1000000 scripts/interop --only together_in_a_swarm
+    TOGETHER_MEMBERS=1000000 scripts/interop --only together_among_gateways
 """
 import contextlib
 import functools
@@ -19,13 +19,13 @@ from basics import change_keys
 from browser import browser_for, expect_clean, expect_headline
 from detecting import SLOW_SECONDS, WITHIN, Logs, await_heartbeats, names_of, others, start_all, time_to_fail
 from failures import PartitionedNetwork
-from harness import BINARIES, Space, check, expect, expect_equal, new_key
+from harness import Space, check, expect, expect_equal, new_key
 from hosted import hosted_names
 from order import Members, Record, call
 
-SWARM_MEMBERS = int(os.environ.get("TOGETHER_MEMBERS", 5000))
-# Time allowed to bootstrap the swarm, or to transfer its member table to an agent.
-SWARM_SECONDS = 30 + SWARM_MEMBERS / 5000
+GATEWAY_MEMBERS = int(os.environ.get("TOGETHER_MEMBERS", 5000))
+# Time allowed to start a gateway, or to transfer the member table to an agent.
+TABLE_SECONDS = 30 + GATEWAY_MEMBERS / 5000
 DETECT = {"detect": f"{WITHIN:g}s"}
 
 # Sends datagrams that look encrypted, so the agent tries every key on them. The kernel splits each send into 60
@@ -196,17 +196,19 @@ def together_new_gateway_restores_devices(stage, same_address):
     return f"failed everywhere after {failed:.1f} s, back after {back:.1f} s"
 
 
-@check(3 * SWARM_SECONDS)
-def together_in_a_swarm(stage):
-    """Three agents join a swarm. One agent's web page stays open while events and ordered events spread and an agent crashes."""
-    space = Space(stage, "swarm")  # every swarm uses the same addresses
+@check(3 * TABLE_SECONDS)
+def together_among_gateways(stage):
+    """Three agents join two gateways. One agent's web page stays open while events and ordered events spread and an agent crashes."""
+    space = Space(stage, "gateways")  # for the fixed HTTP address
     page = browser_for(stage, space.prefix).page()
-    swarm = stage.spawn([*space.prefix, BINARIES["starling"], "swarm", f"-members={SWARM_MEMBERS}", "-engines=4", "-threads=1", "-transport=sockets",
-                         f"-probe-interval={max(5, SWARM_MEMBERS // 20_000)}s", "-scenario=wait 1h"], "swarm.log")
-    swarm_log = stage.directory / "swarm.log"
-    stage.wait("the swarm has bootstrapped", lambda: ("wait 1h" in swarm_log.read_text(), swarm_log.read_text()[-300:]), SWARM_SECONDS)
     members = Members(stage)
-    options = {"prefix": space.prefix, "args": [f"-members-max={SWARM_MEMBERS + 64}", "-retry-join=127.77.0.1", "-retry-interval=1s", "-log-level=warn"]}
+    flags = [f"-members-max={GATEWAY_MEMBERS + 64}", "-log-level=warn"]
+    # With the wan profile, each hosted member probes only every 5 s.
+    gateways = [members.agent(f"gateway-{number}", prefix=space.prefix, profile="wan",
+                              args=[*flags, f"-host-members=device-{number}:{(GATEWAY_MEMBERS + number) // 2 - 1}"]) for number in range(2)]
+    join = [f"-retry-join={gateways[0].address}", "-retry-interval=1s"]
+    gateways[1].command += join
+    options = {"prefix": space.prefix, "args": flags + join}
     viewer = members.agent("viewer", config={"http_addr": "127.0.0.1:7380"}, **options)
     sequencer = members.sequencer("sequencer", **options)
     sender = members.agent("sender", tags={"detect": "10s"}, **options)
@@ -224,24 +226,29 @@ def together_in_a_swarm(stage):
                 seen = int(call(agent, "stats")[1]["serf"]["members"])
                 return seen >= minimum, seen
             return False, agent.log_tail()
-        stage.wait(f"{agent.name} knows {minimum} members", knows, SWARM_SECONDS)
+        stage.wait(f"{agent.name} knows {minimum} members", knows, TABLE_SECONDS)
+    for gateway in gateways:
+        gateway.start(wait=False)
+    for gateway in gateways:
+        expect_members(gateway, GATEWAY_MEMBERS)
+    record_time("gateways joined in")
     for agent in agents:
         agent.start(wait=False)
-        expect_members(agent, SWARM_MEMBERS)
-    record_time("joined in")
-    # Gossip targets are random and nearly all in the swarm. Join the agents directly, or they would wait for
+        expect_members(agent, GATEWAY_MEMBERS)
+    record_time("agents joined in")
+    # Gossip targets are random and nearly all hosted members. Join the agents directly, or they would wait for
     # anti-entropy.
     members.wait_serving([sequencer])
     for agent, peer in (sender, sequencer), (viewer, sender), (viewer, sequencer):
         stage.wait(f"{agent.name} joins {peer.name}",
-                   lambda: ((done := agent.cli("join", peer.address, seconds=SWARM_SECONDS)).returncode == 0, done.stdout), SWARM_SECONDS)
+                   lambda: ((done := agent.cli("join", peer.address, seconds=TABLE_SECONDS)).returncode == 0, done.stdout), TABLE_SECONDS)
     for agent in agents:
-        expect_members(agent, SWARM_MEMBERS + len(agents))
+        expect_members(agent, GATEWAY_MEMBERS + len(agents))
     record_time("agents synchronized in")
     address = "http://127.0.0.1:7380/"
     page.open(address)
-    page.wait("typeof ready !== 'undefined' && ready", SWARM_SECONDS)
-    expect_headline(stage, page, f"All {page.run(f'count({SWARM_MEMBERS + len(agents)})')} members are alive.", 10)
+    page.wait("typeof ready !== 'undefined' && ready", TABLE_SECONDS)
+    expect_headline(stage, page, f"All {page.run(f'count({GATEWAY_MEMBERS + len(agents)})')} members are alive.", 10)
     record_time("page rendered in")
 
     sender.do("event", "-coalesce=false", "deploy", "v42")
@@ -257,7 +264,8 @@ def together_in_a_swarm(stage):
     sender.kill()
     expect_headline(stage, page, "sender has failed.", 10)
     record_time("a crash shown in")
-    page.picture(stage.directory / "swarm.png")
+    page.picture(stage.directory / "gateways.png")
     expect_clean(page, address)
-    expect(swarm.poll() is None, f"the swarm exited: {swarm_log.read_text()[-300:]}")
-    return f"{SWARM_MEMBERS} members: " + ", ".join(times)
+    for gateway in gateways:
+        expect(gateway.process.poll() is None, f"{gateway.name} exited: {gateway.log_tail()}")
+    return f"{GATEWAY_MEMBERS} members: " + ", ".join(times)
