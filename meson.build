@@ -62,6 +62,7 @@ endif
 subdir('docs/examples')
 if get_option('tests') or get_option('bench')
   subdir('bench/directory')
+  subdir('bench/gateways')
 endif
 if get_option('bench')
   subdir('bench')
