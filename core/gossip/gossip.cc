@@ -160,7 +160,8 @@ bool may_send_surplus(ShardState& shard, Instant now) {
   const std::size_t round_bytes =
       shard.options.swim.gossip_nodes * shard.options.swim.udp_buffer_bytes;
   const std::size_t round_packets = gossip_packets_max(shard);
-  return shard.gossip_limits.allowance.allowance(now) >= round_bytes &&
+  // Leave enough for the next regular round, which is sent even without an allowance.
+  return shard.gossip_limits.allowance.allowance(now) >= 2 * round_bytes &&
          shard.out.packets_left() >= shard.out.packets_reserved() + round_packets;
 }
 
