@@ -161,10 +161,10 @@ def source_route_serves_new_destinations_without_the_kernel(stage, dpdk):
 @check(120, DRIVERS)
 def events_cross_a_smaller_path_mtu(stage, dpdk):
     """The link behind the router has an MTU of 1280, which the DPDK host learns only from ICMP."""
-    net = Routed(stage, dpdk)
+    net = Routed(stage, dpdk, "-packet-size=1400")
     for space in (net.router, net.far):
         space.ip("link set onward mtu 1280")
-    exchange_events(stage, net.join())
+    exchange_events(stage, net.join(agent_in(stage, net.far, "peer", PEER, "-packet-size=1400")))
     expect(min(net.by_kernel()) >= 20, f"the kernel did not carry the large datagrams: {net.by_kernel()}")
     net.await_fast_path()
 

@@ -83,13 +83,13 @@ TEST(GossipPackets, FillButDoNotExceedSizeLimit) {
       ASSERT_EQ(sent.size(), 3u) << "one tick, three members";
       for (const SentPacket& packet : sent) {
         // As in Go, the checksum does not count toward the limit.
-        EXPECT_LE(packet.bytes.size(), 1400u + 5u);
-        EXPECT_GT(packet.bytes.size(), 1200u);
+        EXPECT_LE(packet.bytes.size(), 1225u + 5u);
+        EXPECT_GT(packet.bytes.size(), 1125u);
         EXPECT_LE(packet.messages.size(), compound_parts_max);
       }
       // gossip_bytes excludes encryption and label overhead.
       EXPECT_GT(node.stats().counters.gossip_bytes, 3u * 1100u);
-      EXPECT_LE(node.stats().counters.gossip_bytes, 3u * 1400u);
+      EXPECT_LE(node.stats().counters.gossip_bytes, 3u * 1225u);
     }
   }
 }

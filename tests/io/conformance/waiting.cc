@@ -9,14 +9,18 @@ namespace {
 using std::chrono::milliseconds;
 
 TEST_P(WaitConformance, ReturnsAfterTimeout) {
-  Side a;
-  OPEN(a);
-  const Instant before = MonotonicClock::now();
-  // A single wait may return early, so check the total of several.
-  for (int i = 0; i < 5; ++i) a.transport->wait(milliseconds(20));
-  const Duration took = MonotonicClock::now() - before;
-  EXPECT_GE(took, milliseconds(70));
-  EXPECT_LT(took, io_test_timeout / 2);
+  // A new thread, because the kernel interrupts the threads that used an io_uring instance some
+  // time after an earlier test has closed it.
+  std::thread([&] {
+    Side a;
+    OPEN(a);
+    const Instant before = MonotonicClock::now();
+    // A single wait may return early, so check the total of several.
+    for (int i = 0; i < 5; ++i) a.transport->wait(milliseconds(20));
+    const Duration took = MonotonicClock::now() - before;
+    EXPECT_GE(took, milliseconds(70));
+    EXPECT_LT(took, io_test_timeout / 2);
+  }).join();
 }
 
 TEST_P(WaitConformance, DoesNotSleepForZeroOrNegativeTimeout) {

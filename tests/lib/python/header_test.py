@@ -29,7 +29,7 @@ class HeaderTest(unittest.TestCase):
     def assert_in_c(self, values):
         source = "#include <starling/starling.h>\n" + "".join(
             f'_Static_assert({expression} == {value}, "{expression}");\n' for expression, value in values.items())
-        done = subprocess.run(["cc", "-fsyntax-only", f"-I{ROOT}/include", "-xc", "-"], input=source, text=True, capture_output=True)
+        done = subprocess.run(["cc", "-fsyntax-only", f"-I{ROOT}/lib/include", "-xc", "-"], input=source, text=True, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_structs_have_the_layout_of_the_header(self):

@@ -89,6 +89,8 @@ TEST(MemberGossip, CostsHalfOfSerfAndSpreadsFaster) {
   options.compress = false;
   const Cost ours = cost_of_changes(options, 20);
   options.serf_share = 1;
+  options.swim.udp_buffer_bytes = 1400;  // as in Serf
+  options.swim.udp_excess_bytes = 0;
   const Cost serfs = cost_of_changes(options, 20);
   EXPECT_LT(ours.bytes, serfs.bytes * 0.5);
   EXPECT_LT(ours.median, serfs.median * 0.7);

@@ -35,7 +35,7 @@ TEST_F(ApiCheckerTest, AcceptsConsistentStats) {
   stats_.members = expected_.members = 4;
   stats_.membership_queue = 5;
   stats();
-  checker_.on_packet(now_, a, 1400);
+  checker_.on_packet(now_, a, 1232);
   checker_.on_polls(now_, a, 3);
   EXPECT_EQ(violations_.count(), 0U);
 }
@@ -92,7 +92,7 @@ TEST_F(ApiCheckerTest, ReportsLostTraces) {
 }
 
 TEST_F(ApiCheckerTest, ReportsEmptyOrOversizedPacket) {
-  checker_.on_packet(now_, a, 1408);
+  checker_.on_packet(now_, a, 1233);
   expect_only(Rule::packet_too_large);
   checker_.on_packet(now_, a, 0);
   EXPECT_EQ(violations_.count(), 2U);
